@@ -38,8 +38,9 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 			allowed[key] -= s.pods
 		}
 	}
+	all := byNamespace(list)
 	for i := range victims {
-		for _, b := range covering(list, victims[i].Pod) {
+		for _, b := range all.covering(victims[i].Pod) {
 			key := b.Namespace + "/" + b.Name
 			if allowed[key]--; allowed[key] < 0 && victims[i].Violates == "" {
 				victims[i].Violates = b.Name
@@ -60,16 +61,17 @@ func (b *budgets) spend(p *Preemption) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.spent == nil {
-		b.spent = map[string]spent{}
-	}
-	for key := range b.spent { // of budgets that are gone
-		if !known(list, key) {
-			delete(b.spent, key)
+	before := b.spent
+	b.spent = map[string]spent{} // without the budgets that are gone
+	for _, x := range list {
+		key := x.Namespace + "/" + x.Name
+		if s, ok := before[key]; ok {
+			b.spent[key] = s
 		}
 	}
+	all := byNamespace(list)
 	for _, v := range p.Victims {
-		for _, x := range covering(list, v.Pod) {
+		for _, x := range all.covering(v.Pod) {
 			key := x.Namespace + "/" + x.Name
 			s := b.spent[key]
 			if s.version != x.ResourceVersion {
@@ -81,32 +83,41 @@ func (b *budgets) spend(p *Preemption) {
 	}
 }
 
-func known(list []*policyv1.PodDisruptionBudget, key string) bool {
+// selecting are disruption budgets by namespace. A tenant may have thousands, with long selectors.
+type selecting map[string][]*selection
+
+type selection struct {
+	*policyv1.PodDisruptionBudget
+	selector labels.Selector // once it is needed
+}
+
+func byNamespace(list []*policyv1.PodDisruptionBudget) selecting {
+	all := selecting{}
 	for _, b := range list {
-		if b.Namespace+"/"+b.Name == key {
-			return true
+		all[b.Namespace] = append(all[b.Namespace], &selection{PodDisruptionBudget: b})
+	}
+	return all
+}
+
+func (s *selection) selects(pod *v1.Pod) bool {
+	if s.selector == nil {
+		var err error
+		if s.selector, err = metav1.LabelSelectorAsSelector(s.Spec.Selector); err != nil {
+			s.selector = labels.Nothing()
 		}
 	}
-	return false
+	return s.selector.Matches(labels.Set(pod.Labels))
 }
 
 // covering lists the budgets that an eviction takes from. An empty selector selects all
 // pods of the namespace, as the API has it; the scheduler's own preemption leaves such
 // budgets out. A pod whose eviction the API server has counted already takes nothing.
-func covering(list []*policyv1.PodDisruptionBudget, pod *v1.Pod) []*policyv1.PodDisruptionBudget {
+func (all selecting) covering(pod *v1.Pod) (out []*selection) {
 	if pod.DeletionTimestamp != nil {
 		return nil
 	}
-	var out []*policyv1.PodDisruptionBudget
-	for _, b := range list {
-		if b.Namespace != pod.Namespace {
-			continue
-		}
-		selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-		if err != nil || !selector.Matches(labels.Set(pod.Labels)) {
-			continue
-		}
-		if _, counted := b.Status.DisruptedPods[pod.Name]; !counted {
+	for _, b := range all[pod.Namespace] {
+		if _, counted := b.Status.DisruptedPods[pod.Name]; !counted && b.selects(pod) {
 			out = append(out, b)
 		}
 	}
