@@ -28,13 +28,14 @@ type guestModule struct {
 
 // Policies that are compiled once.
 var (
-	impurePools = sync.OnceValues(func() (*guestModule, error) { return loadGuest("./run/testdata/pools") })
+	impurePools = sync.OnceValues(func() (*guestModule, error) { return loadGuest("./run/testdata/pools", "") })
+	purePools   = sync.OnceValues(func() (*guestModule, error) { return loadGuest("./run/testdata/pools", "-X main.pure=yes") })
 	// queueingGuest gates pods and gives hints.
-	queueingGuest = sync.OnceValues(func() (*guestModule, error) { return loadGuest("../test/conformance/guests/queueing") })
+	queueingGuest = sync.OnceValues(func() (*guestModule, error) { return loadGuest("../test/conformance/guests/queueing", "") })
 )
 
-func loadGuest(pkg string) (*guestModule, error) {
-	wasm, err := hosttest.BuildGuest(pkg, "")
+func loadGuest(pkg, flags string) (*guestModule, error) {
+	wasm, err := hosttest.BuildGuest(pkg, flags)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +87,7 @@ func (x *cluster) load(tb testing.TB, g *guestModule, p *policy.Policy) *run.Ver
 	tb.Helper()
 	var v *run.Version
 	if err := module.Admit(g.desc, p, func(config []byte) (*guest.Instance, []byte, error) {
-		v = run.NewVersion(&x.host.world, runtest.Nobody{}, run.Loaded{Key: p.Name, Policy: p, Module: g.module, Desc: g.desc, Config: config, Instances: 1, Log: func(uint32, string) {}, Close: func() {}})
+		v = run.NewVersion(&x.host.world, runtest.Nobody{}, run.Loaded{Key: p.Name, Policy: p, Module: g.module, Desc: g.desc, Config: config, Memo: 1 << 20, Instances: 1, Log: func(string, uint32, string) {}, Close: func() {}})
 		return v.First(context.Background())
 	}); err != nil {
 		tb.Fatal(err)

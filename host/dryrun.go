@@ -30,10 +30,10 @@ func (q *postFilter) dryRuns(list abi.Value, until time.Time) ([]any, error) {
 	if list.Len() > abi.MaxDryRuns {
 		return nil, fmt.Errorf("dry_run: want at most %d questions, got %d", abi.MaxDryRuns, list.Len())
 	}
-	trials := make([]trial, list.Len())
+	trials, placed := make([]trial, list.Len()), &world.PodFinder{Nodes: q.nodes}
 	for i := range trials {
 		var err error
-		if trials[i], err = trialOf(q.nodes, list.At(i)); err != nil {
+		if trials[i], err = trialOf(placed, list.At(i)); err != nil {
 			return nil, fmt.Errorf("dry_run: question %d: %w", i, err)
 		}
 	}
@@ -50,20 +50,20 @@ func (q *postFilter) dryRuns(list abi.Value, until time.Time) ([]any, error) {
 }
 
 // trialOf reads a question.
-func trialOf(nodes fwk.NodeInfoLister, v abi.Value) (trial, error) {
+func trialOf(placed *world.PodFinder, v abi.Value) (trial, error) {
 	err := abi.CheckKeys(v, []abi.KeyInfo{{Key: "node", Type: "string", Required: true}, {Key: "remove", Type: "list of maps"}})
 	if err != nil {
 		return trial{}, err
 	}
 	name, _ := v.Get("node")
 	t := trial{}
-	if t.node, err = nodes.Get(name.Text()); err != nil {
+	if t.node, err = placed.Nodes.Get(name.Text()); err != nil {
 		return trial{}, fmt.Errorf("node: want one of the snapshot, got %q", name.Text())
 	}
 	list, _ := v.Get("remove")
 	seen := map[types.UID]bool{}
 	for i := range list.Len() {
-		p, err := world.FindPod(nodes, list.At(i))
+		p, err := placed.Find(list.At(i))
 		if err != nil {
 			return trial{}, err
 		}

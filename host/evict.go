@@ -35,7 +35,7 @@ type leave struct{ violate, reclaim bool }
 // priority isn't lower, though a policy may reclaim what doesn't run the cluster,
 // or, unless told to, violate a disruption budget.
 func (h *Host) victims(handle fwk.Handle, nodes fwk.NodeInfoLister, intents []guest.Intent, p *evictor.Preemption) (list []evictor.Victim, refusal string, _ error) {
-	asked := map[types.UID]leave{}
+	asked, placed := map[types.UID]leave{}, world.PodFinder{Nodes: nodes}
 	for _, in := range intents {
 		if in.Kind != abi.IntentEvict && in.Kind != abi.IntentReclaim {
 			continue
@@ -48,7 +48,7 @@ func (h *Host) victims(handle fwk.Handle, nodes fwk.NodeInfoLister, intents []gu
 		}
 		pods, _ := in.Value.Get("pods")
 		for i := range pods.Len() {
-			on, err := world.FindPod(nodes, pods.At(i))
+			on, err := placed.Find(pods.At(i))
 			if err != nil {
 				return nil, "", fmt.Errorf("%s: %w", in.Kind, err)
 			}

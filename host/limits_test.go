@@ -164,6 +164,7 @@ var prices = []struct {
 	{"a byte of an answer", fuel.Payload},
 	{"a requested action", fuel.Intent},
 	{"a label or annotation that an action changes", fuel.Change},
+	{"a pod to evict, or to remove in a dry run", fuel.Victim},
 }
 
 func priceTable() string {

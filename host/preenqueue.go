@@ -25,6 +25,9 @@ func (b *Berth) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	if h.gate.hold(pod) {
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, gateReason)
 	}
+	if later := h.desk.PutOff(pod); later != nil {
+		return later
+	}
 	if why, held := h.preempting(pod.UID); held {
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)
 	}
@@ -58,6 +61,7 @@ func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 	h := b.host
 	var buf [8]*run.Entry
 	matching := set.Matching(buf[:0], b.profile, pod)
+	h.desk.Served(len(matching))
 	if e, why := set.UnknownNamespace(matching, pod); e != nil {
 		return gating{by: e, status: fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)}, true
 	}

@@ -31,6 +31,7 @@ type holding struct {
 	Hint, Gate bool
 	Ignore     bool // failurePolicy
 	Labels     int  // of each pod that waits
+	Tenants    int  // whose pods these are
 	Moves      bool // another plugin's hint moves all pods, which were tried since the last event
 }
 
@@ -41,6 +42,7 @@ func randomHolding(r *rand.Rand) holding {
 	return holding{
 		How: r.IntN(len(hows)), Policies: 1 << r.IntN(4), Hint: r.IntN(2) == 0, Gate: r.IntN(4) > 0,
 		Ignore: r.IntN(2) == 0, Labels: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)], Moves: r.IntN(4) > 0,
+		Tenants: []int{1, 100}[r.IntN(2)],
 	}
 }
 
@@ -118,13 +120,16 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	}
 	for i := range pods {
 		pods[i] = hosttest.ClusterPod("x", fmt.Sprint("p-", i))
-		pods[i].Labels = labels
+		pods[i].Namespace, pods[i].Labels = fmt.Sprint("tenant-", i%h.Tenants), labels
 		turnDown(pods[i])
 	}
 	hint := x.plugin.hint(eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == "assigned_pod/label" })])
 	took, before := make([]time.Duration, events), own
 	for i := range took {
 		after := new(*before)
+		for i%5 == 0 && x.host.desk.PutOff(pods[0]) != nil { // some events find the queue at rest
+			time.Sleep(20 * time.Millisecond)
+		}
 		if h.Moves {
 			for _, pod := range pods {
 				x.plugin.host.desk.BeginAttempt(pod)

@@ -68,6 +68,9 @@ func (q *QueueSort) Less(a, b fwk.QueuedEntityInfo) bool {
 // whatever becomes of the policy. It runs under the queue's lock.
 func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	h := q.host
+	if later := h.desk.PutOff(pod); later != nil {
+		return later
+	}
 	if h.keys.groupHasKey(pod) {
 		return q.pass(pod)
 	}
@@ -78,6 +81,7 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 			h.keys.unset(pod)
 			return q.pass(pod)
 		}
+		h.desk.Served(1)
 		v, blocked := e.AvailableTo(pod.Namespace, h.world.Clock())
 		if blocked != nil {
 			h.holdBack(set, gating{e, true, blocked}, pod)

@@ -84,7 +84,7 @@ func (b *Berth) askSignPod(v *run.Version, pod *v1.Pod) (key string, status *fwk
 	}
 	defer v.GiveBack()
 	var said guest.Verdict
-	f, asked := v.AtOnce(b.host.cycles.Active.Load().Asides, abi.SignPod, pod, func(r *guest.Result) {
+	f, asked := b.host.desk.AtOnce(v, abi.SignPod, pod, func(r *guest.Result) {
 		said = r.Verdict
 		k, _ := r.Reply.Get("key")
 		key = k.Text()

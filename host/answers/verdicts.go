@@ -19,9 +19,19 @@ const OtherReasons = "other reasons"
 // has a handful; one that makes its reasons up fills the table.
 const maxVerdicts = 1 << 12
 
+// maxSeen is how many are known without a look at their texts, and verdictBytes what one takes
+// in addition to its texts.
+const (
+	maxSeen      = 8
+	verdictBytes = 128
+)
+
 // Verdicts numbers verdicts, so that a cell of a Table can hold one. Number 0 is Success.
 // It only grows; any goroutine may use it.
 type Verdicts struct {
+	// Grew is told how many bytes more the table takes. It may be nil.
+	Grew func(bytes int)
+
 	list atomic.Pointer[[]guest.Verdict]
 
 	mu   sync.Mutex // guards what follows
@@ -70,9 +80,10 @@ func (t *Verdicts) Number(v guest.Verdict, policy string) (uint32, bool) {
 	case !ok:
 		n = t.add(v)
 	}
-	if len(t.seen) < maxVerdicts {
-		t.seen[quick] = n
+	if len(t.seen) >= maxSeen {
+		clear(t.seen)
 	}
+	t.seen[quick] = n
 	return n, true
 }
 
@@ -86,7 +97,10 @@ func (t *Verdicts) add(v guest.Verdict) uint32 {
 	n := uint32(len(list))
 	list = append(list, v)
 	t.list.Store(&list)
-	t.ids[verdictKey(v)] = n
+	key := verdictKey(v)
+	if t.ids[key] = n; t.Grew != nil {
+		t.Grew(verdictBytes + 2*len(key))
+	}
 	return n
 }
 

@@ -3,7 +3,6 @@
 package data
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -344,11 +343,3 @@ func trimRaw(obj any, fields Fields) any {
 	u.Object = fields.trim(u.Object)
 	return u
 }
-
-// compare orders objects by namespace and name.
-func compare(a, b metav1.Object) int {
-	return cmp.Or(strings.Compare(a.GetNamespace(), b.GetNamespace()), strings.Compare(a.GetName(), b.GetName()))
-}
-
-// Sort orders objects by namespace and name.
-func Sort(list []metav1.Object) { slices.SortFunc(list, compare) }

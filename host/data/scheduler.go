@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	resourceapi "k8s.io/api/resource/v1"
 	schedulingv1 "k8s.io/api/scheduling/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/client-go/informers"
@@ -36,6 +37,12 @@ var sharedInformers = map[string]*sharedInformer{
 	}},
 	"storage.k8s.io/v1/storageclasses": {reflect.TypeFor[*storagev1.StorageClass](), func(f informers.SharedInformerFactory) cache.SharedIndexInformer {
 		return f.Storage().V1().StorageClasses().Informer()
+	}},
+	"storage.k8s.io/v1/csinodes": {reflect.TypeFor[*storagev1.CSINode](), func(f informers.SharedInformerFactory) cache.SharedIndexInformer {
+		return f.Storage().V1().CSINodes().Informer()
+	}},
+	"resource.k8s.io/v1/resourceclaims": {reflect.TypeFor[*resourceapi.ResourceClaim](), func(f informers.SharedInformerFactory) cache.SharedIndexInformer {
+		return f.Resource().V1().ResourceClaims().Informer()
 	}},
 	"policy/v1/poddisruptionbudgets": {reflect.TypeFor[*policyv1.PodDisruptionBudget](), func(f informers.SharedInformerFactory) cache.SharedIndexInformer {
 		return f.Policy().V1().PodDisruptionBudgets().Informer()

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -41,8 +40,8 @@ type set struct {
 	mu       sync.RWMutex // guards what follows
 	closed   bool
 	objects  map[types.NamespacedName]*Object
-	sorted   []*Object // by namespace, then name
-	lent     bool      // a list that somebody has is a part of sorted
+	sorted   Sorted
+	lent     bool // a list that somebody has is a part of sorted
 	watchers map[*Lease]Change
 	err      string // of the last list or watch, said in the log
 	lost     string // why it can't be watched any more, though it was; "" if it can
@@ -63,18 +62,7 @@ func (s *set) list(namespace string) []*Object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lent = true
-	if namespace == "" {
-		return s.sorted
-	}
-	from, _ := slices.BinarySearchFunc(s.sorted, namespace, func(o *Object, n string) int { return strings.Compare(o.meta.GetNamespace(), n) })
-	all := s.sorted[from:]
-	to, _ := slices.BinarySearchFunc(all, namespace, func(o *Object, n string) int {
-		if o.meta.GetNamespace() == n {
-			return -1
-		}
-		return 1
-	})
-	return all[:to]
+	return s.sorted.In(namespace)
 }
 
 // put takes an object as it is now, nil if it is gone, and tells the watchers
@@ -112,7 +100,7 @@ func (s *set) put(obj any, gone bool) {
 	if s.lent {
 		s.sorted, s.lent = slices.Clone(s.sorted), false
 	}
-	i, _ := slices.BinarySearchFunc(s.sorted, cmp.Or(o, old), func(a, b *Object) int { return compare(a.meta, b.meta) })
+	i := s.sorted.placeOf(cmp.Or(o, old))
 	switch {
 	case old == nil:
 		s.sorted = slices.Insert(s.sorted, i, o)

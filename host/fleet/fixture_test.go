@@ -62,7 +62,7 @@ func (m *Manager) peek() *policies {
 // testVersion is a version without an instance.
 func testVersion(t testing.TB, name, spec string, points ...abi.Point) *run.Version {
 	t.Helper()
-	x := run.Loaded{Key: "configmap/ns/" + name, Policy: hosttest.Policy(t, name, spec), Module: &module.Module{}, Desc: &abi.Description{}, Instances: 1, Log: func(uint32, string) {}, Close: func() {}}
+	x := run.Loaded{Key: "configmap/ns/" + name, Policy: hosttest.Policy(t, name, spec), Module: &module.Module{}, Desc: &abi.Description{}, Instances: 1, Log: func(string, uint32, string) {}, Close: func() {}}
 	for _, p := range points {
 		x.Desc.Points = append(x.Desc.Points, p.String())
 	}

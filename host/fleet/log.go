@@ -29,13 +29,13 @@ func (m *Manager) LogFault(v *run.Version, f *guest.Fault, pod *v1.Pod) {
 }
 
 // saysTo writes what a guest says to the scheduler's log.
-func (m *Manager) saysTo(policy string) func(level uint32, line string) {
+func (m *Manager) saysTo(policy string) func(namespace string, level uint32, line string) {
 	logger := m.Logger.WithValues("policy", policy)
-	return func(level uint32, line string) {
+	return func(namespace string, level uint32, line string) {
 		if level > abi.LogInfo && !logger.V(4).Enabled() {
 			return
 		}
-		ok, dropped := m.guestLog.Take(policy)
+		ok, dropped := m.guestLog.TakeFor(policy, namespace)
 		if !ok {
 			return
 		}

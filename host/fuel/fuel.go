@@ -36,7 +36,7 @@ const (
 	Given      = 10000 // a pod of the group that a call is about, or where it would go
 	GivenLabel = 900   // of it
 	GivenByte  = 4     // of that
-	Missing    = 6000  // of a node that isn't there
+	Missing    = 6000  // of an object that isn't there
 	Refusal    = 50000 // of a read, which the log says
 	Reason     = 1500  // of a verdict
 	Name       = 400   // of a node that pre_filter lists
@@ -44,6 +44,7 @@ const (
 	Payload    = 25    // a byte of an answer's payload
 	Intent     = 8000  // what is asked for in it
 	Change     = 2000  // a label or annotation that this changes
+	Victim     = 2500  // a pod that is named to be evicted, or left out of a dry run
 )
 
 // Prices of a value record that is written for a guest.
@@ -58,7 +59,6 @@ const (
 // Prices of looking for what is read.
 const (
 	Look         = 1000  // an object
-	Skip         = 150   // one of another namespace than is asked for
 	Compare      = 1000  // a requirement of a selector with its labels
 	Selector     = 15000 // a requirement that is parsed
 	SelectorByte = 400   // of it

@@ -333,7 +333,7 @@ func (in *Instance) readPayload(c *Call, out *Result, ptr, n uint32) error {
 	if err := out.reply(c); err != nil {
 		return in.bad(c, "payload", err)
 	}
-	return in.pay(c.Point, int64(len(out.Intents))*fuel.Intent+int64(out.changes())*fuel.Change)
+	return in.pay(c.Point, out.price())
 }
 
 func (in *Instance) readList(out *Result, ptr, n uint32) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/fuel"
 )
 
 // Intent is something that a guest asks the host to do, checked against the
@@ -46,14 +47,24 @@ func (out *Result) reply(c *Call) error {
 	return nil
 }
 
-// changes counts the labels and annotations that intents change.
-func (out *Result) changes() (n int) {
+// price is the fuel for what the host does with a checked payload.
+func (out *Result) price() int64 {
+	length := func(v abi.Value, key string) int64 {
+		list, _ := v.Get(key)
+		return int64(list.Len())
+	}
+	units := int64(len(out.Intents)) * fuel.Intent
 	for _, in := range out.Intents {
-		if in.Kind == abi.IntentPatch || in.Kind == abi.IntentBind {
-			labels, _ := in.Value.Get("labels")
-			annotations, _ := in.Value.Get("annotations")
-			n += labels.Len() + annotations.Len()
+		switch in.Kind {
+		case abi.IntentPatch, abi.IntentBind:
+			units += (length(in.Value, "labels") + length(in.Value, "annotations")) * fuel.Change
+		case abi.IntentEvict, abi.IntentReclaim:
+			units += length(in.Value, "pods") * fuel.Victim
 		}
 	}
-	return n
+	questions, _ := out.Reply.Get("dry_run")
+	for i := range questions.Len() {
+		units += max(length(questions.At(i), "remove"), 1) * fuel.Victim // a pod group's are pods themselves
+	}
+	return units
 }

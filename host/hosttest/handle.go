@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"testing"
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
 	clientset "k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -127,4 +129,19 @@ func (c CSINodes) Get(name string) (*storagev1.CSINode, error) {
 		}
 	}
 	return nil, fmt.Errorf("none")
+}
+
+// Watch sets a Factory that has the claims and CSI nodes of the managers, as a scheduler's has.
+func (h *Handle) Watch(tb testing.TB) {
+	var objects []runtime.Object
+	for _, c := range h.DRA.(Claims).All {
+		objects = append(objects, c)
+	}
+	for _, n := range h.CSI.(CSINodes) {
+		objects = append(objects, n)
+	}
+	h.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(objects...), 0)
+	h.Factory.Resource().V1().ResourceClaims().Informer()
+	h.Factory.Storage().V1().CSINodes().Informer()
+	h.Factory.Start(tb.Context().Done())
 }

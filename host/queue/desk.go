@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
@@ -24,6 +25,8 @@ type Desk struct {
 	Retries    Retries
 	Hearings   hearings
 	Questions  questions
+	asking     locked.Value[pace.Budget] // seconds of calls under the queue's lock
+	backlog    backlog
 	Waker      *waker
 	Early      pace.Rates // pods tried again before their back-off is over
 }

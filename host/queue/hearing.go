@@ -4,7 +4,6 @@ package queue
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -44,7 +44,7 @@ const (
 type hearing struct {
 	list []*happening
 	pods []*audience // of each event
-	many int         // pods of all
+	many int         // pods of all but the last
 	all  bool        // about each pod that the policy turned down
 	full bool        // more happened than is in the list
 }
@@ -61,7 +61,11 @@ type sender struct{ policy, namespace string }
 type hearings struct {
 	ask func(v *run.Version, pod *v1.Pod, x *happening) help
 
-	mu     sync.Mutex
+	docket locked.Value[docket]
+}
+
+// docket is what the hearings have.
+type docket struct {
 	by     map[sender]*hearing
 	shares map[string]*pace.Shares // of the time that a policy takes
 	event  event                   // that came last, once for each pod
@@ -73,7 +77,12 @@ type event struct {
 	at        time.Time
 	moved     int // pods at once
 	listeners []listener
+	last      int // that was looked for: mostly the next one follows
 	audience  *audience
+
+	// Who turned down the last pod that stayed where it was. For the next one it is mostly the same.
+	by    []*run.Entry
+	noted bool // in the audience
 }
 
 // listener is what the event is to a policy: the same for each of thousands of pods.
@@ -85,8 +94,11 @@ type listener struct {
 
 // listener finds a policy among the listeners.
 func (x *event) listener(e *run.Entry, interests func(*run.Version) bool) *listener {
-	for i := range x.listeners {
-		if l := &x.listeners[i]; l.entry == e {
+	for range x.listeners {
+		if x.last++; x.last >= len(x.listeners) {
+			x.last = 0
+		}
+		if l := &x.listeners[x.last]; l.entry == e {
 			return l
 		}
 	}
@@ -95,9 +107,9 @@ func (x *event) listener(e *run.Entry, interests func(*run.Version) bool) *liste
 }
 
 // Forget drops what is known of a policy that is gone.
-func (x *hearings) Forget(policy string) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (h *hearings) Forget(policy string) {
+	x := h.docket.Lock()
+	defer h.docket.Unlock()
 	delete(x.shares, policy)
 }
 
@@ -106,58 +118,65 @@ func (x *hearings) Forget(policy string) {
 // asked. It is called under the queue's lock, once a pod, and takes the same time for any
 // object.
 func (d *Desk) Hear(by []*run.Entry, pod *v1.Pod, name string, before, after any, interests func(*run.Version) bool) (moves bool) {
-	x := &d.Hearings
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	x := d.Hearings.docket.Lock()
+	defer d.Hearings.docket.Unlock()
 	if e := &x.event; e.event != name || e.before != before || e.after != after {
 		*e = event{happening: happening{event: name, before: before, after: after}, at: d.world.Clock(), listeners: e.listeners[:0], audience: &audience{}}
 	}
-	for _, e := range by {
-		if l := x.event.listener(e, interests); l.interested && (!e.Version.Points[abi.QueueingHint] || e.Version.OutFor(pod, x.event.at)) {
-			moves = true
-			break
+	if e := &x.event; !slices.Equal(by, e.by) {
+		if e.moves(by, pod, interests) {
+			return true
 		}
-	}
-	if moves && x.event.moved < MaxMoved {
-		x.event.moved++
-		return true
-	}
-	noted := false
-	for _, e := range by {
-		l := x.event.listener(e, interests)
-		if !l.interested {
-			continue
-		}
-		r := l.hearing
-		if r == nil {
-			r = d.summon(e.Name, name, before, after)
-			if l.hearing = r; !r.all {
-				r.pods = append(r.pods, x.event.audience)
+		e.by, e.noted = by, false
+		for _, entry := range by {
+			l := e.listener(entry, interests)
+			if l.interested && l.hearing == nil {
+				l.hearing = x.summon(d, entry.Name, name, before, after)
+				l.hearing.invite(e.audience)
 			}
+			e.noted = e.noted || l.interested && !l.hearing.all
 		}
-		if r.many++; r.many == maxHeard {
-			r.all, r.pods = true, nil
-		}
-		noted = noted || !r.all
 	}
-	if noted {
+	if x.event.noted {
 		x.event.audience.pods = append(x.event.audience.pods, pod) // a map would take five times as long
 	}
 	return false
+}
+
+// moves says whether the event moves a pod at once, and counts it. The hearing moves those that it
+// could have moved.
+func (x *event) moves(by []*run.Entry, pod *v1.Pod, interests func(*run.Version) bool) bool {
+	for i := 0; i < len(by) && x.moved < MaxMoved; i++ {
+		if e := by[i]; x.listener(e, interests).interested && (!e.Version.Points[abi.QueueingHint] || e.Version.OutFor(pod, x.at)) {
+			x.moved++
+			return true
+		}
+	}
+	return false
+}
+
+// invite adds the pods to which the next event will come.
+func (r *hearing) invite(a *audience) {
+	if n := len(r.pods); n > 0 {
+		r.many += len(r.pods[n-1].pods)
+	}
+	if r.pods = append(r.pods, a); r.all || r.many >= maxHeard {
+		r.all, r.pods = true, nil
+	}
 }
 
 // ResourceChanged tells of an object of a resource that a policy declared: what
 // it was and what it is, either of which may be nil. A policy that asks for the event
 // is asked which pods it helps; else all that it turned down are tried again.
 func (d *Desk) ResourceChanged(policyName string, before, after any) {
-	d.Hearings.mu.Lock()
-	defer d.Hearings.mu.Unlock()
-	d.summon(policyName, abi.EventResource, before, after).all = true
+	x := d.Hearings.docket.Lock()
+	defer d.Hearings.docket.Unlock()
+	x.summon(d, policyName, abi.EventResource, before, after).all = true
 }
 
-// summon is the hearing in which a policy hears of an event. The caller holds mu.
-func (d *Desk) summon(policy, event string, before, after any) *hearing {
-	x, of := &d.Hearings, sender{policy: policy}
+// summon is the hearing in which a policy hears of an event.
+func (x *docket) summon(d *Desk, policy, event string, before, after any) *hearing {
+	of := sender{policy: policy}
 	for _, obj := range []any{before, after} {
 		if m := metaOf(obj); m != nil {
 			of.namespace = m.GetNamespace()
@@ -214,9 +233,9 @@ func (d *Desk) holdHearing(of sender) {
 
 // next takes what a policy has to hear. Without it there is nothing, or wait says when there
 // is time for it.
-func (x *hearings) next(of sender) (r *hearing, wait time.Duration) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (h *hearings) next(of sender) (r *hearing, wait time.Duration) {
+	x := h.docket.Lock()
+	defer h.docket.Unlock()
 	if r = x.by[of]; len(r.list) == 0 {
 		delete(x.by, of)
 		return nil, 0
@@ -233,14 +252,14 @@ func (x *hearings) next(of sender) (r *hearing, wait time.Duration) {
 		return nil, wait
 	}
 	x.by[of] = &hearing{}
-	x.event.listeners, x.event.audience = x.event.listeners[:0], &audience{} // from now on for the next one
+	x.event.listeners, x.event.audience, x.event.by = x.event.listeners[:0], &audience{}, nil // from now on for the next one
 	return r, 0
 }
 
 // took notes how long a hearing took.
-func (x *hearings) took(of sender, d time.Duration) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (h *hearings) took(of sender, d time.Duration) {
+	x := h.docket.Lock()
+	defer h.docket.Unlock()
 	if s := x.shares[of.policy]; s != nil { // the policy isn't gone
 		s.Took(of.namespace, d)
 	}
@@ -307,7 +326,7 @@ func (d *Desk) helps(v *run.Version, pod *v1.Pod, x *happening) help {
 	}
 	arg, err := x.encode()
 	if err != nil {
-		v.Log(abi.LogError, "event "+x.event+": "+err.Error())
+		v.Log(pod.Namespace, abi.LogError, "event "+x.event+": "+err.Error())
 		return mayHelp
 	}
 	says := helps

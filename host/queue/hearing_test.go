@@ -110,8 +110,10 @@ func TestHearing(t *testing.T) {
 				if diff := cmp.Diff(c.want, w.calls); diff != "" {
 					t.Errorf("-want +got\n%s", diff)
 				}
-				if len(h.desk.Hearings.by) != 0 {
-					t.Errorf("want what is done forgotten, got %v", h.desk.Hearings.by)
+				docket := h.desk.Hearings.docket.Lock()
+				defer h.desk.Hearings.docket.Unlock()
+				if len(docket.by) != 0 {
+					t.Errorf("want what is done forgotten, got %v", docket.by)
 				}
 			})
 		})

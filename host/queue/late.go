@@ -13,6 +13,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // The queue asks policies under its lock, and nobody schedules meanwhile. A policy
@@ -56,49 +57,6 @@ type Question struct {
 	void  bool        // nobody waits for the answer any more
 	reply *lateAnswer // nil if there is none yet
 	other *Question   // about the same pod
-	next  *Question   // to the same version
-}
-
-// line is the questions to a version that somebody answers, one of each namespace in turn.
-type line struct {
-	turns      []*namespaceLine // of those that have questions
-	namespaces map[string]*namespaceLine
-}
-
-type namespaceLine struct {
-	name        string
-	first, last *Question
-}
-
-func (l *line) put(q *Question) {
-	name := ""
-	if q.pod != nil {
-		name = q.pod.Namespace
-	}
-	n := l.namespaces[name]
-	if n == nil {
-		n = &namespaceLine{name: name, first: q, last: q}
-		l.namespaces[name] = n
-		l.turns = append(l.turns, n)
-		return
-	}
-	n.last.next, n.last = q, q
-}
-
-// take takes the question whose turn it is, nil if there is none.
-func (l *line) take() *Question {
-	if len(l.turns) == 0 {
-		return nil
-	}
-	n := l.turns[0]
-	l.turns = l.turns[1:]
-	q := n.first
-	if n.first, q.next = q.next, nil; n.first == nil {
-		delete(l.namespaces, n.name)
-	} else {
-		l.turns = append(l.turns, n)
-	}
-	return q
 }
 
 // lateAnswer is an answer that came late.
@@ -118,13 +76,8 @@ type questions struct {
 // book has the questions by pod and by version.
 type book struct {
 	pods map[types.UID]*Question
-	open map[*run.Version]*line // as long as somebody answers
-	free *Question              // to be used again: fresh memory may take longer than all else
-	kept int                    // of them
+	open map[*run.Version]*line[*Question] // as long as somebody answers
 }
-
-// maxFree is how many questions are kept to be used again.
-const maxFree = 1 << 13
 
 // AskQueued asks a version for the queue, whose lock is held. It is false if the
 // answer comes late, as it does for all who come while others wait for theirs.
@@ -134,13 +87,28 @@ func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool
 	case isKnown:
 		return a, true
 	case notAsked:
-		if f, asked := v.AtOnce(d.cycles.Active.Load().Asides, p, pod, func(r *guest.Result) { a.take(p, r) }); asked {
+		if f, asked := d.AtOnce(v, p, pod, func(r *guest.Result) { a.take(p, r) }); asked {
 			a.Fault = f
 			return a, true
 		}
 		d.AskLate(Question{V: v, point: p, pod: pod})
 	}
 	return Answer{}, false
+}
+
+// AtOnce asks a version under the queue's lock, unless it or all policies together have used up
+// their time. A call may take longer than was left, which then happens to one policy only.
+func (d *Desk) AtOnce(v *run.Version, p abi.Point, pod *v1.Pod, use func(r *guest.Result)) (*guest.Fault, bool) {
+	all := d.asking.Lock()
+	defer d.asking.Unlock()
+	begun, most := time.Now(), run.LockBurst.Seconds()
+	if all.Spent(begun, most, run.LockShare) {
+		return nil, false
+	}
+	f, asked := v.AtOnce(d.cycles.Active.Load().Asides, p, pod, use)
+	all.UsedAt = time.Now()
+	all.Used = min(all.Used+all.UsedAt.Sub(begun).Seconds(), 2*most)
+	return f, asked
 }
 
 // AskLate has a question answered soon, by a version that is retained.
@@ -243,12 +211,12 @@ func (x *questions) add(q Question) (busy bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.book.open == nil {
-		x.book.open, x.book.pods = map[*run.Version]*line{}, map[types.UID]*Question{}
+		x.book.open, x.book.pods = map[*run.Version]*line[*Question]{}, map[types.UID]*Question{}
 	}
 	open := x.book.open[q.V]
 	busy = open != nil
 	if !busy {
-		open = &line{namespaces: map[string]*namespaceLine{}}
+		open = &line[*Question]{}
 		x.book.open[q.V] = open
 	}
 	if q.pod != nil || !busy {
@@ -259,15 +227,9 @@ func (x *questions) add(q Question) (busy bool) {
 
 // put adds a question to the open ones of its version, in place of an earlier one about
 // the same pod.
-func (b *book) put(open *line, asked Question) {
-	q := b.free
-	if q != nil {
-		b.free, b.kept = q.next, b.kept-1
-	} else {
-		q = new(Question)
-	}
-	*q = asked
-	open.put(q)
+func (b *book) put(open *line[*Question], asked Question) {
+	q := &asked
+	open.put(world.NamespaceOf(q.pod), q)
 	if q.pod == nil {
 		return
 	}
@@ -297,20 +259,7 @@ func (b *book) drop(q *Question) {
 	default:
 		delete(b.pods, q.pod.UID)
 	}
-	b.end(q)
-}
-
-// end has a question used again that nobody looks for any more. While it is open that
-// must wait for whoever answers.
-func (b *book) end(q *Question) {
-	if q.reply == nil && !q.void {
-		q.void = true
-		return
-	}
-	*q = Question{}
-	if b.kept < maxFree {
-		q.next, b.free, b.kept = b.free, q, b.kept+1
-	}
+	q.void = true
 }
 
 // next takes the next questions to a version that somebody waits for, at most n. If there
@@ -320,13 +269,11 @@ func (x *questions) next(v *run.Version, n int) (list []*Question) {
 	defer x.mu.Unlock()
 	open := x.book.open[v]
 	for open != nil && len(list) < n {
-		q := open.take()
-		if q == nil {
+		q, ok := open.take()
+		if !ok {
 			break
 		}
-		if q.void {
-			x.book.end(q)
-		} else {
+		if !q.void {
 			list = append(list, q)
 		}
 	}
@@ -346,13 +293,10 @@ func (x *questions) answer(list []*Question, replies []*lateAnswer) []*v1.Pod {
 	for i, r := range replies {
 		q := list[i]
 		if q.void || q.pod == nil {
-			q.void = true
-			x.book.end(q)
 			continue
 		}
 		pods = append(pods, q.pod)
 		if q.reply = r; r == nil {
-			q.void = true
 			x.book.drop(q)
 		}
 	}
@@ -363,10 +307,8 @@ func (x *questions) answer(list []*Question, replies []*lateAnswer) []*v1.Pod {
 func (x *questions) Forget(uid types.UID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for q := x.book.pods[uid]; q != nil; {
-		next := q.other
-		x.book.end(q)
-		q = next
+	for q := x.book.pods[uid]; q != nil; q = q.other {
+		q.void = true
 	}
 	delete(x.book.pods, uid)
 }
@@ -400,6 +342,8 @@ func (d *Desk) TryAgain(policyName string, pods []*v1.Pod) {
 // queue in between.
 func (d *Desk) activateInTurns(pods []*v1.Pod) {
 	for turn := range slices.Chunk(pods, lateBatch) {
+		d.backlog.letIn(turn, 1)
 		d.Activate(turn)
+		d.backlog.letIn(turn, -1)
 	}
 }

@@ -23,10 +23,8 @@ func TestQuestions(t *testing.T) {
 	now := time.Now()
 	passes := Answer{Said: guest.Verdict{Code: abi.Success}}
 	open := func(x *questions) (n int) {
-		for _, turn := range x.book.open[v].turns {
-			for q := turn.first; q != nil; q = q.next {
-				n++
-			}
+		for _, own := range x.book.open[v].waiting {
+			n += len(own)
 		}
 		return n
 	}
@@ -137,13 +135,7 @@ func TestQuestionsOfAPod(t *testing.T) {
 	for uid := range x.book.pods {
 		x.Forget(uid)
 	}
-	n := 0
-	for q := x.book.free; q != nil; q = q.next {
-		if n++; *q != (Question{next: q.next}) {
-			t.Fatalf("want free questions empty, got %v", q)
-		}
-	}
-	if want := 6 + lateBatch; n != want || x.book.kept != n {
-		t.Errorf("want all %d questions to be used again, got %d and %d", want, n, x.book.kept)
+	if len(x.book.pods) != 0 {
+		t.Errorf("want all pods forgotten, got %d", len(x.book.pods))
 	}
 }

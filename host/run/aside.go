@@ -104,7 +104,7 @@ func (s *asideSession) live(namespace string) error {
 	s.strings = newStrings(int64(v.Policy.Limits.Memory))
 	s.encoder = view.NewEncoder(s.strings, v.Desc.Reads)
 	inst, err := v.startInstance(context.Background(), guest.Options{
-		Strings: s.strings, Budgets: guest.Budgets{Call: AsideFuel}, Log: v.Log, Dropped: v.dropped, Read: s.reading.Read,
+		Strings: s.strings, Budgets: guest.Budgets{Call: AsideFuel}, Log: v.logFor(&s.Restarts.served), Dropped: v.dropped, Read: s.reading.Read,
 	})
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (s *asideSession) tidy(namespace string) error {
 	}
 	s.calls = 0
 	if err := s.Inst.GC(); err != nil {
-		s.v.Log(abi.LogError, "gc: "+err.Error())
+		s.v.Log("", abi.LogError, "gc: "+err.Error())
 		return s.live(namespace)
 	}
 	return nil
@@ -251,7 +251,7 @@ func (v *Version) answered(p abi.Point, pod *v1.Pod, err error) *guest.Fault {
 	}
 	f.Point = p
 	if guest.IsUnfit(f) {
-		v.hidden(f.Err.Error())
+		v.hidden(pod, f.Err.Error())
 		return f
 	}
 	metrics.Faults.WithLabelValues(v.Name, metrics.ExtensionPoint(p), string(f.Cause)).Inc()

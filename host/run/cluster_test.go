@@ -132,7 +132,7 @@ func (nobody) QuarantineFor(*Version, string, time.Duration)   {}
 // before it is asked.
 func testVersion(t testing.TB, name, spec string, points ...abi.Point) *Version {
 	t.Helper()
-	x := Loaded{Policy: hosttest.Policy(t, name, spec), Module: &module.Module{}, Desc: &abi.Description{}, Instances: 1, Log: func(uint32, string) {}, Close: func() {}}
+	x := Loaded{Policy: hosttest.Policy(t, name, spec), Module: &module.Module{}, Desc: &abi.Description{}, Instances: 1, Log: func(string, uint32, string) {}, Close: func() {}}
 	for _, p := range points {
 		x.Desc.Points = append(x.Desc.Points, p.String())
 	}
@@ -220,7 +220,7 @@ func (x *cluster) load(name, fields string) {
 		v = NewVersion(&x.host.world, nobody{}, Loaded{
 			Key: name, Policy: p, Module: x.guest.module, Desc: x.guest.desc, Config: config, Stamp: uint64(len(x.versions) + 1),
 			Memo: x.settings.memo << 20, Instances: max(x.settings.most, 1),
-			Log: func(uint32, string) {}, Close: func() { x.host.awake.Remove(v) },
+			Log: func(string, uint32, string) {}, Close: func() { x.host.awake.Remove(v) },
 		})
 		return v.First(context.Background())
 	})

@@ -228,7 +228,7 @@ func pin(set *ActiveSet, profile string, pod *v1.Pod, now time.Time) (policies [
 		cp := &CyclePolicy{Entry: e, chunk: 1}
 		cp.Version, cp.Blocked = e.AvailableTo(pod.Namespace, now)
 		if unfit != nil && cp.Version != nil {
-			cp.Version.hidden(unfit.Error())
+			cp.Version.hidden(pod, unfit.Error())
 			if e.Policy.FailurePolicy == policy.Ignore {
 				without = append(without, LeftOut{e.Name, unfit.Error()})
 				continue

@@ -270,7 +270,7 @@ const unseenReason = "the node's data exceeds the policy's limit of 1 MiB"
 // unseen is the verdict for a node whose view misleads: it has many times the pods that
 // it may run. An error would end the attempt of every pod.
 func (cp *CyclePolicy) unseen(ni fwk.NodeInfo) guest.Verdict {
-	cp.Version.hidden("node " + ni.Node().Name)
+	cp.Version.hidden(nil, "node " + ni.Node().Name)
 	if cp.forgives(abi.Filter, func() string { return abi.Filter.String() + ": " + unseenReason }) {
 		return guest.Verdict{}
 	}

@@ -44,7 +44,7 @@ type rowStore struct {
 	bytes     int               // of rows
 	owners    map[string]int    // the same by namespace
 	own       *answers.Table    // of the cycle
-	verdicts  *answers.Verdicts // of all of them
+	verdicts  *answers.Verdicts // of cycles without a row
 }
 
 func (m *memo) lock() *rowStore {
@@ -55,16 +55,18 @@ func (m *memo) lock() *rowStore {
 // row is what is known about the pods of one record.
 type row struct {
 	answers.Table
-	memo  *memo
-	key   string
-	owner string        // the namespace whose pod came first
-	place *list.Element // nil: dropped
-	self  weak.Pointer[row]
-	bytes int
+	verdicts *answers.Verdicts // its own: a reason may quote the pod, and so a tenant makes up any number
+	said     int               // bytes of them
+	memo     *memo
+	key      string
+	owner    string        // the namespace whose pod came first
+	place    *list.Element // nil: dropped
+	self     weak.Pointer[row]
+	bytes    int
 }
 
 // rowBytes is what a row takes beside its key and its pages.
-const rowBytes = 256
+const rowBytes = 1024
 
 // opened are the answers of a policy in one cycle.
 type opened struct {
@@ -90,14 +92,15 @@ func (m *memo) open(c *world.Scene, x *views) opened {
 		k.own = answers.New(slots + slots/8)
 	}
 	if k.verdicts == nil || k.verdicts.Crowded() {
-		k.clear()
 		k.verdicts = answers.NewVerdicts()
 	}
 	o := opened{verdicts: k.verdicts, own: k.own}
 	if k.limit > 0 && k.off == "" && c.Group == 0 && c.Pod != nil {
 		shown := x.lock()
 		defer x.mu.Unlock()
-		o.row = k.find(c, shown, slots)
+		if o.row = k.find(c, shown, slots); o.row != nil {
+			o.verdicts = o.row.verdicts
+		}
 	}
 	return o
 }
@@ -113,7 +116,7 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
 		return nil // the first call will say so
 	}
 	r := k.rows[string(record)]
-	if r != nil && !r.Room(slots) {
+	if r != nil && (!r.Room(slots) || r.verdicts.Crowded()) {
 		k.drop(r)
 		r = nil
 	}
@@ -121,7 +124,7 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
 		k.used.MoveToFront(r.place)
 		return r
 	}
-	r = &row{Table: *answers.New(slots + slots/8), memo: k.memo, key: string(record), owner: c.Pod.Namespace}
+	r = &row{Table: *answers.New(slots + slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(record), owner: c.Pod.Namespace}
 	size := rowBytes + len(record) + r.Bytes()
 	if !k.makeRoom(size, nil) {
 		return nil
@@ -129,7 +132,7 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
 	r.self = weak.Make(r)
 	k.rows[r.key] = r
 	r.place = k.used.PushFront(r)
-	r.Take = r.takePage
+	r.Take, r.verdicts.Grew = r.takePage, r.grew
 	k.grow(r, size)
 	return r
 }
@@ -143,6 +146,20 @@ func (r *row) takePage() bool {
 	}
 	k.grow(r, answers.PageBytes)
 	return true
+}
+
+// grew counts more verdicts. A row that has no room for them is dropped.
+func (r *row) grew(bytes int) {
+	k := r.memo.lock()
+	defer r.memo.mu.Unlock()
+	switch {
+	case r.place == nil:
+	case r.said+bytes > k.limit/4 || !k.makeRoom(bytes, r):
+		k.drop(r)
+	default:
+		r.said += bytes
+		k.grow(r, bytes)
+	}
 }
 
 // makeRoom drops the rows that weren't used for longest, but not one: of the namespaces

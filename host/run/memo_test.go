@@ -15,7 +15,9 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/answers"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -164,7 +166,7 @@ func TestMemoBounded(t *testing.T) {
 		x.mustSchedule(hosttest.ClusterPod(fmt.Sprint("kind-", i), "p"), 1000, 1)
 		sum := 0
 		for _, r := range m.rows {
-			sum += rowBytes + len(r.key) + r.Bytes()
+			sum += rowBytes + len(r.key) + r.Bytes() + r.said
 		}
 		if m.bytes > m.limit || m.bytes != sum || len(m.rows) != m.used.Len() {
 			t.Fatalf("%d kinds: want at most %d bytes, and as many as are counted, %d, got %d", i+1, m.limit, sum, m.bytes)
@@ -183,7 +185,7 @@ func TestMemoBounded(t *testing.T) {
 	// One page fits: the rest is kept for the cycle only, and nothing is asked twice.
 	m.memo.lock()
 	m.clear()
-	m.limit = 4096
+	m.limit = 4600
 	m.memo.mu.Unlock()
 	x.mustSchedule(hosttest.ClusterPod("large", "p"), 1000, 1)
 	if m.bytes > m.limit || m.bytes < answers.PageBytes {
@@ -205,6 +207,25 @@ func TestMemoShares(t *testing.T) {
 	}
 	before := x.fuel()
 	if x.mustSchedule(hosttest.ClusterPod("steady", "p"), 1000, 1); x.fuel() != before {
+		t.Error("want the answers for another namespace known")
+	}
+}
+
+// Nor does a tenant for whose pods the policy has ever new reasons.
+func TestMemoReasonsOfOthers(t *testing.T) {
+	x := newCluster(t, settings{nodes: 100, wasm: purePools, memo: 1})
+	x.mustSchedule(hosttest.ClusterPod("steady", "p"), 100, 1)
+	pod := hosttest.ClusterPod("quoted", "p")
+	pod.Namespace = "tenant"
+	for i := range 5000 {
+		cs := x.host.cycles.Begin(framework.NewCycleState(), "berth", pod, x.nodes)
+		cs.Policies[0].known.verdicts.Number(guest.Verdict{Code: abi.Unschedulable, Reasons: []string{fmt.Sprintf("%500d", i)}}, "p")
+		if m := &x.versions[0].memo.kept; m.bytes > m.limit {
+			t.Fatalf("want at most %d bytes, got %d", m.limit, m.bytes)
+		}
+	}
+	before := x.fuel()
+	if x.mustSchedule(hosttest.ClusterPod("steady", "p"), 100, 1); x.fuel() != before {
 		t.Error("want the answers for another namespace known")
 	}
 }

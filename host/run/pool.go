@@ -39,6 +39,7 @@ type worker struct {
 	inst    *guest.Instance
 	strings *intern.Table
 	cycle   uint64 // whose pod it knows
+	served  string // that pod's namespace
 	chunk   int    // of the next call in this cycle
 	calls   int
 	result  guest.Result
@@ -69,7 +70,7 @@ func (p *pool) take(v *Version, c *world.Scene) *worker {
 	if w == nil || w.cycle == c.ID {
 		return w
 	}
-	w.cycle, w.chunk = c.ID, 1
+	w.cycle, w.served, w.chunk = c.ID, c.Pod.Namespace, 1
 	if w.calls++; w.calls%gcEvery == 0 && w.inst.GC() != nil || v.views.setPod(w.inst, c) != nil {
 		p.lose(w)
 		return nil
@@ -87,19 +88,20 @@ func (p *pool) start(v *Version) {
 	}
 	v.World.Closing.Go(func() {
 		defer v.Release()
-		strings := v.views.table()
-		inst, err := v.startInstance(context.Background(), guest.Options{Strings: strings, Log: v.Log})
+		w := &worker{strings: v.views.table()}
+		inst, err := v.startInstance(context.Background(), guest.Options{Strings: w.strings, Log: v.logFor(&w.served)})
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.starting = false
 		if err != nil {
 			p.size = 0 // it will not do better the next time
-			v.Log(abi.LogError, "another instance: "+err.Error())
+			v.Log("", abi.LogError, "another instance: "+err.Error())
 			return
 		}
 		metrics.Instances.WithLabelValues(v.Name).Inc()
 		p.made++
-		p.put(&worker{inst: inst, strings: strings})
+		w.inst = inst
+		p.put(w)
 	})
 }
 

@@ -119,7 +119,7 @@ func (ps *policyScores) put(pos int, score int64) {
 
 // unseen notes that a node can't be shown.
 func (ps *policyScores) unseen(pos int, ni fwk.NodeInfo) {
-	ps.cp.Version.hidden("node " + ni.Node().Name)
+	ps.cp.Version.hidden(nil, "node "+ni.Node().Name)
 	atomic.StoreUint32(&ps.have[ps.at(pos)], scoreUnseen)
 }
 

@@ -84,7 +84,7 @@ func (s *session) newInstance(ctx context.Context) error {
 	s.gen++
 	inst, err := s.startInstance(ctx, guest.Options{
 		Strings: table,
-		Log:     s.Log,
+		Log:     s.logFor(&s.restarts.served),
 		Dropped: s.dropped,
 		Read:    s.reading.Read,
 	})
@@ -176,7 +176,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	if s.cycles >= gcEvery || s.inst.MemoryBytes() > s.memory+gcGrowth {
 		s.cycles = 0
 		if err := s.inst.GC(); err != nil { // no pod is to blame, and a new instance has no garbage
-			s.Log(abi.LogError, "gc: "+err.Error())
+			s.Log("", abi.LogError, "gc: "+err.Error())
 			return s.live(namespace)
 		}
 		s.measure()

@@ -224,7 +224,7 @@ func (t *Talk) note(err error) *guest.Fault {
 	}
 	f.Point = t.point // what failed may be the alloc before the call
 	if guest.IsUnfit(f) {
-		t.hidden(f.Err.Error())
+		t.hidden(t.scene.About(), f.Err.Error())
 		return f
 	}
 	t.Cp.faults++

@@ -102,7 +102,7 @@ type Loaded struct {
 	Memo      int // bytes that answers may take which are kept over cycles, if the policy is pure
 	Instances int // how many there may be for the cycles of a pure policy
 
-	Log   func(level uint32, line string)
+	Log   func(namespace string, level uint32, line string)
 	Lost  func() // told that the module's code is gone
 	Close func() // told that nobody holds the version any more
 }
@@ -169,13 +169,18 @@ func (v *Version) startInstance(ctx context.Context, opts guest.Options) (*guest
 	return v.Module.Start(ctx, v.Policy, v.config, opts)
 }
 
+// logFor is the log of an instance, whose lines count for the namespace that it serves at the time.
+func (v *Version) logFor(namespace *string) func(level uint32, line string) {
+	return func(level uint32, line string) { v.Log(*namespace, level, line) }
+}
+
 // dropped counts a call whose output was cut.
 func (v *Version) dropped() { v.Over(metrics.LimitLog) }
 
-// hidden notes something that the policy can't be shown.
-func (v *Version) hidden(what string) {
+// hidden notes something that the policy can't be shown: of a pod, or with nil of a node.
+func (v *Version) hidden(pod *v1.Pod, what string) {
 	v.Over(metrics.LimitView)
-	v.Log(abi.LogWarning, "not shown to the policy: "+what)
+	v.Log(world.NamespaceOf(pod), abi.LogWarning, "not shown to the policy: "+what)
 }
 
 // noteGone remembers slots whose nodes are gone; the next cycle of the version

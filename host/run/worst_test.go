@@ -68,8 +68,9 @@ type arena struct {
 	keys    [][]string // by abi.Read
 	loop    func(units int64)
 	serial  int
-	memory  []byte // of one guest after the other
-	ready   func() // if set, is called before each call
+	last    types.UID // of the pods on n1
+	memory  []byte    // of one guest after the other
+	ready   func()    // if set, is called before each call
 }
 
 // eventless is a handle that has nominated pods, and forgets Events.
@@ -126,6 +127,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	for i := range objects {
 		pods = append(pods, hosttest.PodOn("n1", fmt.Sprint("ns-", i%10), fmt.Sprint("p-", i), map[string]string{"a": "b", "app": fmt.Sprint(i)}))
 	}
+	x.last = pods[len(pods)-1].UID
 	for i := range usualPods {
 		p := hosttest.PodOn("n2", "b", fmt.Sprint("usual-", i), nil)
 		p.UID = usualUID(i)
@@ -141,7 +143,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	v := testVersion(tb, "worst", "")
 	h, b, _ := testHost(entryOf(v))
 	lines := pace.Rates{PerSecond: 10, Burst: 100}
-	v.Log = func(_ uint32, line string) { // as the scheduler does
+	v.Log = func(_ string, _ uint32, line string) { // as the scheduler does
 		if ok, _ := lines.Take("worst"); ok {
 			klog.Logger{}.Info("Policy says", "line", line)
 		}
@@ -154,6 +156,7 @@ func newArena(tb testing.TB, objects int) *arena {
 		}
 		handle.nominated = append(handle.nominated, info)
 	}
+	handle.Watch(tb)
 	b.handle, h.world.Handle = handle, handle
 	v.Desc.Resources = []abi.Resource{{Name: "v1/pods"}, {Name: "v1/nodes"}, {Name: "resource.k8s.io/v1/resourceclaims"}, {Name: odds}}
 	v.Desc.Aggregates = []string{"namespace"}
@@ -216,7 +219,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	}
 	slices.Sort(x.keys[abi.ReadObject])
 	x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], odds+"\x00\x00none", "v1/pods\x00a\x00none", "resource.k8s.io/v1/resourceclaims\x00a\x00claim")
-	x.keys[abi.ReadObjects] = []string{"v1/pods\x00\x00", "v1/pods\x00ns-1\x00", "v1/pods\x00\x00app=1", odds + "\x00\x00", "v1/nodes\x00\x00", "none\x00\x00"}
+	x.keys[abi.ReadObjects] = []string{"v1/pods\x00\x00", "v1/pods\x00ns-1\x00", "v1/pods\x00\x00app=1", odds + "\x00\x00", "v1/nodes\x00\x00", "resource.k8s.io/v1/resourceclaims\x00\x00", "none\x00\x00"}
 	x.keys[abi.ReadState] = []string{"k", "none"}
 	x.keys[abi.ReadDataSet] = []string{"few\x00", "many\x00", "many\x00node-1", "few\x00none", "none"}
 	x.keys[abi.ReadAggregate] = []string{"namespace\x00a", "none"}
@@ -356,7 +359,7 @@ func (x *arena) cost(d deed, most uint64) (took time.Duration, spent uint64, fai
 
 // findPods is what a point does with an answer that names pods.
 func (x *arena) findPods(r *guest.Result) error {
-	nodes := x.cycle.World.Handle.SnapshotSharedLister().NodeInfos()
+	pods := world.PodFinder{Nodes: x.cycle.World.Handle.SnapshotSharedLister().NodeInfos()}
 	var lists []abi.Value
 	for _, in := range r.Intents {
 		if in.Kind == abi.IntentEvict || in.Kind == abi.IntentReclaim {
@@ -371,7 +374,7 @@ func (x *arena) findPods(r *guest.Result) error {
 	}
 	for _, list := range lists {
 		for i := range list.Len() {
-			if _, err := world.FindPod(nodes, list.At(i)); err != nil {
+			if _, err := pods.Find(list.At(i)); err != nil {
 				return err
 			}
 		}
@@ -533,6 +536,9 @@ func (x *arena) payload(d deed, kind string) []byte {
 				pods := make([]any, size/n/60)
 				for j := range pods {
 					pods[j] = map[string]any{"node": "n2", "uid": string(usualUID(usualPods - 1 - j%(d.Key+1)))}
+					if d.Key%3 == 0 { // on a node with many more
+						pods[j] = map[string]any{"node": "n1", "uid": string(x.last)}
+					}
 				}
 				m["pods"] = pods
 				if kind == "dry_run" {

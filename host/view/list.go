@@ -15,17 +15,19 @@ import (
 // make them, so each namespace has an equal part of the room and of the purse, and what
 // some leave over is for the others. Of a namespace with more some objects are left out,
 // and an entry stands for them that has only metadata.namespace, and incomplete, which is
-// true. Objects of one namespace, or of none, have equal parts themselves; the entry of
-// one that is left out has its name, too.
+// true. Where one namespace was asked for, or objects have none, they have equal parts
+// themselves; the entry of one that is left out has its name, too.
 //
 // If that concerns more than a quarter of very many parts, nobody in particular is the cause,
 // and the list as a whole is too large.
 type List struct {
-	Len     int
-	Meta    func(i int) metav1.Object
-	Object  func(i int) Object
-	Matches func(o metav1.Object) bool // nil: all do
-	Look    int64                      // the price of Matches
+	Len int
+	// AllNamespaces were asked for, though only one may have objects.
+	AllNamespaces bool
+	Meta          func(i int) metav1.Object
+	Object        func(i int) Object
+	Matches       func(o metav1.Object) bool // nil: all do
+	Look          int64                      // the price of Matches
 
 	Incomplete int // parts, once it is written
 }
@@ -41,7 +43,8 @@ const fewParts = 16
 
 // part is the objects of a namespace, or one object.
 type part struct {
-	next, end int // those that aren't written yet
+	next, end int  // those that aren't written yet
+	chosen    bool // they are known to match
 	cells     [][abi.CellSize]byte
 }
 
@@ -59,17 +62,21 @@ func (l *List) until(from int) int {
 
 // objects writes a List as the record's root.
 func (w *Writer) objects(l *List) error {
-	single := l.Len > 0 && l.namespace(0) == l.namespace(l.Len-1)
+	single := l.Len > 0 && l.namespace(0) == l.namespace(l.Len-1) && (!l.AllNamespaces || l.namespace(0) == "")
+	chooses := single && l.Matches != nil // what doesn't match needs no part
 	var parts []*part
 	for next := 0; next < l.Len; {
-		if err := w.pay(fuel.Look); err != nil {
+		if err := w.pay(max(fuel.Look, l.Look)); err != nil {
 			return err
 		}
-		p := &part{next: next, end: next + 1}
+		p := &part{next: next, end: next + 1, chosen: chooses}
 		if !single {
 			p.end = l.until(next)
 		}
-		parts, next = append(parts, p), p.end
+		if !chooses || l.Matches(l.Meta(next)) {
+			parts = append(parts, p)
+		}
+		next = p.end
 	}
 	few := max((len(parts)+3)/4, min(len(parts), fewParts))
 	open := w.share(l, parts, int64(few)*markUnits)
@@ -132,7 +139,7 @@ func (w *Writer) share(l *List, open []*part, keep int64) []*part {
 func (w *Writer) fill(l *List, p *part, room int) (cells int) {
 	for end := w.w.Len() + room; p.next < p.end; p.next++ {
 		m := l.Meta(p.next)
-		if l.Matches != nil {
+		if l.Matches != nil && !p.chosen {
 			if w.pay(l.Look) != nil {
 				return cells
 			}

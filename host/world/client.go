@@ -19,13 +19,13 @@ type Client struct {
 	Name   string
 	Policy *policy.Policy // that it came with
 	Desc   *abi.Description
-	Log    func(level uint32, line string)
-	Rules  atomic.Pointer[policy.Policy] // the newest policy.yaml; nil is policy
+	Log    func(namespace string, level uint32, line string) // for the sake of a namespace's pod; "" for none
+	Rules  atomic.Pointer[policy.Policy]                     // the newest policy.yaml; nil is policy
 
 	Counts   []abi.PodCount
 	own      map[string]*ownResource // declared resources that the scheduler has itself
 	queries  queries                 // for lists of them
-	Lease    *data.Lease             // the other declared resources; nil without any
+	Lease    *data.Lease             // the declared resources that are watched; nil without any
 	DataSets map[string]*data.Feed   // by name
 }
 
@@ -36,6 +36,10 @@ func (c *Client) Over(limit string) { metrics.Limits.WithLabelValues(c.Name, lim
 func (c *Client) LetGo() {
 	if c.Lease != nil {
 		c.Lease.Release()
+	}
+	for _, o := range c.own {
+		*o.catalogue.Lock() = catalogue{}
+		o.catalogue.Unlock()
 	}
 	for _, d := range c.DataSets {
 		d.Release()

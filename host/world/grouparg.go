@@ -175,7 +175,7 @@ func readGroup(r *Reading) readAnswer {
 	}
 	spec, err := specOf(pg)
 	if err != nil {
-		r.Client.Log(abi.LogError, "read group: "+err.Error())
+		r.log(abi.LogError, "read group: "+err.Error())
 		return absent
 	}
 	unscheduled := sets.New[types.UID]()

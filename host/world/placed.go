@@ -17,20 +17,48 @@ type PlacedPod struct {
 	Node fwk.NodeInfo
 }
 
-// FindPod finds the pod that a map of node and uid means.
-func FindPod(nodes fwk.NodeInfoLister, v abi.Value) (PlacedPod, error) {
+// PodFinder finds the pods that one answer names.
+type PodFinder struct {
+	Nodes   fwk.NodeInfoLister
+	crowded map[fwk.NodeInfo]map[types.UID]fwk.PodInfo
+}
+
+// usualPods is the most pods of a node that are gone through for each one that is named, which
+// fuel.Victim pays for.
+const usualPods = 128
+
+// Find finds the pod that a map of node and uid means.
+func (f *PodFinder) Find(v abi.Value) (PlacedPod, error) {
 	err := abi.CheckKeys(v, []abi.KeyInfo{{Key: "node", Type: "string", Required: true}, {Key: "uid", Type: "string", Required: true}})
 	if err != nil {
 		return PlacedPod{}, err
 	}
 	node, _ := v.Get("node")
 	uid, _ := v.Get("uid")
-	if ni, err := nodes.Get(node.Text()); err == nil {
-		if p := PodOn(ni, types.UID(uid.Text())); p != nil {
+	if ni, err := f.Nodes.Get(node.Text()); err == nil {
+		if p := f.on(ni, types.UID(uid.Text())); p != nil {
 			return PlacedPod{p, ni}, nil
 		}
 	}
 	return PlacedPod{}, fmt.Errorf("want a pod that is on node %q, got UID %q", node.Text(), uid.Text())
+}
+
+func (f *PodFinder) on(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
+	if len(ni.GetPods()) <= usualPods {
+		return PodOn(ni, uid)
+	}
+	if f.crowded == nil {
+		f.crowded = map[fwk.NodeInfo]map[types.UID]fwk.PodInfo{}
+	}
+	pods := f.crowded[ni]
+	if pods == nil {
+		pods = make(map[types.UID]fwk.PodInfo, len(ni.GetPods()))
+		for _, p := range ni.GetPods() {
+			pods[p.GetPod().UID] = p
+		}
+		f.crowded[ni] = pods
+	}
+	return pods[uid]
 }
 
 // PodOn finds a pod on a node, nil if there is none.

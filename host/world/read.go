@@ -10,8 +10,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -132,7 +130,7 @@ func (r *Reading) answer(what abi.Read, key string) (record []byte, code int64) 
 		if l, ok := a.tree.(*view.List); ok && l.Incomplete > 0 {
 			r.purse.Pay(fuel.Refusal)
 			r.Client.Over(metrics.LimitRead)
-			r.Client.Log(abi.LogWarning, fmt.Sprintf("read objects %.60s: incomplete for %d who have more than their part", r.part(0), l.Incomplete))
+			r.log(abi.LogWarning, fmt.Sprintf("read objects %.60s: incomplete for %d who have more than their part", r.part(0), l.Incomplete))
 		}
 	}
 	if len(a.record) > r.most() && !a.given {
@@ -149,11 +147,13 @@ func (r *Reading) lasts() bool {
 	case abi.ReadPod, abi.ReadDataSet:
 		return true
 	case abi.ReadObject, abi.ReadObjects:
-		own := r.Client.own[r.part(0)]
-		return own == nil || !own.cycle
+		return !r.Client.own[r.part(0)].inSnapshot()
 	}
 	return false
 }
+
+// log writes a line about the read.
+func (r *Reading) log(level uint32, line string) { r.Client.Log(NamespaceOf(r.Pod), level, line) }
 
 // most is how many bytes an answer may have.
 func (r *Reading) most() int { return int(r.Client.Policy.Limits.Read) }
@@ -188,7 +188,7 @@ func (r *Reading) pay(n int, units int64) error {
 // broken answers a reading that went wrong, which the log says.
 func (r *Reading) broken(err error) readAnswer {
 	r.purse.Pay(fuel.Refusal)
-	r.Client.Log(abi.LogError, fmt.Sprintf("read %s %.60s %.60s %.60s: %.200s", readTable[r.what].Name, r.part(0), r.part(1), r.part(2), err))
+	r.log(abi.LogError, fmt.Sprintf("read %s %.60s %.60s %.60s: %.200s", readTable[r.what].Name, r.part(0), r.part(1), r.part(2), err))
 	if errors.As(err, new(abi.ValueError)) {
 		r.Client.Over(metrics.LimitRead)
 		return tooLarge
@@ -202,17 +202,4 @@ func (r *Reading) one(o *data.Object, err error) readAnswer {
 		return r.broken(err)
 	}
 	return readAnswer{tree: o.Object}
-}
-
-// many answers with those of a list of objects that are asked for.
-func (r *Reading) many(list []*data.Object, q query) readAnswer {
-	l := &view.List{
-		Len:    len(list),
-		Meta:   func(i int) metav1.Object { return list[i].Meta() },
-		Object: func(i int) view.Object { return list[i].Object },
-	}
-	if !q.Empty() {
-		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return q.Matches(labels.Set(o.GetLabels())) }
-	}
-	return readAnswer{tree: l}
 }

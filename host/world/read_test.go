@@ -27,6 +27,11 @@ import (
 // readWorld is a version that declared what the scheduler has itself.
 func readWorld(t testing.TB, resources ...abi.Resource) *Reading {
 	t.Helper()
+	return readClaims(t, []*resourceapi.ResourceClaim{{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "claim", UID: "c"}}}, resources...)
+}
+
+func readClaims(t testing.TB, claims []*resourceapi.ResourceClaim, resources ...abi.Resource) *Reading {
+	t.Helper()
 	c := testClient(t, "p", "")
 	c.Desc.Resources = resources
 	nodes := []*v1.Node{
@@ -37,9 +42,10 @@ func readWorld(t testing.TB, resources ...abi.Resource) *Reading {
 		Snapshot: internalcache.NewSnapshot([]*v1.Pod{
 			hosttest.PodOn("n2", "b", "late", map[string]string{"app": "x"}), hosttest.PodOn("n1", "a", "early", map[string]string{"app": "y"}), hosttest.PodOn("n1", "b", "early", map[string]string{"app": "x"}),
 		}, nodes),
-		DRA: hosttest.Claims{All: []*resourceapi.ResourceClaim{{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "claim", UID: "c"}}}},
+		DRA: hosttest.Claims{All: claims},
 		CSI: hosttest.CSINodes{{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "csi"}}},
 	}
+	handle.Watch(t)
 	w, _ := testWorld(handle)
 	w.Connect(t.Context(), nil, "")
 	if err := w.Hold(t.Context(), c, func() {}); err != nil {
@@ -244,7 +250,7 @@ func TestReadTooLarge(t *testing.T) {
 	}
 	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Annotations: map[string]string{"text": strings.Repeat("x", abi.MaxValueBytes)}}}
 	r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot(pods, []*v1.Node{node})
-	if _, code := r.treeOf(t, abi.ReadObjects, "v1/pods"); code != abi.ReadTooLarge {
+	if _, code := r.treeOf(t, abi.ReadObjects, "v1/pods", "a"); code != abi.ReadTooLarge {
 		t.Errorf("a list: want %d, got %d", abi.ReadTooLarge, code)
 	}
 	if _, code := r.treeOf(t, abi.ReadNode, "n1"); code != abi.ReadTooLarge {
@@ -411,24 +417,49 @@ func TestReadClockJump(t *testing.T) {
 	}
 }
 
-// Who creates many ResourceClaims, which cost nothing, doesn't keep policies from reading those of others:
-// docs/failures.md, "many or large objects of one namespace, in a list that the policy reads".
-func TestClaimsOfOthers(t *testing.T) {
-	const name, half = "resource.k8s.io/v1/resourceclaims", 2_500_000 // of a call's fuel, which a read may use
-	r := readWorld(t, abi.Resource{Name: name, Fields: []string{"spec"}})
-	claims := []*resourceapi.ResourceClaim{{ObjectMeta: metav1.ObjectMeta{Namespace: "victim", Name: "own", UID: "own"}}}
-	read := func() (own int64) {
-		r.World.Handle.(*hosttest.Handle).DRA = hosttest.Claims{All: claims}
-		_, own = r.spent(half, abi.ReadObjects, name+"\x00victim")
-		return own
+// Who creates many objects doesn't keep policies from reading those of others, and doesn't make it
+// dearer: docs/failures.md, "many or large objects in a list that the policy reads".
+func TestObjectsOfOthers(t *testing.T) {
+	const half = 2_500_000 // of a call's fuel, which a read may use
+	for _, name := range []string{"resource.k8s.io/v1/resourceclaims", "v1/pods"} {
+		with := func(objects map[string]int) *Reading {
+			var claims []*resourceapi.ResourceClaim
+			var pods []*v1.Pod
+			for namespace, n := range objects {
+				for i := range n {
+					pod := hosttest.PodOn("n1", namespace, fmt.Sprint(namespace, i), nil)
+					pods, claims = append(pods, pod), append(claims, &resourceapi.ResourceClaim{ObjectMeta: pod.ObjectMeta})
+				}
+			}
+			r := readClaims(t, claims, abi.Resource{Name: name, Fields: []string{"spec"}})
+			r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+			return r
+		}
+		alone, crowded := with(map[string]int{"victim": 1}), with(map[string]int{"victim": 1, "evil": 20_000})
+		for what, key := range map[abi.Read]string{abi.ReadObjects: "\x00victim", abi.ReadObject: "\x00victim\x00victim0"} {
+			want, _ := alone.spent(half, what, name+key)
+			if got, code := crowded.spent(half, what, name+key); code != 0 || got != want {
+				t.Errorf("%q: want it read for %d units, got answer %d for %d", name+key, want, code, got)
+			}
+		}
+		crowded.purse = fuel.NewPurse(half)
+		if record, code := crowded.answer(abi.ReadObjects, name); !bytes.Contains(record, []byte("victim0")) || !bytes.Contains(record, []byte("incomplete")) {
+			t.Errorf("%s of all namespaces: want the victim's object, and a mark for the others, got answer %d", name, code)
+		}
+		if _, code := with(map[string]int{"evil": 3000}).spent(half, abi.ReadObjects, name); code != 0 {
+			t.Errorf("%s of all namespaces, of which one has any: want a list, got answer %d", name, code)
+		}
 	}
-	if own := read(); own != 0 {
-		t.Fatalf("alone: want them read, got %d", own)
-	}
-	for i := range 2500 {
-		claims = append(claims, &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "evil", Name: fmt.Sprint("c", i)}})
-	}
-	if own := read(); own != 0 {
-		t.Errorf("with 2,500 of another tenant: want those of the own namespace, got %d (%d is too large)", own, abi.ReadTooLarge)
+}
+
+// A list has claims as the scheduler assumes them, which the API server doesn't know yet.
+func TestAssumedClaims(t *testing.T) {
+	const name = "resource.k8s.io/v1/resourceclaims"
+	r := readWorld(t, abi.Resource{Name: name})
+	claims := r.World.Handle.(*hosttest.Handle).DRA.(hosttest.Claims).All
+	claims[0] = claims[0].DeepCopy()
+	claims[0].Status.ReservedFor = []resourceapi.ResourceClaimConsumerReference{{Name: "pod"}}
+	if tree, _ := r.treeOf(t, abi.ReadObjects, name); at(tree.([]any)[0], "status", "reservedFor") == nil {
+		t.Errorf("want the claim reserved, got %v", tree)
 	}
 }

@@ -3,11 +3,10 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"iter"
 
-	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -16,41 +15,30 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/fuel"
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// schedulerResource is a resource that policies read as the scheduler has it, by
-// its snapshot or managers: the API server doesn't know yet what is assumed. The
-// framework's events tell of changes.
+// schedulerResource is a resource that policies read as the scheduler has it: the API server
+// doesn't know yet what is assumed.
 type schedulerResource struct {
-	cycle bool // in a serial cycle only
+	// on appends the objects that a node of the snapshot has. They are read in a scheduling cycle
+	// only, and the framework's events tell of changes.
+	on func(list []runtime.Object, ni fwk.NodeInfo) []runtime.Object
+	// Other resources are watched as any is, and get asks the scheduler's manager for the newest
+	// state of an object. It is nil if there is none.
+	get   func(h fwk.Handle, namespace, name string) runtime.Object
 	check func(h fwk.Handle) error
-	get   func(h fwk.Handle, namespace, name string) runtime.Object // nil if there is none; a nil func looks through all
-	all   func(h fwk.Handle) (iter.Seq[runtime.Object], error)
 }
 
 var schedulerResources = map[string]schedulerResource{
-	"v1/nodes": {cycle: true,
-		get: func(h fwk.Handle, _, name string) runtime.Object {
-			if ni, err := h.SnapshotSharedLister().NodeInfos().Get(name); err == nil {
-				return ni.Node()
-			}
-			return nil
-		},
-		all: func(h fwk.Handle) (iter.Seq[runtime.Object], error) {
-			return overNodes(h, func(ni fwk.NodeInfo, yield func(runtime.Object) bool) bool { return yield(ni.Node()) })
-		}},
-	"v1/pods": {cycle: true,
-		all: func(h fwk.Handle) (iter.Seq[runtime.Object], error) {
-			return overNodes(h, func(ni fwk.NodeInfo, yield func(runtime.Object) bool) bool {
-				for _, p := range ni.GetPods() {
-					if !yield(p.GetPod()) {
-						return false
-					}
-				}
-				return true
-			})
-		}},
+	"v1/nodes": {on: func(list []runtime.Object, ni fwk.NodeInfo) []runtime.Object { return append(list, ni.Node()) }},
+	"v1/pods": {on: func(list []runtime.Object, ni fwk.NodeInfo) []runtime.Object {
+		for _, p := range ni.GetPods() {
+			list = append(list, p.GetPod())
+		}
+		return list
+	}},
 	"resource.k8s.io/v1/resourceclaims": {
 		check: func(h fwk.Handle) error {
 			if h.SharedDRAManager() == nil {
@@ -63,10 +51,6 @@ var schedulerResources = map[string]schedulerResource{
 				return c
 			}
 			return nil
-		},
-		all: func(h fwk.Handle) (iter.Seq[runtime.Object], error) {
-			list, err := h.SharedDRAManager().ResourceClaims().List()
-			return over(list), err
 		}},
 	"storage.k8s.io/v1/csinodes": {
 		check: func(h fwk.Handle) error {
@@ -80,97 +64,30 @@ var schedulerResources = map[string]schedulerResource{
 				return c
 			}
 			return nil
-		},
-		all: func(h fwk.Handle) (iter.Seq[runtime.Object], error) {
-			list, err := h.SharedCSIManager().CSINodes().List()
-			return over(list), err
 		}},
-}
-
-func over[T runtime.Object](list []T) iter.Seq[runtime.Object] {
-	return func(yield func(runtime.Object) bool) {
-		for _, obj := range list {
-			if !yield(obj) {
-				return
-			}
-		}
-	}
-}
-
-func overNodes(h fwk.Handle, each func(ni fwk.NodeInfo, yield func(runtime.Object) bool) bool) (iter.Seq[runtime.Object], error) {
-	nodes, err := h.SnapshotSharedLister().NodeInfos().List()
-	return func(yield func(runtime.Object) bool) {
-		for _, ni := range nodes {
-			if !each(ni, yield) {
-				return
-			}
-		}
-	}, err
 }
 
 // ownResource is a declared resource that the scheduler has itself.
 type ownResource struct {
 	schedulerResource
-	selector labels.Selector
-	fields   data.Fields
+	selector  labels.Selector
+	fields    data.Fields
+	catalogue locked.Value[catalogue]
 }
 
-// find gets one object, nil if there is none.
-func (o *ownResource) find(r *Reading, namespace, name string) (*data.Object, error) {
-	if len(namespace) > abi.MaxNameBytes || len(name) > abi.MaxNameBytes {
-		return nil, nil
-	}
-	h := r.World.Handle
-	if o.get != nil {
-		obj := o.get(h, namespace, name)
-		if obj == nil {
-			return nil, nil
-		}
-		m, err := apimeta.Accessor(obj)
-		if err != nil || !o.selector.Matches(labels.Set(m.GetLabels())) {
-			return nil, err
-		}
-		return data.NewObject(obj, o.fields)
-	}
-	list, err := o.list(r, namespace, anyObject, func(m metav1.Object) bool { return m.GetName() == name })
-	if len(list) == 0 {
-		return nil, err
-	}
-	return data.NewObject(list[0].(runtime.Object), o.fields)
-}
+// inSnapshot says whether the objects are the snapshot's. Those of a nil resource aren't.
+func (o *ownResource) inSnapshot() bool { return o != nil && o.on != nil }
 
-// list is the objects of a namespace, or of all with "", that match, by
-// namespace and name.
-func (o *ownResource) list(r *Reading, namespace string, q query, also func(m metav1.Object) bool) ([]metav1.Object, error) {
-	all, err := o.all(r.World.Handle)
-	if err != nil {
-		return nil, err
+// shown is an object as the policy declared it, nil if it isn't among those.
+func (o *ownResource) shown(obj runtime.Object) *data.Object {
+	if obj == nil {
+		return nil
 	}
-	var list []metav1.Object
-	for obj := range all {
-		m, ok := obj.(metav1.Object)
-		if !ok || namespace != "" && m.GetNamespace() != namespace {
-			if err := r.pay(1, fuel.Skip); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		if err := r.pay(1, q.look); err != nil {
-			return nil, err
-		}
-		if !also(m) {
-			continue
-		}
-		if set := labels.Set(m.GetLabels()); !o.selector.Matches(set) || !q.Matches(set) {
-			continue
-		}
-		list = append(list, m)
+	x, err := data.NewObject(obj, o.fields) // fails without metadata, which these have
+	if err != nil || !o.selector.Matches(labels.Set(x.Meta().GetLabels())) {
+		return nil
 	}
-	if err := r.pay(1, fuel.Entries(len(list))); err != nil {
-		return nil, err
-	}
-	data.Sort(list)
-	return list, nil
+	return x
 }
 
 // CheckResources says what is wrong with the resources that a module declares, as far
@@ -201,8 +118,10 @@ func (w *World) holdResources(ctx context.Context, c *Client, trouble func()) er
 	var watched []abi.Resource
 	for _, r := range c.Desc.Resources {
 		s, ok := schedulerResources[r.Name]
-		if !ok {
+		if s.on == nil {
 			watched = append(watched, r)
+		}
+		if !ok {
 			continue
 		}
 		if s.check != nil {
@@ -256,52 +175,61 @@ func otherVersion(name string) string {
 
 // readObject is one object of a declared resource.
 func readObject(r *Reading) readAnswer {
-	name := r.part(0)
-	own := r.Client.own[name]
+	resource, namespace, name := r.part(0), r.part(1), r.part(2)
+	own := r.Client.own[resource]
+	var o *data.Object
 	switch {
-	case !r.Client.mayRead(name), own != nil && own.cycle && r.Scene == nil:
+	case !r.Client.mayRead(resource), own.inSnapshot() && r.Scene == nil:
 		return refused
+	case len(namespace) > abi.MaxNameBytes || len(name) > abi.MaxNameBytes: // errors quote them, which takes long
+	case own.inSnapshot():
+		o = own.listed(r).Find(namespace, name)
 	case own != nil:
-		o, err := own.find(r, r.part(1), r.part(2))
-		if o == nil && err == nil {
-			return absent
-		}
-		return r.one(o, err)
+		o = own.shown(own.get(r.World.Handle, namespace, name))
+	default:
+		o = r.Client.Lease.Get(resource, namespace, name)
 	}
-	o := r.Client.Lease.Get(name, r.part(1), r.part(2))
 	if o == nil {
+		r.purse.Pay(fuel.Missing)
 		return absent
 	}
 	return r.one(o, nil)
 }
 
-// readObjects is a list of the objects of a declared resource.
+// readObjects is a list of the objects of a declared resource. Those of other namespaces than
+// are asked for cost nothing.
 func readObjects(r *Reading) readAnswer {
-	name, namespace := r.part(0), r.part(1)
-	own := r.Client.own[name]
-	if !r.Client.mayRead(name) || own != nil && own.cycle && r.Scene == nil {
+	resource, namespace := r.part(0), r.part(1)
+	own := r.Client.own[resource]
+	if !r.Client.mayRead(resource) || own.inSnapshot() && r.Scene == nil {
 		return refused
 	}
 	q, err := r.query(r.part(2))
+	if err == nil {
+		err = r.pay(2, fuel.Look) // for where the namespace begins and ends
+	}
 	if err != nil {
 		return r.broken(err)
 	}
-	if own == nil {
-		return r.many(r.Client.Lease.List(name, namespace), q)
+	var list []*data.Object
+	if own.inSnapshot() {
+		list = own.listed(r).In(namespace)
+	} else {
+		list = r.Client.Lease.List(resource, namespace)
 	}
-	list, err := own.list(r, namespace, q, func(metav1.Object) bool { return true })
-	if err != nil {
-		return r.broken(err)
-	}
-	return readAnswer{tree: &view.List{
-		Len:  len(list),
-		Meta: func(i int) metav1.Object { return list[i] },
-		Object: func(i int) view.Object { // only for those that there is room for
-			x, err := data.NewObject(list[i].(runtime.Object), own.fields)
-			if err != nil { // an object without metadata, which these have
-				return view.Object{}
+	l := &view.List{
+		Len: len(list), AllNamespaces: namespace == "",
+		Meta: func(i int) metav1.Object { return list[i].Meta() },
+		Object: func(i int) view.Object {
+			o := list[i]
+			if own != nil && own.get != nil {
+				o = cmp.Or(own.shown(own.get(r.World.Handle, o.Meta().GetNamespace(), o.Meta().GetName())), o)
 			}
-			return x.Object
+			return o.Object
 		},
-	}}
+	}
+	if !q.Empty() {
+		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return q.Matches(labels.Set(o.GetLabels())) }
+	}
+	return readAnswer{tree: l}
 }

@@ -228,7 +228,7 @@ func checkState(_ *Asking, v abi.Value) error {
 func keepState(a *Asking, v abi.Value) {
 	key, _ := v.Get("key")
 	if n := len(key.Text()); n == 0 || n > abi.MaxStateKeyBytes {
-		a.Client.Log(abi.LogError, fmt.Sprintf("action state: key: want 1 to %d bytes, got %d", abi.MaxStateKeyBytes, n))
+		a.Client.Log(NamespaceOf(a.Pod), abi.LogError, fmt.Sprintf("action state: key: want 1 to %d bytes, got %d", abi.MaxStateKeyBytes, n))
 		return
 	}
 	if !a.World.scheduler.Has(a.Client.Name) {
@@ -244,7 +244,7 @@ func keepState(a *Asking, v abi.Value) {
 	changed, err := a.World.State.putFor(NamespaceOf(a.Pod), a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), a.World.Clock(), int(a.Client.Policy.Limits.State))
 	if err != nil {
 		a.Client.Over(metrics.LimitState)
-		a.Client.Log(abi.LogError, err.Error())
+		a.Client.Log(NamespaceOf(a.Pod), abi.LogError, err.Error())
 	}
 	if changed && a.Point == abi.PostBind {
 		a.World.scheduler.Changed(a.Client.Name, nil, nil)

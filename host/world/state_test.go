@@ -179,7 +179,7 @@ func (s *policyState) checkEnds(t *testing.T) {
 func TestKeepState(t *testing.T) {
 	c := testClient(t, "p", "")
 	var said []string
-	c.Log = func(_ uint32, line string) { said = append(said, line) }
+	c.Log = func(_ string, _ uint32, line string) { said = append(said, line) }
 	w, scheduler := testWorld(nil)
 	a := &Asking{World: w, Client: c, Point: abi.PreFilter}
 	keep := func(tree map[string]any) {

@@ -38,5 +38,5 @@ func testWorld(handle fwk.Handle) (*World, *quiet) {
 }
 
 func testClient(t testing.TB, name, spec string) *Client {
-	return &Client{Name: name, Policy: hosttest.Policy(t, name, spec), Desc: &abi.Description{}, Log: func(_ uint32, line string) { t.Log(line) }}
+	return &Client{Name: name, Policy: hosttest.Policy(t, name, spec), Desc: &abi.Description{}, Log: func(_ string, _ uint32, line string) { t.Log(line) }}
 }

@@ -36,7 +36,7 @@ func (Nobody) QuarantineFor(*run.Version, string, time.Duration) {}
 func Loaded(t testing.TB, name, spec string) run.Loaded {
 	return run.Loaded{
 		Policy: hosttest.Policy(t, name, spec), Module: &module.Module{}, Desc: &abi.Description{},
-		Instances: 1, Log: func(uint32, string) {}, Close: func() {},
+		Instances: 1, Log: func(string, uint32, string) {}, Close: func() {},
 	}
 }
 

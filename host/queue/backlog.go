@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// One event may move thousands of pods under the queue's lock. Even where no policy is called, each
+// policy that matches a pod takes up to a microsecond. So the desk serves ServedAtOnce such
+// matches in a row, and servedSecond in the long run. Other pods are put off: they are gated and put on
+// a list, which takes the same short time for any pod and any policies, and come back a few at a time.
+const (
+	ServedAtOnce = 256
+	servedSecond = 25_000
+)
+
+// backlog is the pods that were put off. It is safe for concurrent use.
+type backlog struct {
+	mu     sync.Mutex
+	served pace.Budget
+	pods   []*v1.Pod         // some of them more than once
+	spare  []*v1.Pod         // for pods: who allocates under the queue's lock may have to help the garbage collector
+	worked bool              // somebody brings them back
+	coming map[types.UID]int // on their way back: they aren't put off again
+}
+
+// Served counts the policies that matched a pod under the queue's lock.
+func (d *Desk) Served(policies int) {
+	if d.cycles.Active.Load().Asides == 0 {
+		return
+	}
+	d.backlog.mu.Lock()
+	defer d.backlog.mu.Unlock()
+	d.backlog.served.Used = min(d.backlog.served.Used+float64(policies), 2*ServedAtOnce)
+}
+
+// PutOff is the status of a pod that must come again, which the desk sees to; nil if it is served
+// now. Pods of a group always are, since all of them must pass at once.
+func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
+	if d.cycles.Active.Load().Asides == 0 || pod.Spec.SchedulingGroup != nil {
+		return nil
+	}
+	b := &d.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.worked && !b.served.Spent(time.Now(), ServedAtOnce, servedSecond) || b.coming[pod.UID] > 0 {
+		return nil
+	}
+	b.pods = append(b.pods, pod)
+	if !b.worked && !d.world.Closed.Load() {
+		b.worked = true
+		d.world.Closing.Go(d.workOff)
+	}
+	return putOff
+}
+
+var putOff = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, run.NotAskedYet)
+
+// workOff brings the pods back until there are none. Namespaces take turns.
+func (d *Desk) workOff() {
+	var waiting line[*v1.Pod]
+	inLine := map[types.UID]bool{}
+	for !d.world.Closed.Load() {
+		pods := d.backlog.take(len(inLine) > 0)
+		if len(pods)+len(inLine) == 0 {
+			return
+		}
+		for _, pod := range pods {
+			if !inLine[pod.UID] {
+				inLine[pod.UID] = true
+				waiting.put(pod.Namespace, pod)
+			}
+		}
+		clear(pods)
+		batch := make([]*v1.Pod, min(len(inLine), lateBatch))
+		for i := range batch {
+			batch[i], _ = waiting.take()
+			delete(inLine, batch[i].UID)
+		}
+		d.TryAgain("", batch)
+		time.Sleep(time.Millisecond) // the queue is for others, too
+	}
+}
+
+// take takes the pods, which are good until the next time. If there are none and nothing else is
+// left to do, nobody works them off from now on.
+func (b *backlog) take(left bool) []*v1.Pod {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.pods, b.spare = b.spare[:0], b.pods
+	b.worked = left || len(b.spare) > 0
+	return b.spare
+}
+
+// letIn notes that pods are on their way back to the queue, or with -1 that they have been there.
+func (b *backlog) letIn(pods []*v1.Pod, by int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.coming == nil {
+		b.coming = map[types.UID]int{}
+	}
+	for _, pod := range pods {
+		if b.coming[pod.UID] += by; b.coming[pod.UID] == 0 {
+			delete(b.coming, pod.UID)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/hosttest"
+)
+
+// Whatever comes and goes, the catalogue has the snapshot's pods in order. In a pod group's
+// simulation nodes change and keep their generations.
+func TestCatalogue(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	own := &ownResource{schedulerResource: schedulerResources["v1/pods"], selector: labels.Everything()}
+	nodes := hosttest.Nodes("a", "b", "c", "d")
+	var c catalogue
+	simulated := false
+	for step := range 500 {
+		hidden := simulated // what it takes back is no change either
+		simulated = r.IntN(3) == 0
+		for i := range r.IntN(5) {
+			ni := nodes[r.IntN(len(nodes))].(*framework.NodeInfo)
+			before := ni.Generation
+			if pods := ni.GetPods(); len(pods) > r.IntN(10) {
+				if err := ni.RemovePod(klog.Logger{}, pods[r.IntN(len(pods))].GetPod()); err != nil {
+					t.Fatal(err)
+				}
+			} else {
+				pod := hosttest.PodOn(ni.Node().Name, fmt.Sprint("n", r.IntN(3)), fmt.Sprint("p", r.IntN(9)), nil)
+				pod.UID = types.UID(fmt.Sprint(step, "-", i))
+				ni.AddPod(pod)
+			}
+			if hidden || simulated {
+				ni.Generation = before
+			}
+		}
+		there := nodes[r.IntN(2) : 3+r.IntN(2)]
+		c.follow(own, there, simulated)
+		var want, got []string
+		for _, ni := range there {
+			for _, p := range ni.GetPods() {
+				want = append(want, p.GetPod().Namespace+"/"+p.GetPod().Name)
+			}
+		}
+		for _, o := range c.sorted {
+			got = append(got, o.Meta().GetNamespace()+"/"+o.Meta().GetName())
+		}
+		if slices.Sort(want); !slices.Equal(want, got) {
+			t.Fatalf("step %d: want %v, got %v", step, want, got)
+		}
+	}
+}
