@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -94,6 +95,7 @@ func replayFile(ctx context.Context, file string, doc source.Document, io stream
 		case <-ctx.Done():
 		}
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(simulator.GCPercent))
 	var both sync.WaitGroup
 	for _, w := range []*replayed{now, then} {
 		both.Go(func() {

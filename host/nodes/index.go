@@ -160,6 +160,9 @@ func (x *Index) Copied(nodes []fwk.NodeInfo) bool {
 	return ok && x.list[x.pos[slot]] != nodes[0]
 }
 
+// Names is a copy of the nodes' names by slot. That of a free one is "".
+func (x *Index) Names() []string { return slices.Clone(x.names) }
+
 // Slots is how many slots there are, free ones included.
 func (x *Index) Slots() int { return len(x.names) }
 

@@ -96,6 +96,7 @@ func ReasonsOf(plugin string, status *fwk.Status) (list []Reason) {
 // to those of Berth's two plugins unless the policies share more weight than there is.
 func ScoreOf(s *fwk.NodePluginScores, by map[string]int64) Score {
 	score := Score{Node: s.Name, Total: s.TotalScore}
+	score.Parts = slices.Grow(score.Parts, len(s.Scores)+len(by))
 	var policies int64
 	for _, p := range s.Scores {
 		if p.Name == host.Name || p.Name == host.RemainderName {

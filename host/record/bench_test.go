@@ -5,9 +5,9 @@
 package record
 
 import (
-	"context"
 	"fmt"
 	"runtime"
+	"runtime/metrics"
 	"slices"
 	"syscall"
 	"testing"
@@ -36,11 +36,21 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// pods is how many are measured at a time.
-const pods = 100
+func allocated() float64 {
+	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(s)
+	return float64(s[0].Value.Uint64())
+}
+
+func median(list []float64) float64 { return slices.Sorted(slices.Values(list))[len(list)/2] }
+
+// pairs is how many pods are measured at least, each way.
+const pairs = 400
 
 // BenchmarkAttempt finds nodes for pods in a cluster of 5,000 nodes, with and without a record
-// in turn. Binding and what else the scheduler does for a pod is left out of the comparison.
+// in turn, pod by pod: a shared machine's speed changes within a second. The median leaves out most
+// of the garbage collector's work, so the garbage is reported, too.
+// Binding and what else the scheduler does for a pod is left out of the comparison.
 func BenchmarkAttempt(b *testing.B) {
 	ctx := klog.NewContext(b.Context(), klog.Logger{})
 	nodes := make([]*v1.Node, 5000)
@@ -62,31 +72,29 @@ func BenchmarkAttempt(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			// batch is the time for some pods, and for what it leaves to do.
-			batch := func(schedule func(context.Context, framework.Framework, fwk.CycleState, *framework.QueuedPodInfo) (scheduler.ScheduleResult, error)) float64 {
-				runtime.GC()
-				begin := cpuTime()
-				for range pods {
+			var took [2][]float64 // without and with a record
+			var bytes [2]float64
+			for b.Loop() {
+				for turn := range 2 * pairs {
+					with, schedule := (turn+1)/2%2, plain
+					if with == 1 {
+						schedule = s.SchedulePod
+					}
+					before, begin := allocated(), cpuTime()
 					_, _ = schedule(ctx, s.Profiles[v1.DefaultSchedulerName], framework.NewCycleState(), &framework.QueuedPodInfo{PodInfo: info})
 					r.catchUp()
+					took[with] = append(took[with], float64((cpuTime() - begin).Microseconds()))
+					bytes[with] += allocated() - before
 				}
-				runtime.GC()
-				return float64(cpuTime()-begin) / pods
 			}
-			var more, without []float64
-			for b.Loop() {
-				before := batch(plain)
-				with := batch(s.SchedulePod)
-				after := batch(plain)
-				without = append(without, (before+after)/2)
-				more = append(more, with-(before+after)/2)
+			for i, without := range took[0] {
+				took[1][i] -= without
 			}
-			slices.Sort(more)
-			slices.Sort(without)
-			us := more[len(more)/2] / 1000
-			b.ReportMetric(us, "µs/pod")
-			b.ReportMetric(without[len(without)/2]/1000, "without-µs/pod")
-			b.ReportMetric(100*us*1000/without[len(without)/2], "percent")
+			more, without := median(took[1]), median(took[0])
+			b.ReportMetric(more, "µs/pod")
+			b.ReportMetric(without, "without-µs/pod")
+			b.ReportMetric(100*more/without, "percent")
+			b.ReportMetric(100*(bytes[1]/bytes[0]-1), "garbage-percent")
 		})
 	}
 	if lost := r.lost.Load(); lost > 0 {
@@ -106,25 +114,22 @@ func BenchmarkMemory(b *testing.B) {
 	for b.Loop() {
 		before := heap()
 		r := New(b.Context(), DefaultBytes)
-		for i := 0; len(r.chapters) < chapters || r.chapters[0].attempts[0].Pod == "default/pod-0"; i++ {
-			r.add(attemptOf(i))
+		n := 0
+		for full := false; !full; n++ {
+			r.add(attemptOf(n))
+			full = r.ring.Lock().size > DefaultBytes/1000*999
+			r.ring.Unlock()
 		}
 		b.ReportMetric(heap()-before, "MiB")
-		n := 0
-		for _, c := range r.chapters {
-			n += len(c.attempts)
-		}
 		b.ReportMetric(float64(n), "attempts")
 	}
 }
 
-// everywhere is the refusals of a pod that fits nowhere.
-var everywhere = func() (list []refusal) {
+var everywhere = func() (nodes []string) {
 	for i := range 5000 {
-		status := fwk.NewStatus(fwk.Unschedulable, []string{"Insufficient cpu", "Too many pods"}[i%2]).WithPlugin("NodeResourcesFit")
-		list = append(list, refusal{fmt.Sprintf("node-%04d", i), status})
+		nodes = append(nodes, fmt.Sprintf("node-%04d", i))
 	}
-	return list
+	return nodes
 }()
 
 // attemptOf is one of many pods in a cluster of 5,000 nodes. Every tenth fits nowhere.
@@ -134,8 +139,11 @@ func attemptOf(i int) *watched {
 		Policies: []run.Deciding{{Policy: "team-pools"}, {Policy: "binpack"}},
 	}}
 	if i%10 == 0 {
-		w.refusals = everywhere
-		w.refused.Store(int32(len(everywhere)))
+		w.names, w.refusals.of = everywhere, make([]uint16, len(everywhere))
+		said := []*fwk.Status{fwk.NewStatus(fwk.Unschedulable, "Insufficient cpu"), fwk.NewStatus(fwk.Unschedulable, "Too many pods")}
+		for slot := range everywhere {
+			w.refusals.note(uint32(slot), said[slot%2])
+		}
 		return w
 	}
 	w.attempt.Node = "node-0001"

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
 	"time"
 
@@ -56,7 +57,9 @@ type Cluster struct {
 // Object is an object of the cluster. One of Pod, Node and Other is set.
 type Object struct {
 	// Until is when it was deleted, or replaced by a newer version. It is zero for one that is there.
-	Until time.Time                  `json:"until,omitzero"`
+	Until time.Time `json:"until,omitzero"`
+	// Cut says that only the pod's node and requests were kept. A replay leaves it where it was.
+	Cut   bool                       `json:"cut,omitempty"`
 	Pod   *v1.Pod                    `json:"pod,omitempty"`
 	Node  *v1.Node                   `json:"node,omitempty"`
 	Other *unstructured.Unstructured `json:"other,omitempty"`
@@ -68,40 +71,41 @@ type end struct {
 }
 
 // Attempts are those for one pod, namespace/name, the oldest first.
-func (r *Recorder) Attempts(pod string) (list []*Attempt) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.chapters {
-		for _, a := range c.attempts {
-			if a.Pod == pod {
-				list = append(list, a.named(c.names))
+func (r *Recorder) Attempts(pod string) []*Attempt { return slices.Collect(r.attempts(pod)) }
+
+// attempts are those for one pod, or with "" all. Whoever reads them holds nobody up.
+func (r *Recorder) attempts(pod string) iter.Seq[*Attempt] {
+	ring := r.ring.RLock()
+	defer r.ring.RUnlock()
+	var list []*stored
+	names := map[*roll][]string{}
+	for _, a := range ring.attempts {
+		if pod != "" && a.Pod != pod {
+			continue
+		}
+		if list = append(list, a); a.roll != nil {
+			names[a.roll] = a.roll.names
+		}
+	}
+	return func(yield func(*Attempt) bool) {
+		for _, a := range list {
+			if !yield(a.named(names[a.roll])) {
+				return
 			}
 		}
 	}
-	return list
 }
 
 // Write writes a record of the attempts for one pod, namespace/name, or with "" of all. With
 // cluster it also has what a replay needs.
 func (r *Recorder) Write(to io.Writer, pod string, cluster bool) error {
-	r.mu.Lock()
-	parts := make([]chapter, len(r.chapters))
-	for i, c := range r.chapters {
-		parts[i] = chapter{names: c.names, attempts: slices.Clone(c.attempts)}
-	}
-	history := r.history
-	r.mu.Unlock()
 	w := newWriter(to)
 	w.write(line{Record: &Header{Version: Version, Time: time.Now(), Lost: r.lost.Load()}})
-	for _, c := range parts {
-		for _, a := range c.attempts {
-			if pod == "" || a.Pod == pod {
-				w.attempt(a.named(c.names))
-			}
-		}
+	for a := range r.attempts(pod) {
+		w.attempt(a)
 	}
-	if cluster && history != nil {
-		if err := history.write(w); err != nil {
+	if cluster && r.history != nil {
+		if err := r.history.write(w); err != nil {
 			return err
 		}
 	}
@@ -141,7 +145,7 @@ func (w *writer) write(l any) {
 // attempt writes an attempt, after the names of its nodes where they are new.
 func (w *writer) attempt(a *Attempt) {
 	for _, r := range a.Rejected {
-		if n := r.Nodes.names; len(n) > 0 && (len(n) != len(w.names) || &n[0] != &w.names[0]) {
+		if n := r.Nodes.names; len(n) > 0 && !same(n, w.names) {
 			w.names = n
 			w.write(line{Nodes: n})
 		}

@@ -10,11 +10,14 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/informers"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
+	resourcehelper "k8s.io/component-helpers/resource"
+
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // history is the pods and nodes that are no more. With those that are there it says how the
@@ -31,27 +34,33 @@ type history struct {
 }
 
 type gone struct {
-	object runtime.Object
-	until  time.Time
-	size   int
+	Object
+	size int
 }
 
 // memoryFactor is what an object takes in memory, as a multiple of its protobuf. [measured]
 const memoryFactor = 3
 
+// leastBytes is what a pod with one container takes, however little it says.
+const leastBytes = 2 << 10
+
+// maxPod is the most bytes of protobuf that are kept of a deleted pod. A few pods of a megabyte
+// would else take the place of everybody's past.
+const maxPod = 16 << 10
+
 // Follow has the record keep what is needed to replay the attempts. It is called before the
 // informers start.
 func (r *Recorder) Follow(objects informers.SharedInformerFactory) error {
-	h := &history{bytes: r.bytes / 2, since: time.Now()}
+	ring := r.ring.Lock()
+	defer r.ring.Unlock()
+	ring.most /= 2
+	h := &history{bytes: ring.most, since: time.Now()}
 	h.pods, h.nodes = objects.Core().V1().Pods().Lister(), objects.Core().V1().Nodes().Lister()
 	_, err := objects.Core().V1().Pods().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: h.deleted})
 	if err != nil {
 		return err
 	}
 	_, err = objects.Core().V1().Nodes().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: h.deleted, UpdateFunc: h.updated})
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.bytes -= h.bytes
 	r.history = h
 	return err
 }
@@ -62,9 +71,13 @@ func (h *history) deleted(object any) {
 	}
 	switch o := object.(type) {
 	case *v1.Pod:
-		h.add(o, o.Size())
+		x := podObject(o)
+		if x.Cut = x.Pod.Size() > maxPod; x.Cut {
+			x.Pod = outline(x.Pod)
+		}
+		h.add(x, x.Pod.Size())
 	case *v1.Node:
-		h.add(o, o.Size())
+		h.add(nodeObject(o), o.Size())
 	}
 }
 
@@ -73,21 +86,23 @@ func (h *history) updated(before, after any) {
 	a, b := before.(*v1.Node), after.(*v1.Node)
 	if a.Spec.Unschedulable != b.Spec.Unschedulable || !maps.Equal(a.Labels, b.Labels) ||
 		!equality.Semantic.DeepEqual(a.Spec.Taints, b.Spec.Taints) || !equality.Semantic.DeepEqual(a.Status.Allocatable, b.Status.Allocatable) {
-		h.add(a, a.Size())
+		h.add(nodeObject(a), a.Size())
 	}
 }
 
-func (h *history) add(object runtime.Object, size int) {
+func (h *history) add(o Object, size int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.gone = append(h.gone, gone{object, time.Now(), memoryFactor * size})
-	h.size += memoryFactor * size
+	o.Until, size = time.Now(), max(memoryFactor*size, leastBytes)
+	h.gone = append(h.gone, gone{o, size})
+	h.size += size
 	drop := 0
 	for ; h.size > h.bytes; drop++ {
 		h.size -= h.gone[drop].size
-		h.since = h.gone[drop].until
+		h.since = h.gone[drop].Until
 	}
-	h.gone = slices.Delete(h.gone, 0, drop)
+	clear(h.gone[:drop])
+	h.gone = h.gone[drop:]
 }
 
 // write adds the objects to a file.
@@ -105,29 +120,47 @@ func (h *history) write(w *writer) error {
 	}
 	w.write(line{Cluster: &Cluster{Since: since}})
 	for _, g := range list {
-		w.object(g.object, g.until)
+		w.write(line{Object: &g.Object})
 	}
 	for _, n := range nodes {
-		w.object(n, time.Time{})
+		w.write(line{Object: new(nodeObject(n))})
 	}
 	for _, p := range pods {
-		w.object(p, time.Time{})
+		w.write(line{Object: new(podObject(p))})
 	}
 	return nil
 }
 
-func (w *writer) object(o runtime.Object, until time.Time) {
-	switch o := o.(type) {
-	case *v1.Pod:
-		p := *o // shallow: what is changed below is copied first
-		p.APIVersion, p.Kind, p.ManagedFields = "v1", "Pod", nil
-		p.Spec.Containers, p.Spec.InitContainers = unread(p.Spec.Containers), unread(p.Spec.InitContainers)
-		w.write(line{Object: &Object{Until: until, Pod: &p}})
-	case *v1.Node:
-		n := *o
-		n.APIVersion, n.Kind, n.ManagedFields = "v1", "Node", nil
-		w.write(line{Object: &Object{Until: until, Node: &n}})
+func nodeObject(node *v1.Node) Object {
+	n := *node
+	n.APIVersion, n.Kind, n.ManagedFields = "v1", "Node", nil
+	return Object{Node: &n}
+}
+
+func podObject(pod *v1.Pod) Object {
+	p := *pod // shallow: what is changed below is copied first
+	p.APIVersion, p.Kind, p.ManagedFields = "v1", "Pod", nil
+	p.Spec.Containers, p.Spec.InitContainers = unread(p.Spec.Containers), unread(p.Spec.InitContainers)
+	return Object{Pod: &p}
+}
+
+// outline is a pod that takes as much of its node, from the same time on.
+func outline(pod *v1.Pod) *v1.Pod {
+	requests := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
+	if len(requests) > view.MaxPodResources {
+		requests = v1.ResourceList{v1.ResourceCPU: *requests.Cpu(), v1.ResourceMemory: *requests.Memory()}
 	}
+	p := &v1.Pod{
+		TypeMeta:   pod.TypeMeta,
+		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, CreationTimestamp: pod.CreationTimestamp},
+		Spec:       v1.PodSpec{NodeName: pod.Spec.NodeName, Priority: pod.Spec.Priority, Containers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: requests}}}},
+	}
+	for _, c := range pod.Status.Conditions {
+		if c.Type == v1.PodScheduled {
+			p.Status.Conditions = []v1.PodCondition{{Type: c.Type, Status: c.Status, LastTransitionTime: c.LastTransitionTime}}
+		}
+	}
+	return p
 }
 
 // unread are containers without what no scheduler reads, and what often has secrets.

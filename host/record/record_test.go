@@ -24,6 +24,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 )
@@ -245,16 +246,13 @@ func TestBound(t *testing.T) {
 	r := New(t.Context(), bytes)
 	for i := range 20_000 {
 		w := &watched{attempt: Attempt{Pod: fmt.Sprint("default/pod-", i), UID: "1", Nodes: 10}}
-		w.refusals = make([]refusal, 10)
 		r.add(w)
 	}
 	got := read(t, r, "").Attempts
-	size := 0
-	for _, c := range r.chapters {
-		size += c.size
-	}
-	if last := got[len(got)-1].Pod; last != "default/pod-19999" || size > bytes || size < bytes/2 || len(r.chapters) < chapters-1 {
-		t.Errorf("want the last attempts in %d bytes and %d parts, got up to %s in %d bytes and %d parts", bytes, chapters, last, size, len(r.chapters))
+	size := r.ring.Lock().size
+	r.ring.Unlock()
+	if last := got[len(got)-1].Pod; last != "default/pod-19999" || size > bytes || size < bytes/4*3 {
+		t.Errorf("want the last attempts in %d bytes, got up to %s in %d bytes", bytes, last, size)
 	}
 	names := make([]string, len(got))
 	for i, a := range got {
@@ -263,5 +261,52 @@ func TestBound(t *testing.T) {
 	sort.Strings(names)
 	if len(slices.Compact(names)) != len(got) {
 		t.Error("want each attempt once")
+	}
+}
+
+// Neither many attempts nor large pods of one tenant take the place of what is known of others.
+func TestRecordShares(t *testing.T) {
+	r := New(t.Context(), 1<<20)
+	if err := r.Follow(scheduler.NewInformerFactory(fake.NewClientset(), 0, nil)); err != nil {
+		t.Fatal(err)
+	}
+	r.add(&watched{attempt: Attempt{Pod: "default/own", UID: "own"}})
+	r.history.deleted(pod("own", "1").Obj())
+	for i := range 5000 {
+		r.add(&watched{attempt: Attempt{Pod: fmt.Sprint("tenant/pod-", i), PreFilter: strings.Repeat("x", i)}})
+	}
+	for i := range 50 {
+		r.history.deleted(pod(fmt.Sprint("large-", i), "2").Node("a").Annotation("text", strings.Repeat("x", 1<<20)).Obj())
+	}
+	got := read(t, r, "")
+	if first, last := got.Attempts[0].Pod, got.Attempts[len(got.Attempts)-1].Pod; first != "default/own" || last != "tenant/pod-4999" || len(got.Attempts) > 200 {
+		t.Errorf("want the other's attempt and the tenant's last ones, got %d from %s to %s", len(got.Attempts), first, last)
+	}
+	if len(got.Objects) != 51 || got.Objects[0].Cut {
+		t.Fatalf("want all deleted pods, the first one whole, got %d", len(got.Objects))
+	}
+	if o := got.Objects[1]; !o.Cut || o.Pod.Spec.NodeName != "a" || o.Pod.Spec.Containers[0].Resources.Requests.Cpu().Value() != 2 {
+		t.Errorf("want node and requests of a large pod, got %+v", o.Pod.Spec)
+	}
+}
+
+// Attempts name the right nodes while nodes come and go, and however many refusals differ.
+func TestNodesComeAndGo(t *testing.T) {
+	const nodes = 20
+	r := New(t.Context(), DefaultBytes)
+	for i := range 10 {
+		w := &watched{attempt: Attempt{Pod: "default/p"}, refusals: refusals{of: make([]uint16, nodes)}}
+		for slot := range nodes {
+			w.names = append(w.names, fmt.Sprint("node-", 7*i+slot))
+			w.refusals.note(uint32(slot), fwk.NewStatus(fwk.Unschedulable, w.names[slot]))
+		}
+		r.add(w)
+	}
+	for _, a := range read(t, r, "").Attempts {
+		for i := range nodes {
+			if got, want := slices.Collect(a.Rejected[i].Nodes.All()), a.Rejected[i].Reasons[0].Reason; !slices.Equal(got, []string{want}) {
+				t.Errorf("want %s, got %v", want, got)
+			}
+		}
 	}
 }

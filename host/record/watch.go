@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -18,6 +17,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/nodes"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -33,7 +33,6 @@ func (r *Recorder) Watch(s *scheduler.Scheduler) {
 	schedule, fail := s.SchedulePod, s.FailureHandler
 	s.SchedulePod = func(ctx context.Context, f framework.Framework, state fwk.CycleState, pod *framework.QueuedPodInfo) (scheduler.ScheduleResult, error) {
 		w := r.watched(f, pod)
-		ctx, w.policies = run.NewPolicyScores(ctx)
 		result, err := schedule(ctx, w, state, pod)
 		w.end(state, result.SuggestedHost, err)
 		r.send(w)
@@ -66,28 +65,21 @@ type watched struct {
 	framework.Framework
 	attempt  Attempt
 	policies *run.PolicyScores
-	narrowed *fwk.Status // of the nodes that PreFilter left out
-	fit      *framework.FitError
+	others   *fwk.Status // of the nodes that PreFilter left out
 
 	nodes []fwk.NodeInfo // that have scores
 	all   []fwk.NodePluginScores
 	best  []placed
 
-	order    []string // of the nodes
-	refusals []refusal
-	refused  atomic.Int32 // how many there are, or would be if there were room
+	index    *nodes.Index
+	names    []string // of the nodes by slot
+	refusals refusals
 }
 
 // placed is a node's scores, and its place among those that have some.
 type placed struct {
 	place  int
 	scores fwk.NodePluginScores
-}
-
-// refusal is that of one node.
-type refusal struct {
-	node   string
-	status *fwk.Status
 }
 
 func (r *Recorder) watched(f framework.Framework, pod *framework.QueuedPodInfo) *watched {
@@ -98,17 +90,12 @@ func (r *Recorder) watched(f framework.Framework, pod *framework.QueuedPodInfo) 
 	if pod.InitialAttemptTimestamp != nil {
 		w.attempt.First = *pod.InitialAttemptTimestamp
 	}
-	if nodes, err := f.SnapshotSharedLister().NodeInfos().List(); err == nil {
-		w.attempt.Nodes = len(nodes)
-		if len(nodes) != len(r.order) { // it only has to be about right
-			r.order = make([]string, len(nodes))
-			for i, n := range nodes {
-				r.order[i] = n.Node().Name
-			}
-		}
-		w.order = r.order
+	list, _ := f.SnapshotSharedLister().NodeInfos().List() // a snapshot has no errors
+	if !same(list, r.list) {                               // nodes came or went
+		r.index.Update(list)
+		r.list, r.names = list, r.index.Names()
 	}
-	w.refusals = r.room(w.attempt.Nodes)
+	w.attempt.Nodes, w.index, w.names, w.refusals.of = len(list), &r.index, r.names, make([]uint16, len(r.names))
 	return w
 }
 
@@ -116,13 +103,13 @@ func (r *Recorder) watched(f framework.Framework, pod *framework.QueuedPodInfo) 
 func (w *watched) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
 	result, status, by := w.Framework.RunPreFilterPlugins(ctx, state, pod)
 	if status.IsSuccess() && !result.AllNodes() {
-		w.narrowed = leftOut(by)
+		w.others = LeftOut(by)
 	}
 	return result, status, by
 }
 
-// leftOut is the status of nodes that plugins left out at PreFilter, in the scheduler's words.
-func leftOut(by sets.Set[string]) *fwk.Status {
+// LeftOut is the status of nodes that plugins left out at PreFilter, in the scheduler's words.
+func LeftOut(by sets.Set[string]) *fwk.Status {
 	names := sets.List(by)
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("node(s) didn't satisfy plugin(s) %v", names)).WithPlugin(strings.Join(names, ", "))
 }
@@ -132,15 +119,15 @@ func leftOut(by sets.Set[string]) *fwk.Status {
 func (w *watched) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node fwk.NodeInfo) *fwk.Status {
 	status := w.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, node)
 	if !status.IsSuccess() {
-		if i := int(w.refused.Add(1)) - 1; i < len(w.refusals) {
-			w.refusals[i] = refusal{node.Node().Name, status}
-		}
+		slot, _ := w.index.SlotOf(node)
+		w.refusals.note(slot, status)
 	}
 	return status
 }
 
 // RunScorePlugins keeps the best nodes: the scheduler reorders the list.
 func (w *watched) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) ([]fwk.NodePluginScores, *fwk.Status) {
+	w.policies = run.NoteScores(state)
 	scores, status := w.Framework.RunScorePlugins(ctx, state, pod, nodes)
 	w.nodes, w.all, w.best = nodes, scores, make([]placed, 0, bestNodes+1)
 	for i := range scores {
@@ -161,7 +148,9 @@ func (w *watched) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod
 func (w *watched) end(state fwk.CycleState, node string, err error) {
 	w.attempt.Policies = run.PoliciesOf(state)
 	w.attempt.Node = node
-	if err != nil && !errors.As(err, &w.fit) {
+	if fit := (*framework.FitError)(nil); errors.As(err, &fit) {
+		w.unfit(&fit.Diagnosis)
+	} else if err != nil {
 		w.attempt.Failure = err.Error()
 	}
 	// Of equal nodes any may be taken.
@@ -173,4 +162,19 @@ func (w *watched) end(state fwk.CycleState, node string, err error) {
 		}
 	}
 	w.nodes, w.all = nil, nil
+}
+
+// unfit notes what no filter said of a pod that fits no node.
+func (w *watched) unfit(d *framework.Diagnosis) {
+	w.attempt.PreFilter = d.PreFilterMsg
+	if d.UnschedulablePlugins.Has(framework.ExtenderName) {
+		d.NodeToStatus.ForEachExplicitNode(func(node string, status *fwk.Status) {
+			if slot, ok := w.index.Slot(node); ok {
+				w.refusals.note(slot, status)
+			}
+		})
+	}
+	if w.others == nil && d.NodeToStatus.Len() < w.attempt.Nodes {
+		w.others = d.NodeToStatus.AbsentNodesStatus()
+	}
 }

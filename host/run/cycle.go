@@ -49,6 +49,7 @@ type Cycle struct {
 	joint    *joint        // nil: each policy's answers are looked up by themselves
 	apart    int           // the first policy that filters and isn't in it
 
+	Fits     atomic.Bool // some node has passed the filters of all plugins
 	Reserved atomic.Bool // past Reserve: ends with PostBind or Unreserve
 	assumed  atomic.Bool // was past Reserve: a group's simulation may come back to it
 	ended    sync.Once
@@ -69,6 +70,7 @@ type CycleState struct {
 	ranks   map[*fwk.Placement][]rank // of a group's own points: a rank a policy
 	moves   []world.Move              // by AddPod and RemovePod, if a policy counts pods
 
+	noted        *PolicyScores
 	nodeMix      mixture[int64] // by token
 	placementMix mixture[*fwk.Placement]
 }
@@ -291,12 +293,20 @@ func (l *lastState) forget() { l.pair.Store(nil) }
 
 // StateOf is the function of the name, quicker for the cycle that began last.
 func (x *Cycles) StateOf(state fwk.CycleState) *CycleState {
+	if cs := x.Current(state); cs != nil {
+		return cs
+	}
+	return StateOf(state)
+}
+
+// Current is the state of the cycle that began last, if it is this one and no copy; else nil.
+func (x *Cycles) Current(state fwk.CycleState) *CycleState {
 	if p := x.last.pair.Load(); p != nil {
 		if s, ok := state.(*framework.CycleState); ok && p.in == s {
 			return p.is
 		}
 	}
-	return StateOf(state)
+	return nil
 }
 
 // Idle marks a cycle that has begun and in which no policy has a say.

@@ -31,6 +31,7 @@ type CyclePolicy struct {
 	known    opened           // what it answered
 	asked    [2]atomic.Uint32 // nodes that weren't known, in Filter and in Score
 	ended    atomic.Uint32    // calls of Filter that ended at this policy
+	refused  atomic.Bool      // Filter has told the queue
 
 	reasonsMu sync.Mutex
 	reasons   []string // different ones that it gave

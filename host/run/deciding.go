@@ -2,7 +2,11 @@
 
 package run
 
-import fwk "k8s.io/kube-scheduler/framework"
+import (
+	"slices"
+
+	fwk "k8s.io/kube-scheduler/framework"
+)
 
 // Deciding is a policy that had a say in an attempt.
 type Deciding struct {
@@ -27,4 +31,13 @@ func PoliciesOf(state fwk.CycleState) []Deciding {
 		}
 	}
 	return list
+}
+
+// NodeLocal says whether what an attempt's policies say of a node follows from the pod's template and
+// this node.
+func NodeLocal(state fwk.CycleState) bool {
+	cs := StateOf(state)
+	return cs == nil || !slices.ContainsFunc(cs.Policies, func(cp *CyclePolicy) bool {
+		return cp.Version == nil || cp.filters && cp.Unsignable() != ""
+	})
 }

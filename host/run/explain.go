@@ -5,7 +5,6 @@ package run
 import (
 	"context"
 	"slices"
-	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
@@ -15,33 +14,34 @@ import (
 // ScoreLog is the verbosity at which kube-scheduler logs the plugins' scores.
 const ScoreLog = 10
 
-// PolicyScores are the scores of policies with their weights, for the nodes of one call of
-// RunScorePlugins. They are safe for concurrent use.
-type PolicyScores struct {
-	mu sync.Mutex
-	by map[string][]int64 // by policy, in the order of the nodes
+// PolicyScores are the scores of policies for the nodes of one call of RunScorePlugins. They may
+// be read once it has returned. A nil one has none.
+type PolicyScores []normalizedScores
+
+type normalizedScores struct {
+	policy string
+	weight int64
+	scores []uint8 // in the order of the nodes
 }
 
-type policyScoresKey struct{}
-
-// NewPolicyScores returns a context for scoring nodes in which the scores are noted.
-func NewPolicyScores(ctx context.Context) (context.Context, *PolicyScores) {
-	s := &PolicyScores{}
-	return context.WithValue(ctx, policyScoresKey{}, s), s
-}
-
-// At are the scores of the i-th node, by policy.
-func (s *PolicyScores) At(i int) map[string]int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.by) == 0 {
+// NoteScores has the scores noted that the policies give next in a state.
+func NoteScores(state fwk.CycleState) *PolicyScores {
+	cs := StateOf(state)
+	if cs == nil {
 		return nil
 	}
-	of := make(map[string]int64, len(s.by))
-	for policy, scores := range s.by {
-		if i < len(scores) {
-			of[policy] = scores[i]
-		}
+	cs.noted = &PolicyScores{}
+	return cs.noted
+}
+
+// At are the scores of the i-th node with their weights, by policy.
+func (s *PolicyScores) At(i int) map[string]int64 {
+	if s == nil || len(*s) == 0 {
+		return nil
+	}
+	of := make(map[string]int64, len(*s))
+	for _, n := range *s {
+		of[n.policy] = n.weight * int64(n.scores[i])
 	}
 	return of
 }
@@ -50,16 +50,11 @@ func (s *PolicyScores) note(policy string, weight int64, normalized []int64) {
 	if s == nil {
 		return
 	}
-	scores := make([]int64, len(normalized))
+	scores := make([]uint8, len(normalized))
 	for i, score := range normalized {
-		scores[i] = weight * score
+		scores[i] = uint8(score)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.by == nil {
-		s.by = map[string][]int64{}
-	}
-	s.by[policy] = scores
+	*s = append(*s, normalizedScores{policy, weight, scores})
 }
 
 // scoreExplanation logs how the policies' scores of a cycle come to Berth's one, and notes
@@ -74,10 +69,9 @@ type scoreExplanation struct {
 
 // explainScores is nil unless the log is that verbose, or somebody wants to know. The framework hands over a
 // logger that has a verbosity already, to which V adds.
-func explainScores(ctx context.Context, pod *v1.Pod, scores fwk.NodeScoreList) *scoreExplanation {
+func explainScores(ctx context.Context, pod *v1.Pod, scores fwk.NodeScoreList, noted *PolicyScores) *scoreExplanation {
 	logger := klog.FromContext(ctx)
 	logger = logger.V(max(ScoreLog-logger.GetV(), 0))
-	noted, _ := ctx.Value(policyScoresKey{}).(*PolicyScores)
 	if !logger.Enabled() && noted == nil {
 		return nil
 	}

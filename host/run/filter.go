@@ -28,9 +28,9 @@ func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
 	generation := ni.GetGeneration()
 	cs.filtered.Add(slot)
 	audited := resident && sampled(&cs.Scene, slot)
-	known, from := cs.joint.at(slot, generation), 0
-	if known != nil && resident && !audited {
-		from = known.from
+	from, known := cs.joint.from(slot, generation)
+	if !resident || audited {
+		from = 0
 	}
 	var status *fwk.Status
 	for i := min(from, cs.apart); i < len(cs.Policies) && status == nil; i++ {
@@ -54,10 +54,32 @@ func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
 			cp.ended.Add(1)
 		}
 	}
-	if known == nil && resident && cs.joint != nil {
+	if !known && resident && cs.joint != nil {
 		cs.join(slot, generation)
 	}
 	return status
+}
+
+// Rejects says whether Filter is known to reject a node, for which it would ask no policy.
+func (cs *CycleState) Rejects(ni fwk.NodeInfo) bool {
+	slot, resident := cs.World.Index.SlotOf(ni)
+	if !resident || cs.changed {
+		return false
+	}
+	generation := ni.GetGeneration()
+	from, _ := cs.joint.from(slot, generation)
+	for _, cp := range cs.Policies[min(from, cs.apart):] {
+		if cp.skip || !cp.filters {
+			continue
+		}
+		if cp.known.row == nil {
+			return false
+		}
+		if n, ok := cp.known.row.Verdict(slot, generation, 0); !ok || n != 0 {
+			return ok
+		}
+	}
+	return false
 }
 
 // filterBy is one policy's answer for one node that it doesn't accept, or that
@@ -72,6 +94,10 @@ func (cs *CycleState) filterBy(i int, ni fwk.NodeInfo, slot uint32, resident boo
 	case verdict.Code == abi.Success:
 		return nil
 	case verdict.Code != abi.Error:
+		if cs.Group == 0 && cp.refused.Load() { // once is enough, of thousands of nodes
+			return Status(verdict)
+		}
+		cp.refused.Store(true)
 		return cs.Refuse(cp, Status(verdict))
 	case cp.ForgivesError(abi.Filter, verdict):
 		return nil
@@ -270,7 +296,7 @@ const unseenReason = "the node's data exceeds the policy's limit of 1 MiB"
 // unseen is the verdict for a node whose view misleads: it has many times the pods that
 // it may run. An error would end the attempt of every pod.
 func (cp *CyclePolicy) unseen(ni fwk.NodeInfo) guest.Verdict {
-	cp.Version.hidden(nil, "node " + ni.Node().Name)
+	cp.Version.hidden(nil, "node "+ni.Node().Name)
 	if cp.forgives(abi.Filter, func() string { return abi.Filter.String() + ": " + unseenReason }) {
 		return guest.Verdict{}
 	}

@@ -23,8 +23,8 @@ import (
 // Any goroutine may use it. A nil one knows nothing.
 type joint struct {
 	parts []jointPart
-	nodes []atomic.Pointer[said] // by slot
-	cycle uint64                 // that had it last
+	nodes []jointNode // by slot
+	cycle uint64      // that had it last
 }
 
 // jointPart is what a joint has of one policy of the cycle.
@@ -33,18 +33,37 @@ type jointPart struct {
 	skip bool              // PreFilter said so
 }
 
-// said is what the policies said of a node. It is never changed.
-type said struct {
-	generation int64
-	from       int     // the first policy to ask: those before it accept the node, or are apart
-	scores     []int64 // of those that score, in their order; nil: not all are known
+// jointNode is what the policies said of a node.
+type jointNode struct {
+	filtered atomic.Int64 // the node's generation, and in fromBits the first policy to ask
+	scored   atomic.Pointer[said]
 }
 
-func (j *joint) at(slot uint32, generation int64) *said {
+const fromBits = 12
+
+// said are the scores of the policies that give any, in their order. It is never changed.
+type said struct {
+	generation int64
+	scores     []int64
+}
+
+// from is the first policy to ask about a node: those before it accept the node, or are apart.
+func (j *joint) from(slot uint32, generation int64) (_ int, known bool) {
+	if j == nil || int(slot) >= len(j.nodes) {
+		return 0, false
+	}
+	if f := j.nodes[slot].filtered.Load(); f>>fromBits == generation {
+		return int(f & (1<<fromBits - 1)), true
+	}
+	return 0, false
+}
+
+// scores is nil unless all of a node are known.
+func (j *joint) scores(slot uint32, generation int64) *said {
 	if j == nil || int(slot) >= len(j.nodes) {
 		return nil
 	}
-	if s := j.nodes[slot].Load(); s != nil && s.generation == generation {
+	if s := j.nodes[slot].scored.Load(); s != nil && s.generation == generation {
 		return s
 	}
 	return nil
@@ -67,7 +86,7 @@ type joints struct {
 // of finds the joint for a cycle after PreFilter, or makes it. It is nil if only one policy has
 // a row, which does as well.
 func (x *joints) of(c *Cycle) *joint {
-	if len(c.Policies) < 2 {
+	if len(c.Policies) < 2 || len(c.Policies) >= 1<<fromBits {
 		return nil
 	}
 	parts, rows := make([]jointPart, len(c.Policies)), 0
@@ -92,7 +111,7 @@ func (x *joints) of(c *Cycle) *joint {
 			return j
 		}
 	}
-	const each = 8 + 48 // bytes of a node, beside its scores
+	const each = 16 + 32 // bytes of a node, beside its scores
 	if most := max(1, x.limit/(slots*(each+8*rows)+1)); len(x.list) >= most {
 		oldest := slices.MinFunc(x.list, func(a, b *joint) int { return cmp.Compare(a.cycle, b.cycle) })
 		if oldest.cycle+jointIdle > c.ID {
@@ -100,7 +119,7 @@ func (x *joints) of(c *Cycle) *joint {
 		}
 		x.list = slices.DeleteFunc(x.list, func(j *joint) bool { return j == oldest })
 	}
-	j := &joint{parts: parts, nodes: make([]atomic.Pointer[said], slots+slots/8), cycle: c.ID}
+	j := &joint{parts: parts, nodes: make([]jointNode, slots+slots/8), cycle: c.ID}
 	x.list = append(x.list, j)
 	return j
 }
@@ -128,7 +147,7 @@ func (c *Cycle) join(slot uint32, generation int64) {
 			break
 		}
 	}
-	c.joint.nodes[slot].Store(&said{generation: generation, from: from})
+	c.joint.nodes[slot].filtered.Store(generation<<fromBits | int64(from))
 }
 
 // recallJoint takes what the joint has, and returns the places of the nodes of which it hasn't
@@ -141,7 +160,7 @@ func (set *scoreSet) recallJoint() (rest []int32) {
 	set.known, set.rest = make([]*said, len(set.nodes)), make([]int32, len(set.nodes))
 	for i, slot := range set.slots {
 		if slot != noSlot && !sampled(set.scene, slot) {
-			if s := set.joint.at(slot, set.nodes[i].GetGeneration()); s != nil && s.scores != nil {
+			if s := set.joint.scores(slot, set.nodes[i].GetGeneration()); s != nil {
 				set.known[i] = s
 				continue
 			}
@@ -173,8 +192,5 @@ func (set *scoreSet) join(pos int) {
 			return
 		}
 	}
-	if filtered := set.joint.at(slot, s.generation); filtered != nil {
-		s.from = filtered.from
-	}
-	set.joint.nodes[slot].Store(s)
+	set.joint.nodes[slot].scored.Store(s)
 }

@@ -23,11 +23,11 @@ func (x *cluster) jointOf(kind string) (j *joint, filtered, scored int) {
 	j = StateOf(state).joint
 	for _, ni := range x.nodes {
 		slot, _ := x.host.world.Index.SlotOf(ni)
-		if s := j.at(slot, ni.GetGeneration()); s != nil {
+		if _, known := j.from(slot, ni.GetGeneration()); known {
 			filtered++
-			if s.scores != nil {
-				scored++
-			}
+		}
+		if j.scores(slot, ni.GetGeneration()) != nil {
+			scored++
 		}
 	}
 	return j, filtered, scored

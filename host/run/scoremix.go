@@ -10,6 +10,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -23,11 +24,13 @@ import (
 // part of the weights.
 func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanation) *Mixed {
 	sum := make([]int64, len(scores))
-	raw := make([]int64, len(scores))
+	known, rest := now.joinedOf(scores)
+	defer matrices.Put(known)
 	var weights int64
 	for k, ps := range now.policies {
 		weights += ps.cp.Policy.Weight
-		use, unseen, err := now.gather(k, scores, raw)
+		raw := (*known)[k*len(scores):][:len(scores)]
+		use, unseen, err := now.gather(k, scores, rest, raw)
 		if err != nil {
 			return &Mixed{Status: fwk.AsStatus(err)}
 		}
@@ -44,31 +47,53 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 		for _, i := range unseen {
 			raw[i] = abi.MinScore
 		}
-		for i := range raw {
-			sum[i] += ps.cp.Policy.Weight * raw[i]
+		weight := ps.cp.Policy.Weight
+		for i, score := range raw {
+			sum[i] += weight * score
 		}
 		why.normalized(ps.cp, raw)
 	}
 	return by.mixed(sum, weights, why)
 }
 
-// gather collects one policy's raw scores. use is false if the policy dropped
+// matrices have room for the raw scores of all policies.
+var matrices = sync.Pool{New: func() any { return new([]int64) }}
+
+// joinedOf has the raw scores that the joint had, policy after policy, and the places of the other nodes.
+func (now *scoreSet) joinedOf(scores fwk.NodeScoreList) (matrix *[]int64, rest []int32) {
+	matrix = matrices.Get().(*[]int64)
+	n := len(scores) * len(now.policies)
+	raw := slices.Grow((*matrix)[:0], n)[:n]
+	rest = make([]int32, 0, max(len(scores)-len(now.known), 0))
+	for i := range scores {
+		pos := placeIn(scores[i].Score)
+		if scores[i].Score>>tokenBits != now.id || pos >= len(now.known) || now.known[pos] == nil {
+			rest = append(rest, int32(i))
+			continue
+		}
+		for k, score := range now.known[pos].scores {
+			raw[k*len(scores)+i] = score
+		}
+	}
+	*matrix = raw
+	return matrix, rest
+}
+
+// gather collects one policy's raw scores at some places. use is false if the policy dropped
 // out for any of the nodes: then it has no say about the others either. Nodes that it
 // couldn't be shown get the score of another, which changes no scale, and in the end the
 // least.
-func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, raw []int64) (use bool, unseen []int, _ error) {
-	seen, joined := -1, now.known != nil && !now.policies[k].failed.Load()
-	for i := range scores {
+func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, places []int32, raw []int64) (use bool, unseen []int, _ error) {
+	if now.policies[k].failed.Load() {
+		return false, nil, nil
+	}
+	for _, i := range places {
 		set, pos, ok := now, placeIn(scores[i].Score), true
 		if scores[i].Score>>tokenBits != now.id || pos >= len(now.nodes) {
 			set, pos, ok = now.store.get(scores[i].Score)
 		}
 		if !ok {
 			return false, nil, fmt.Errorf("node %q: the raw scores are too old", scores[i].Name)
-		}
-		if joined && set == now && now.known[pos] != nil { // as mostly
-			raw[i], seen = now.known[pos].scores[k], i
-			continue
 		}
 		if k >= len(set.policies) || len(set.policies) != len(now.policies) || set.policies[k].cp.Version != now.policies[k].cp.Version {
 			return false, nil, fmt.Errorf("node %q: the raw scores are of other policies", scores[i].Name)
@@ -78,14 +103,16 @@ func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, raw []int64) (use b
 		case scoreLacks:
 			return false, nil, nil
 		case scoreUnseen:
-			unseen = append(unseen, i)
-		default:
-			seen = i
+			unseen = append(unseen, int(i))
 		}
 		raw[i] = value
 	}
+	seen := 0
+	for seen < len(unseen) && unseen[seen] == seen {
+		seen++
+	}
 	for _, i := range unseen {
-		if raw[i] = 0; seen >= 0 {
+		if raw[i] = 0; seen < len(raw) {
 			raw[i] = raw[seen]
 		}
 	}
@@ -116,8 +143,8 @@ func (ps *policyScores) normalize(c *world.Scene, raw []int64, scores fwk.NodeSc
 		err = t.normalizeCustom(raw)
 	}
 	for i := 0; err == nil && i < len(raw); i++ {
-		if err = guest.ScoreInRange(raw[i]); err != nil {
-			err = fmt.Errorf("node %q: %w (normalize: %s)", scores[i].Name, err, cmp.Or(cp.Desc.Normalize, abi.NormalizeNone))
+		if raw[i] < abi.MinScore || raw[i] > abi.MaxScore {
+			err = fmt.Errorf("node %q: %w (normalize: %s)", scores[i].Name, guest.ScoreInRange(raw[i]), cmp.Or(cp.Desc.Normalize, abi.NormalizeNone))
 		}
 	}
 	if err == nil {
@@ -202,7 +229,7 @@ func (x *Cycles) Mix(ctx context.Context, state fwk.CycleState, by Scale, pod *v
 	if cs == nil || cs.scores == nil {
 		return &Mixed{Status: fwk.NewStatus(fwk.Error, "normalize_score without pre_score in this cycle")}
 	}
-	mix := func() *Mixed { return cs.scores.mix(by, scores, explainScores(ctx, pod, scores)) }
+	mix := func() *Mixed { return cs.scores.mix(by, scores, explainScores(ctx, pod, scores, cs.noted)) }
 	if by.Remainder == 0 {
 		return mix()
 	}

@@ -4,6 +4,7 @@ package simulator
 
 import (
 	"fmt"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -12,20 +13,26 @@ import (
 
 // BenchmarkReplay decides about pods of ten sizes in a cluster of 1,000 nodes, which fills.
 func BenchmarkReplay(b *testing.B) {
+	defer debug.SetGCPercent(debug.SetGCPercent(GCPercent))
+	b.Run("stock", func(b *testing.B) { benchmarkReplay(b, stock) })
+	b.Run("policy", func(b *testing.B) { benchmarkReplay(b, withPolicy(b, pools, pure)) })
+}
+
+func benchmarkReplay(b *testing.B, configuration string) {
 	const nodes, pods = 1000, 1000
 	p := newPast()
 	for i := range nodes {
-		p.Objects = append(p.Objects, &record.Object{Node: node(fmt.Sprintf("node-%04d", i), "4").Label("zone", fmt.Sprint(i%3)).Obj()})
+		p.Objects = append(p.Objects, &record.Object{Node: node(fmt.Sprintf("node-%04d", i), "4").Label("zone", fmt.Sprint(i%3)).Label(pool, "a").Obj()})
 	}
 	for i := range pods {
-		x := pod(fmt.Sprint("pod-", i), fmt.Sprint(1+i%10, "00m")).Label("app", fmt.Sprint(i%10)).Obj()
+		x := pod(fmt.Sprint("pod-", i), fmt.Sprint(1+i%10, "00m")).Label("app", fmt.Sprint(i%10)).Label(pool, "a").Obj()
 		p.Objects = append(p.Objects, &record.Object{Pod: x})
 		p.tried(x, "node-0000")
 	}
 	var took time.Duration
 	runs := 0
 	for b.Loop() {
-		s := of(b, stock)
+		s := of(b, configuration)
 		begun := time.Now()
 		got, err := s.Replay(b.Context(), &p.Record, func(*Outcome, *Verdict) {})
 		if took += time.Since(begun); err != nil || len(got) != pods {

@@ -92,7 +92,7 @@ func (s *Simulator) Decide(ctx context.Context, pod *v1.Pod) (_ *Decision, err e
 		}
 		defer func() { err = errors.Join(err, s.scheduler.Cache.AddPod(klog.FromContext(ctx), placed)) }()
 	}
-	v, err := s.try(ctx, pod)
+	v, err := s.try(ctx, pod, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ type Verdict struct {
 }
 
 // try runs one attempt for a pod that isn't in the cluster.
-func (s *Simulator) try(ctx context.Context, pod *v1.Pod) (*Verdict, error) {
+func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdict, error) {
 	f, err := s.profile(pod)
 	if err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod) (*Verdict, error) {
 		return nil, err
 	}
 	pod = pod.DeepCopy()
-	pod.Spec.NodeName = ""
+	pod.Spec.NodeName, pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses = "", nil, nil
 	d := &Decision{Pod: pod.Namespace + "/" + pod.Name, Scheduler: pod.Spec.SchedulerName}
 	nodes, err := s.snapshot.NodeInfos().List()
 	if err != nil {
@@ -130,12 +130,8 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod) (*Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, err := s.knownOf(ctx, f, pod)
-	if err != nil {
-		return nil, err
-	}
-	w := &watched{remembering: remembering{steady{f, s.seed}, known}, rejected: map[string]*fwk.Status{}}
-	ctx, w.policies = run.NewPolicyScores(ctx)
+	r := &remembering{Framework: f, known: known}
+	w := &watched{steady: steady{r, s.seed}, parts: r.parts}
 	state := framework.NewCycleState()
 	result, err := s.scheduler.SchedulePod(ctx, w, state, &framework.QueuedPodInfo{PodInfo: info})
 	d.Policies = run.PoliciesOf(state)
@@ -188,14 +184,18 @@ func (v *Verdict) Explain() *Decision {
 		return d
 	}
 	fits := map[string]bool{d.Node: true}
-	for i := range w.scores {
-		fits[w.scores[i].Name] = true
-		d.Scores = append(d.Scores, record.ScoreOf(&w.scores[i], w.policies.At(i)))
+	for i, s := range w.scores {
+		fits[s.Name], s.Scores = true, slices.Concat(s.Scores, w.parts(i))
+		d.Scores = append(d.Scores, record.ScoreOf(&s, w.policies.At(i)))
 	}
 	slices.SortFunc(d.Scores, func(a, b Score) int { return cmp.Or(cmp.Compare(b.Total, a.Total), cmp.Compare(a.Node, b.Node)) })
+	rejected := map[fwk.NodeInfo]*fwk.Status{}
+	for _, r := range w.rejected {
+		rejected[r.node] = r.status
+	}
 	for _, ni := range v.nodes {
 		name := ni.Node().Name
-		status := cmp.Or(w.rejected[name], w.absent)
+		status := cmp.Or(rejected[ni], w.absent)
 		if fits[name] || status.IsSuccess() {
 			continue
 		}
@@ -207,39 +207,45 @@ func (v *Verdict) Explain() *Decision {
 
 // watched is a profile's framework that notes the answers for one decision.
 type watched struct {
-	remembering
+	steady
 
 	absent   *fwk.Status // of nodes that no filter was asked about
 	scores   []fwk.NodePluginScores
+	parts    func(i int) []fwk.PluginScore // that scores lack
 	policies *run.PolicyScores
 
 	mu       sync.Mutex
-	rejected map[string]*fwk.Status // by node
+	rejected []refusal
+}
+
+type refusal struct {
+	node   fwk.NodeInfo
+	status *fwk.Status
 }
 
 // RunPreFilterPlugins notes who leaves nodes out.
 func (w *watched) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
 	result, status, by := w.Framework.RunPreFilterPlugins(ctx, state, pod)
 	if status.IsSuccess() && !result.AllNodes() {
-		names := sets.List(by)
-		w.absent = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("node(s) didn't satisfy plugin(s) %v", names)).WithPlugin(strings.Join(names, ", "))
+		w.absent = record.LeftOut(by)
 	}
 	return result, status, by
 }
 
 // RunFilterPluginsWithNominatedPods notes why a node is rejected.
 func (w *watched) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
-	status := w.remembering.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
+	status := w.steady.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
 	if !status.IsSuccess() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.rejected[ni.Node().Name] = status
+		w.rejected = append(w.rejected, refusal{ni, status})
 	}
 	return status
 }
 
 // RunScorePlugins notes the scores.
 func (w *watched) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) ([]fwk.NodePluginScores, *fwk.Status) {
+	w.policies = run.NoteScores(state)
 	scores, status := w.steady.RunScorePlugins(ctx, state, pod, nodes)
 	w.scores = slices.Clone(scores) // the scheduler reorders them
 	return scores, status

@@ -4,69 +4,183 @@ package simulator
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
+
+	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/nodes"
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
-// known is what the filters said about nodes for pods with one signature, by the node's name. The
-// scheduler's plugins sign pods for which their answers depend on the pod's spec and the node, so
-// an answer holds until the node changes. kube-scheduler itself uses this for batches.
-type known map[string]*knownNode
+// nodeLocal are the built-in plugins that go by a pod's template and one node. In a long run of pods
+// they are asked only about nodes that changed since the last equal pod. [measured: replay_seconds_1000]
+// Where they normalize scores, they go by the highest one.
+var nodeLocal = [...]string{
+	names.NodeName, names.NodeUnschedulable, names.TaintToleration, names.NodeAffinity, names.NodePorts, names.NodeResourcesFit,
+	names.NodeResourcesBalancedAllocation,
+	names.ImageLocality,                         // as long as no node comes, goes or is updated
+	names.DynamicResources, names.VolumeBinding, // for pods without claims
+}
 
-// maxKnown is for how many signatures answers are kept.
-const maxKnown = 100
+// maxKnown is how many answers are kept, of 200 bytes each.
+const maxKnown = 1 << 19
+
+// known is what plugins said about nodes.
+type known struct {
+	plugins map[string]*config.Plugins // by profile
+	index   nodes.Index
+	rows    map[[sha256.Size]byte][]knownNode // by the pod's template, by slot
+}
 
 type knownNode struct {
-	generation int64
-	status     *fwk.Status
+	filtered, scored int64 // the node's generations
+	status           *fwk.Status
+	raw              []fwk.PluginScore
 }
 
-// knownOf is what is known for a pod; nil if nothing can be.
-func (s *Simulator) knownOf(ctx context.Context, f framework.Framework, pod *v1.Pod) (known, error) {
-	// These pods keep others off nodes that they aren't on, which no signature says.
-	strict, err := s.snapshot.HavePodsWithRequiredAntiAffinityList()
-	if err != nil || len(strict) > 0 {
-		return nil, err
-	}
-	signature := string(f.SignPod(ctx, pod))
-	if signature == "" {
-		return nil, nil
-	}
-	if k := s.known[signature]; k != nil {
-		return k, nil
-	}
-	nodes, err := s.snapshot.NodeInfos().List()
+// forget is for when nodes changed in more than their pods.
+func (k *known) forget() { k.rows = nil }
+
+// rowOf is what is known for a pod that these policies decide about.
+func (k *known) rowOf(pod *v1.Pod, policies []run.Deciding, list []fwk.NodeInfo) []knownNode {
+	text, err := json.Marshal([]any{view.TemplateOf(pod), policies})
 	if err != nil {
-		return nil, err
+		return nil
 	}
-	if len(s.known) >= maxKnown {
-		clear(s.known)
+	if k.index.Update(list); k.rows == nil || len(k.rows)*len(list) > maxKnown {
+		k.rows = map[[sha256.Size]byte][]knownNode{}
 	}
-	k := make(known, len(nodes))
-	for _, ni := range nodes {
-		k[ni.Node().Name] = &knownNode{generation: -1}
+	key := sha256.Sum256(text)
+	if len(k.rows[key]) != k.index.Slots() {
+		k.rows[key] = make([]knownNode, k.index.Slots())
 	}
-	s.known[signature] = k
-	return k, nil
+	return k.rows[key]
 }
 
-// remembering is a framework that asks the filters about a node only if it has changed.
+// remembering is a profile's framework in one attempt. It doesn't ask what is known.
 type remembering struct {
-	steady
-	known known
+	framework.Framework
+	known   *known // nil: everything is asked
+	plugins *config.Plugins
+	row     []knownNode
+	filters bool // all that filter this pod go by one node
+
+	different []fwk.NodePluginScores // of plugins that do
+	places    []int                  // of each node among them
 }
 
-// RunFilterPluginsWithNominatedPods is called for several nodes at once, and once for each.
-func (r *remembering) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
-	n := r.known[ni.Node().Name]
-	if n == nil { // nothing can be known, or the node is new
-		return r.steady.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
+// asked are the plugins of an extension point that aren't skipped.
+func asked(point config.PluginSet, skipped sets.Set[string]) (local, others []string) {
+	for _, p := range point.Enabled {
+		switch {
+		case skipped.Has(p.Name):
+		case slices.Contains(nodeLocal[:], p.Name):
+			local = append(local, p.Name)
+		default:
+			others = append(others, p.Name)
+		}
 	}
-	if n.generation != ni.GetGeneration() {
-		n.status = r.steady.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
-		n.generation = ni.GetGeneration()
+	return local, others
+}
+
+// RunPreFilterPlugins finds out what can be known: a plugin that has nothing to do skips the pod here.
+func (r *remembering) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
+	result, status, by := r.Framework.RunPreFilterPlugins(ctx, state, pod)
+	if r.known == nil || !status.IsSuccess() {
+		return result, status, by
+	}
+	r.plugins = r.known.plugins[r.ProfileName()]
+	if local, others := asked(r.plugins.Filter, state.GetSkipFilterPlugins()); !slices.Contains(local, names.DynamicResources) && !slices.Contains(local, names.VolumeBinding) {
+		list, _ := r.SnapshotSharedLister().NodeInfos().List() // a snapshot has no errors
+		r.row = r.known.rowOf(pod, run.PoliciesOf(state), list)
+		r.filters = r.row != nil && (len(others) == 0 || slices.Equal(others, []string{host.Name}) && run.NodeLocal(state))
+	}
+	return result, status, by
+}
+
+func (r *remembering) about(ni fwk.NodeInfo) *knownNode {
+	slot, _ := r.known.index.SlotOf(ni)
+	return &r.row[slot]
+}
+
+// RunFilterPluginsWithNominatedPods is called for several nodes at once.
+func (r *remembering) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	if !r.filters {
+		return r.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
+	}
+	n := r.about(ni)
+	if n.filtered != ni.GetGeneration() {
+		n.status, n.filtered = r.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni), ni.GetGeneration()
 	}
 	return n.status
+}
+
+// RunScorePlugins has the framework run the two kinds of plugins apart, and adds their scores.
+func (r *remembering) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, list []fwk.NodeInfo) ([]fwk.NodePluginScores, *fwk.Status) {
+	if r.row == nil {
+		return r.Framework.RunScorePlugins(ctx, state, pod, list)
+	}
+	skipped := state.GetSkipScorePlugins()
+	defer state.SetSkipScorePlugins(skipped)
+	local, others := asked(r.plugins.Score, skipped)
+	state.SetSkipScorePlugins(skipped.Clone().Insert(local...))
+	scores, status := r.Framework.RunScorePlugins(ctx, state, pod, list)
+	if !status.IsSuccess() || len(local) == 0 {
+		return scores, status
+	}
+	state.SetSkipScorePlugins(skipped.Clone().Insert(others...))
+	r.different, r.places, status = r.rawScores(ctx, state, pod, list)
+	if status.IsSuccess() {
+		status = r.NormalizeScores(ctx, state, pod, r.different)
+	}
+	if !status.IsSuccess() {
+		return nil, status
+	}
+	for i, at := range r.places {
+		scores[i].TotalScore += r.different[at].TotalScore
+	}
+	return scores, nil
+}
+
+// parts are the scores of the i-th node that RunScorePlugins has in its total only.
+func (r *remembering) parts(i int) []fwk.PluginScore {
+	if r.places == nil {
+		return nil
+	}
+	return r.different[r.places[i]].Scores
+}
+
+// rawScores are the different ones that the nodes have, and each node's place among them.
+func (r *remembering) rawScores(ctx context.Context, state fwk.CycleState, pod *v1.Pod, list []fwk.NodeInfo) (different []fwk.NodePluginScores, places []int, status *fwk.Status) {
+	seen := map[[len(nodeLocal)]int64]int{}
+	places = make([]int, len(list))
+	for i, ni := range list {
+		n := r.about(ni)
+		if n.scored != ni.GetGeneration() {
+			if n.raw, status = r.RunRawScorePlugins(ctx, state, pod, ni); !status.IsSuccess() {
+				return nil, nil, status
+			}
+			n.scored = ni.GetGeneration()
+		}
+		var key [len(nodeLocal)]int64
+		for j := range n.raw {
+			key[j] = n.raw[j].Score
+		}
+		at, ok := seen[key]
+		if !ok {
+			at, seen[key] = len(different), len(different)
+			different = append(different, fwk.NodePluginScores{Name: ni.Node().Name, RawScores: n.raw})
+		}
+		places[i] = at
+	}
+	return different, places, nil
 }

@@ -40,12 +40,8 @@ func (s *Simulator) Place(ctx context.Context, pod *v1.Pod) (*v1.Pod, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, err := s.knownOf(ctx, f, pod)
-	if err != nil {
-		return nil, err
-	}
 	state := framework.NewCycleState()
-	result, err := s.scheduler.SchedulePod(ctx, &remembering{steady{f, s.seed}, known}, state, &framework.QueuedPodInfo{PodInfo: info})
+	result, err := s.scheduler.SchedulePod(ctx, &steady{&remembering{Framework: f, known: &s.known}, s.seed}, state, &framework.QueuedPodInfo{PodInfo: info})
 	var unfit *framework.FitError
 	switch {
 	case errors.As(err, &unfit), errors.Is(err, scheduler.ErrNoNodesAvailable):

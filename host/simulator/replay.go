@@ -29,6 +29,10 @@ type Outcome struct {
 	Why string
 }
 
+// GCPercent is for debug.SetGCPercent in a program that has many pods decided about: each decision
+// leaves garbage behind, and little else is in memory.
+const GCPercent = 400
+
 // Replay has the simulator decide once more about the pods of a record, in the order in which the
 // scheduler tried them, and lets the cluster change as it did. A pod takes room on the node that is
 // chosen here, whatever node it was given then. One that fits no node is tried again when the
@@ -103,9 +107,11 @@ func eventsOf(r *record.Record) (events []event, _ error) {
 				ends = append(ends, event{o.Until, func(_ context.Context, p *replay) error { return p.removeNode(o.Node) }})
 			}
 		case o.Pod != nil:
-			byPod[o.Pod.UID] = o.Pod
-			if _, ours := placedAt[o.Pod.UID]; !ours && o.Pod.Spec.NodeName != "" {
-				add(bound(o.Pod, since), func(_ context.Context, p *replay) error { return p.place(o.Pod, o.Pod.Spec.NodeName) })
+			if !o.Cut {
+				byPod[o.Pod.UID] = o.Pod
+			}
+			if at, ours := placedAt[o.Pod.UID]; (!ours || o.Cut) && o.Pod.Spec.NodeName != "" {
+				add(cmp.Or(at, bound(o.Pod, since)), func(_ context.Context, p *replay) error { return p.place(o.Pod, o.Pod.Spec.NodeName) })
 			}
 			if !o.Until.IsZero() {
 				add(o.Until, func(_ context.Context, p *replay) error { return p.remove(o.Pod) })
@@ -154,6 +160,7 @@ func (p *replay) setNode(n *v1.Node) {
 		p.scheduler.Cache.AddNode(klog.Logger{}, n)
 	}
 	p.nodes[n.Name] = n
+	p.known.forget()
 }
 
 // removeNode removes a node, unless a newer version has replaced it.
@@ -162,6 +169,7 @@ func (p *replay) removeNode(n *v1.Node) error {
 		return nil
 	}
 	delete(p.nodes, n.Name)
+	p.known.forget()
 	return p.scheduler.Cache.RemoveNode(klog.Logger{}, n)
 }
 
@@ -194,7 +202,7 @@ func (p *replay) try(ctx context.Context, pod *v1.Pod) error {
 		p.watch(o, nil)
 		return nil
 	}
-	d, err := p.Simulator.try(klog.NewContext(ctx, klog.Logger{}), pod)
+	d, err := p.Simulator.try(klog.NewContext(ctx, klog.Logger{}), pod, &p.known)
 	if err != nil {
 		return fmt.Errorf("pod %s: %w", o.Pod, err)
 	}

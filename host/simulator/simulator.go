@@ -65,7 +65,7 @@ type Simulator struct {
 	preempts  bool
 	evicted   []string // by the last preemption
 	patches   *patches
-	known     map[string]known // by the signature of pods
+	known     known // of pods that are placed
 }
 
 // ParseConfig reads a KubeSchedulerConfiguration as kube-scheduler does, defaults included.
@@ -84,7 +84,7 @@ func ParseConfig(text []byte) (*config.KubeSchedulerConfiguration, error) {
 // New reads the cluster and loads the policies. A policy that can't run is treated as the
 // scheduler treats it, by its failure policy.
 func New(ctx context.Context, o Options) (_ *Simulator, err error) {
-	s := &Simulator{snapshot: cache.NewEmptySnapshot(), seed: o.Seed, patches: &patches{Interface: o.Client}, known: map[string]known{}}
+	s := &Simulator{snapshot: cache.NewEmptySnapshot(), seed: o.Seed, patches: &patches{Interface: o.Client}}
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}
@@ -109,13 +109,17 @@ func New(ctx context.Context, o Options) (_ *Simulator, err error) {
 		scheduler.WithComponentConfigVersion(o.Config.APIVersion),
 		scheduler.WithProfiles(o.Config.Profiles...),
 		scheduler.WithExtenders(o.Config.Extenders...),
-		scheduler.WithParallelism(o.Config.Parallelism),
+		scheduler.WithParallelism(1),
 		scheduler.WithFrameworkOutOfTreeRegistry(s.host.Registry()),
 		scheduler.WithNodeInfoSnapshot(s.snapshot))
 	if err != nil {
 		return nil, err
 	}
 	s.host.SetProfiles(o.Config.Profiles)
+	s.known.plugins = map[string]*config.Plugins{}
+	for name, f := range s.scheduler.Profiles {
+		s.known.plugins[name] = f.ListPlugins()
+	}
 	objects.Start(ctx.Done())
 	declared.Start(ctx.Done())
 	if err := synced(ctx, objects.WaitForCacheSync(ctx.Done())); err != nil {
@@ -147,8 +151,8 @@ func synced[K comparable](ctx context.Context, lists map[K]bool) error {
 
 // uses says whether a profile has a plugin.
 func (s *Simulator) uses(plugin string) bool {
-	for _, f := range s.scheduler.Profiles {
-		for _, p := range f.ListPlugins().Filter.Enabled {
+	for _, plugins := range s.known.plugins {
+		for _, p := range plugins.Filter.Enabled {
 			if p.Name == plugin {
 				return true
 			}

@@ -237,25 +237,30 @@ func TestTies(t *testing.T) {
 	}
 }
 
-// Policies are told the time of the snapshot, and in a replay that of the attempt, whenever that is
-// asked.
-func TestClock(t *testing.T) {
-	wasm, err := hosttest.BuildGuest("./testdata/clock", "")
+// withPolicy is a configuration with the policy of a package, which is named like it.
+func withPolicy(t testing.TB, pkg, flags string) string {
+	wasm, err := hosttest.BuildGuest(pkg, flags)
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "clock"), 0o700); err != nil {
+	if err := os.Mkdir(filepath.Join(dir, filepath.Base(pkg)), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range map[string][]byte{"policy.yaml": []byte("apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\n"), "policy.wasm": wasm} {
-		if err := os.WriteFile(filepath.Join(dir, "clock", name), text, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, filepath.Base(pkg), name), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	configuration := fmt.Sprintf(`{"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration", "profiles": [{
-		"plugins": {"multiPoint": {"enabled": [{"name": "Berth"}]}},
+	return fmt.Sprintf(`{"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration", "profiles": [{
+		"plugins": {"multiPoint": {"enabled": [{"name": "Berth", "weight": 100}, {"name": "BerthScoreRemainder", "weight": 1}]}},
 		"pluginConfig": [{"name": "Berth", "args": {"apiVersion": "berth.dev/v1alpha1", "kind": "BerthArgs", "policyDir": %q}}]}]}`, dir)
+}
+
+// Policies are told the time of the snapshot, and in a replay that of the attempt, whenever that is
+// asked.
+func TestClock(t *testing.T) {
+	configuration := withPolicy(t, "./testdata/clock", "")
 	s, waiting := of(t, configuration, node("a", "1").Obj()), pod("waiting", "1").Obj()
 	d, err := s.Decide(t.Context(), waiting)
 	if err != nil {

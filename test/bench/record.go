@@ -13,7 +13,7 @@ func init() {
 			What: "processor time that the scheduler's record adds to finding a node for a pod at 5,000 nodes",
 			Gotest: &Gotest{
 				Package: recordPackage, Bench: []string{"Attempt"},
-				Value: With(Metric("Attempt/fits", "percent", 1, "µs/pod", "without-µs/pod"), "% for a pod that fits no node", "Attempt/pending", "percent"),
+				Value: With(Metric("Attempt/fits", "percent", 1, "µs/pod", "without-µs/pod", "garbage-percent"), "% for a pod that fits no node", "Attempt/pending", "percent"),
 			},
 		},
 		Row{
@@ -23,8 +23,8 @@ func init() {
 		},
 		Row{
 			ID: "replay_seconds_1000", Unit: "s", Target: AtMost(10),
-			What:   "a replay of 10,000 decisions at 1,000 nodes",
-			Gotest: &Gotest{Package: "./host/simulator", Bench: []string{"Replay"}, Value: Metric("Replay", "s/10000-decisions", 1)},
+			What:   "a replay of 10,000 decisions at 1,000 nodes, with a policy that filters and scores",
+			Gotest: &Gotest{Package: "./host/simulator", Bench: []string{"Replay"}, Value: With(Metric("Replay/policy", "s/10000-decisions", 1), "s without a policy", "Replay/stock", "s/10000-decisions")},
 		},
 	)
 }

@@ -19,6 +19,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
+
+	"github.com/berth-scheduler/berth/host/simulator"
 )
 
 func main() {
@@ -32,7 +34,7 @@ func main() {
 	if *traces == "all" {
 		o.traces = nil
 	}
-	debug.SetGCPercent(400) // each decision leaves garbage behind, and little else is in memory
+	debug.SetGCPercent(simulator.GCPercent)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := measure(ctx, o, os.Stdout)
 	stop()

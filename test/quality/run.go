@@ -19,7 +19,6 @@ import (
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
-	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 	"sigs.k8s.io/yaml"
 
 	berthconfig "github.com/berth-scheduler/berth/config"
@@ -115,13 +114,8 @@ func (c *contestant) profile(policies string) (*config.KubeSchedulerConfiguratio
 	}
 	args := fmt.Sprintf(`{"apiVersion": %q, "kind": "BerthArgs", "policyDir": %q}`, policy.APIVersion, policies)
 	for i := range p.PluginConfig {
-		switch plugin := &p.PluginConfig[i]; plugin.Name {
-		case host.Name:
+		if plugin := &p.PluginConfig[i]; plugin.Name == host.Name {
 			plugin.Args = &runtime.Unknown{Raw: []byte(args), ContentType: runtime.ContentTypeJSON}
-		case names.PodTopologySpread:
-			// The defaults are for pods of Services and ReplicaSets, of which there are none. Without
-			// them the scheduler can tell which pods are equal, and needn't ask again about each node.
-			plugin.Args.(*config.PodTopologySpreadArgs).DefaultingType = config.ListDefaulting
 		}
 	}
 	return cfg, nil

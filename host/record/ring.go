@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package record
+
+import (
+	"slices"
+	"strings"
+	"unsafe"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// ring is the attempts that there is room for, the oldest first.
+type ring struct {
+	most, size int // bytes
+	attempts   []*stored
+	latest     map[types.UID]int // place in attempts, by pod
+
+	roll   *roll          // of new attempts
+	known  map[string]int // places in it
+	nodes  []string       // by slot, as the last attempt had them
+	places []int          // of these
+}
+
+// roll is the names of nodes that attempts refer to by place. It only grows, so another one begins
+// when half of its nodes are gone.
+type roll struct {
+	names []string
+	size  int
+}
+
+// stored is an attempt as the record keeps it. It isn't changed any more.
+type stored struct {
+	Attempt
+	nodes []bitmap // of each of Rejected
+	roll  *roll    // nil without any
+}
+
+// placesOf is where nodes are in the roll.
+func (r *ring) placesOf(nodes []string) []int {
+	if same(nodes, r.nodes) {
+		return r.places
+	}
+	if r.roll == nil || len(r.roll.names) > 2*len(nodes) {
+		r.roll, r.known = &roll{}, map[string]int{}
+	}
+	r.nodes, r.places = nodes, r.places[:0]
+	for _, name := range nodes {
+		place, ok := r.known[name]
+		if !ok && name != "" { // else the slot is free
+			place = len(r.roll.names)
+			r.known[name], r.roll.names = place, append(r.roll.names, name)
+			r.roll.size += len(name) + perName
+			r.size += len(name) + perName
+		}
+		r.places = append(r.places, place)
+	}
+	return r.places
+}
+
+// same says whether two slices are one.
+func same[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+
+func (r *ring) add(a *stored) {
+	r.latest[a.UID] = len(r.attempts)
+	r.attempts = append(r.attempts, a)
+	if r.size += a.size(); r.size > r.most {
+		r.trim()
+	}
+}
+
+// trim frees an eighth of the room. The oldest attempts go, and first those of namespaces that
+// have more than an eighth: a tenant with many pods forgets its own past, not that of others.
+func (r *ring) trim() {
+	owned := map[string]int{}
+	for _, a := range r.attempts {
+		owned[a.namespace()] += a.size()
+	}
+	for _, share := range []int{r.most / 8, 0} {
+		if r.size <= r.most/16*15 { // enough for a while
+			break
+		}
+		r.attempts = slices.DeleteFunc(r.attempts, func(a *stored) bool {
+			if r.size <= r.most/8*7 || owned[a.namespace()] <= share {
+				return false
+			}
+			size := a.size()
+			owned[a.namespace()] -= size
+			r.size -= size
+			return true
+		})
+	}
+	clear(r.latest)
+	r.size = 0
+	rolls := map[*roll]bool{r.roll: true}
+	for i, a := range r.attempts {
+		r.latest[a.UID], rolls[a.roll] = i, true
+		r.size += a.size()
+	}
+	delete(rolls, nil)
+	for x := range rolls {
+		r.size += x.size
+	}
+}
+
+func (a *stored) namespace() string {
+	namespace, _, _ := strings.Cut(a.Pod, "/")
+	return namespace
+}
+
+// What is added to the strings' own bytes: a name is in a list and in a map, which is up to half
+// empty; an attempt is in a list and in a map with its UID.
+const (
+	perName    = 80
+	perAttempt = int(unsafe.Sizeof(stored{})) + 100
+)
+
+// size is an estimate of the attempt's memory. Strings that it shares with others count in full.
+func (a *stored) size() int {
+	n := perAttempt + len(a.Pod) + len(a.UID) + len(a.Woken) + len(a.PreFilter) + len(a.Failure) + len(a.Policies)*int(unsafe.Sizeof(run.Deciding{}))
+	for i, r := range a.Rejected {
+		n += int(unsafe.Sizeof(r)+unsafe.Sizeof(a.nodes[i])) + 8*cap(a.nodes[i])
+		for _, reason := range r.Reasons {
+			n += int(unsafe.Sizeof(reason)) + len(reason.Reason)
+		}
+	}
+	for _, s := range a.Scores {
+		n += int(unsafe.Sizeof(s)) + cap(s.Parts)*int(unsafe.Sizeof(Part{}))
+	}
+	return n + n/5 // what the allocator rounds up, and slices and maps that have grown
+}
