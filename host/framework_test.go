@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/informers"
@@ -20,6 +21,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/queuesort"
 	frameworkruntime "k8s.io/kubernetes/pkg/scheduler/framework/runtime"
 	"k8s.io/kubernetes/pkg/scheduler/metrics"
+	"k8s.io/kubernetes/pkg/scheduler/profile"
 	tf "k8s.io/kubernetes/pkg/scheduler/testing/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -165,4 +167,70 @@ func (p *noHelp) Name() string { return p.name }
 
 func (p *noHelp) PostFilter(context.Context, fwk.CycleState, *v1.Pod, fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
 	return nil, fwk.NewStatus(fwk.Unschedulable)
+}
+
+// filtering is a framework in which another plugin filters before Berth does.
+type filtering struct {
+	framework.Framework
+	berth     *Berth
+	extenders []fwk.Extender
+	full      bool // all nodes are, says the other plugin
+	asked     int  // how often it was
+}
+
+func (f *filtering) Extenders() []fwk.Extender { return f.extenders }
+
+func (f *filtering) ListPlugins() *config.Plugins {
+	return &config.Plugins{Filter: config.PluginSet{Enabled: []config.Plugin{{Name: Name}}}}
+}
+
+func (f *filtering) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	if f.asked++; f.full {
+		return fwk.NewStatus(fwk.Unschedulable, "full").WithPlugin("Other")
+	}
+	if s := f.berth.Filter(ctx, state, pod, ni); s != nil {
+		return s.WithPlugin(Name)
+	}
+	return nil
+}
+
+// Other plugins aren't run on nodes that a pure policy is known to reject. That changes neither
+// which nodes a pod fits, nor the reasons of a pod that fits none.
+func TestKnownRejectionsComeFirst(t *testing.T) {
+	const all, accepted = 100, 70
+	for name, c := range map[string]struct {
+		settings
+		filtering
+		want int
+	}{
+		"pure":        {settings{wasm: purePools}, filtering{}, accepted + 1},
+		"several":     {settings{wasm: purePools, policies: 3}, filtering{}, accepted + 1},
+		"not pure":    {settings{wasm: impurePools}, filtering{}, all},
+		"fits none":   {settings{wasm: purePools}, filtering{full: true}, all},
+		"an extender": {settings{wasm: purePools}, filtering{extenders: make([]fwk.Extender, 1)}, all},
+	} {
+		x, nodes := newCluster(t, c.settings), hosttest.ClusterNodes(t, all, false)
+		attempt := func(f framework.Framework) (said []*fwk.Status) {
+			state, pod := framework.NewCycleState(), hosttest.ClusterPod("a", "p")
+			x.plugin.PreFilter(t.Context(), state, pod, nodes)
+			for _, ni := range nodes {
+				said = append(said, f.RunFilterPluginsWithNominatedPods(t.Context(), state, pod, ni))
+			}
+			return said
+		}
+		attempt(&filtering{berth: x.plugin})
+		moved := nodes[9].Node().DeepCopy() // into the pod's pool
+		moved.Labels["example.com/pool"] = "batch"
+		nodes[9].SetNode(moved)
+		c.berth = x.plugin
+		profiles := profile.Map{"berth": &c.filtering}
+		Wrap(x.host, profiles)
+		got := attempt(profiles["berth"])
+		if c.asked != c.want {
+			t.Errorf("%s: want the other plugin asked about %d nodes, got %d", name, c.want, c.asked)
+		}
+		if diff := cmp.Diff(attempt(&c.filtering), got); diff != "" {
+			t.Errorf("%s: -all asked +got\n%s", name, diff)
+		}
+	}
 }

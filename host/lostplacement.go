@@ -24,7 +24,7 @@ const lostReason = "LostPlacement"
 const maxEnded = 1000
 
 // RunBindPlugins counts the pods that were bound already, and says so in words that help.
-func (f plainFramework) RunBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
+func (f *wrapped) RunBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
 	status := f.Framework.RunBindPlugins(ctx, state, pod, node)
 	if err := status.AsError(); alreadyBound(err) {
 		metrics.LostPlacements.WithLabelValues(metrics.AlreadyBound).Inc()

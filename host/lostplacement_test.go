@@ -90,7 +90,7 @@ func TestBoundByAnother(t *testing.T) {
 	pod.Spec.SchedulerName = "berth"
 	var got []bool
 	for _, err := range []error{conflict(`pod app is already assigned to node "n2"`), conflict("pod app is being deleted, cannot be assigned to a host"), errors.New("no answer")} {
-		status := plainFramework{binder{err: err}}.RunBindPlugins(t.Context(), nil, pod, "n1")
+		status := (&wrapped{Framework: binder{err: err}}).RunBindPlugins(t.Context(), nil, pod, "n1")
 		if !errors.Is(status.AsError(), err) {
 			t.Errorf("want the cause kept, got %v", status.AsError())
 		}

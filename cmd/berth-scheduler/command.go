@@ -217,7 +217,7 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 		return err
 	}
 	h.SetProfiles(config.ComponentConfig.Profiles)
-	host.PlainEvents(scheduler.Profiles)
+	host.Wrap(h, scheduler.Profiles)
 	recorder := record.New(ctx, record.DefaultBytes)
 	recorder.Watch(scheduler)
 	if err := recorder.Follow(config.InformerFactory); err != nil {

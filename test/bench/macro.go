@@ -24,6 +24,11 @@ func init() {
 			Run:  macro("throughput_wasm_vs_native", 5000, 600),
 		},
 		Row{
+			ID: "throughput_few_nodes_vs_native_5000", Unit: "ratio", Target: AtLeast(1.5),
+			What: "pods per second of processor time at 5,000 nodes: a policy that accepts a tenth of them, divided by the same rule compiled in",
+			Run:  macro("throughput_few_nodes_vs_native", 5000, 300),
+		},
+		Row{
 			ID: "throughput_wasm_vs_extender_5000", Unit: "ratio", Target: AtLeast(5),
 			What: "pods per second of processor time at 5,000 nodes: a policy in Go, divided by the same rule in an HTTP extender",
 			Run:  macro("throughput_wasm_vs_extender", 5000, 120),

@@ -157,7 +157,7 @@ func (e Engine) NewWorld(t testing.TB, s Setting) *World {
 	}
 	w.Scheduler = sched
 	if w.Host != nil {
-		host.PlainEvents(sched.Profiles)
+		host.Wrap(w.Host, sched.Profiles)
 		w.Host.SetProfiles(profiles)
 		w.Host.SetLeading(true)
 	}

@@ -45,7 +45,13 @@ func openArena(ctx context.Context, s settings) (*arena, error) {
 	}
 	a := &arena{settings: s, Cluster: cluster, client: cluster.Client, parts: manyParts}
 	a.log("API server is ready")
-	if err := cluster.CreateNodes(ctx, makeNodes(s.nodes)); err != nil {
+	nodes := makeNodes(s.nodes)
+	for i, n := range nodes {
+		if s.few && i/20%5 != 0 {
+			n.Labels[twin.PoolLabel] = "others"
+		}
+	}
+	if err := cluster.CreateNodes(ctx, nodes); err != nil {
 		return nil, a.fail(err)
 	}
 	a.log("%d nodes", s.nodes)

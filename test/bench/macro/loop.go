@@ -135,6 +135,9 @@ func newLoop(ctx context.Context, s settings, name string, nodes []*v1.Node) (*l
 	if err != nil {
 		return nil, err
 	}
+	if l.host != nil {
+		host.Wrap(l.host, l.scheduler.Profiles)
+	}
 	l.framework = l.scheduler.Profiles[profile.SchedulerName]
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())

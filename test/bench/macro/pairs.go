@@ -16,6 +16,10 @@ var experiments = map[string]func(context.Context, settings) (*sample, error){
 	"throughput_wasm_vs_native": func(ctx context.Context, s settings) (*sample, error) {
 		return compare(ctx, s, wasm, (*arena).native)
 	},
+	"throughput_few_nodes_vs_native": func(ctx context.Context, s settings) (*sample, error) {
+		s.few = true
+		return compare(ctx, s, wasm, (*arena).native)
+	},
 	"throughput_wasm_vs_extender": func(ctx context.Context, s settings) (*sample, error) {
 		return compareKnown(ctx, s, wasm, extenderOf("extender", true), extenderOf("extender-nodes", false), idle)
 	},

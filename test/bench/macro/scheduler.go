@@ -3,14 +3,18 @@
 package main
 
 import (
+	"slices"
+
 	"github.com/spf13/pflag"
 	"k8s.io/apiserver/pkg/server"
 	basecompatibility "k8s.io/component-base/compatibility"
 	logsapi "k8s.io/component-base/logs/api/v1"
 	"k8s.io/kubernetes/cmd/kube-scheduler/app"
 	"k8s.io/kubernetes/cmd/kube-scheduler/app/options"
+	schedulerconfig "k8s.io/kubernetes/pkg/scheduler/apis/config"
 
 	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/record"
 	"github.com/berth-scheduler/berth/test/bench/macro/twin"
 )
 
@@ -48,6 +52,14 @@ func runScheduler(args []string) error {
 		return err
 	}
 	h.SetProfiles(config.ComponentConfig.Profiles)
+	if slices.ContainsFunc(config.ComponentConfig.Profiles[0].PluginConfig, func(c schedulerconfig.PluginConfig) bool { return c.Name == host.Name }) {
+		host.Wrap(h, scheduler.Profiles)
+		recorder := record.New(ctx, record.DefaultBytes)
+		recorder.Watch(scheduler)
+		if err := recorder.Follow(config.InformerFactory); err != nil {
+			return err
+		}
+	}
 	h.SetLeading(true)
 	err = app.Run(ctx, config, scheduler)
 	if ctx.Err() != nil {

@@ -89,7 +89,7 @@ func New(ctx context.Context, client clientset.Interface, informerFactory inform
 		return nil, err
 	}
 	h.SetProfiles(profiles)
-	host.PlainEvents(s.Profiles)
+	host.Wrap(h, s.Profiles)
 	h.SetLeading(true)
 	context.AfterFunc(ctx, func() { time.AfterFunc(ending, h.Close) })
 	return s, ready(ctx, plugin)

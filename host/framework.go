@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/profile"
+
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// Wrap gives a scheduler's profiles what no plugin can do: see the methods of wrapped. It is called
+// before the scheduler runs.
+func Wrap(h *Host, profiles profile.Map) {
+	for name, f := range profiles {
+		profiles[name] = &wrapped{f, &h.cycles, len(f.Extenders()) == 0 && enables(f.ListPlugins().Filter, Name)}
+	}
+}
+
+// wrapped is a profile's framework as the scheduler sees it. Plugins have the framework itself.
+type wrapped struct {
+	framework.Framework
+	cycles  *run.Cycles
+	filters bool // policies do, and no extender after them
+}
+
+// RunFilterPluginsWithNominatedPods runs no other plugin on a node that a pure policy is known to
+// reject, once the pod has fitted some node. The scheduler finds the same nodes. A pod that fits
+// none has the first refusal of each, which its event and preemption go by.
+// [measured: throughput_few_nodes_vs_native_5000]
+func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	cs := f.cycles.Current(state)
+	if cs == nil || !f.filters {
+		return f.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
+	}
+	fits := cs.Fits.Load()
+	if fits && cs.Rejects(ni) {
+		if status := cs.Filter(ni); status.IsRejected() {
+			return status.WithPlugin(Name)
+		}
+	}
+	status := f.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
+	if !fits && status.IsSuccess() {
+		cs.Fits.Store(true)
+	}
+	return status
+}
+
+// TotalBatchedPods is what upstream's tests ask a profile for.
+func (f *wrapped) TotalBatchedPods() int64 {
+	if b, ok := f.Framework.(interface{ TotalBatchedPods() int64 }); ok {
+		return b.TotalBatchedPods()
+	}
+	return 0
+}
