@@ -42,3 +42,30 @@ func TestDashboard(t *testing.T) {
 		}
 	}
 }
+
+// The dashboard shows how Berth is now, in a Prometheus that also knows other components.
+func TestDashboardShowsBerthNow(t *testing.T) {
+	var d struct {
+		Templating struct {
+			List []struct{ Name, AllValue string }
+		}
+		Panels []struct {
+			Type, Title string
+			Targets     []struct{ Instant bool }
+		}
+	}
+	text, err := os.ReadFile("chart/files/dashboard.json")
+	if err := errors.Join(err, json.Unmarshal(text, &d)); err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range d.Templating.List {
+		if v.Name == "job" && v.AllValue != "" {
+			t.Errorf("want All to be Berth's jobs, got %q: kube-scheduler has metrics of the same names", v.AllValue)
+		}
+	}
+	for _, p := range d.Panels {
+		if p.Type == "stat" && !p.Targets[0].Instant {
+			t.Errorf("%s: want an instant query: over a range, the last value stays when there is none any more", p.Title)
+		}
+	}
+}
