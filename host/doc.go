@@ -13,6 +13,8 @@
 //	      world what policies read beside the pod and its nodes, and what they may do
 //	        pace, policy, module, guest, view, ...
 //
+// Above it, record keeps what happened in each attempt, and simulator asks the same plugins again.
+//
 // The life of a pod, and the function to open for each step:
 //
 //  1. The queue asks whether it may be tried. Berth.PreEnqueue; queue: Desk.AskQueued
