@@ -101,7 +101,7 @@ func (in *Instance) Call(c *Call, out *Result) error {
 	in.calling = c.Point != abi.Describe && c.Point != abi.Configure
 	err := in.run(f, in.stack[:], budget, c.Point)
 	in.calling, in.lastRead = false, reading{}
-	in.turn++
+	in.endTurn()
 	if err != nil {
 		if f, ok := AsFault(err); ok {
 			f.Large = in.large(c)

@@ -27,6 +27,12 @@ func (s *Shares) Wait(namespace string, now time.Time) time.Duration {
 	return max(s.of(namespace).wait(now, most, s.Share), s.all.wait(now, 3*most, 2*s.Share))
 }
 
+// Spent says whether a namespace has used up its own time, whatever others did.
+func (s *Shares) Spent(namespace string) bool {
+	b := s.by[namespace]
+	return b != nil && b.Spent(time.Now(), s.Most.Seconds(), s.Share)
+}
+
 // HalfUsed says whether half of what all have together is used.
 func (s *Shares) HalfUsed(now time.Time) bool {
 	return s.all.Spent(now, 3*s.Most.Seconds()/2, 2*s.Share)

@@ -167,7 +167,12 @@ func (s *asideSession) tidy(namespace string) error {
 // own, to use. The error is a *guest.Fault, or says why there is no answer.
 func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest.Result)) error {
 	s.calls++
-	s.Restarts.served = world.NamespaceOf(pod)
+	if s.Restarts.served = world.NamespaceOf(pod); p == abi.QueueingHint {
+		s.Restarts.served += "/hints" // somebody else's event may be to blame, which mustn't close the gate
+	}
+	if s.Restarts.Spent(s.Restarts.served) {
+		return noRestart()
+	}
 	if err := view.Fits(pod); err != nil {
 		return guest.Unfit(err)
 	}

@@ -45,13 +45,14 @@ type Conversation struct {
 // Run asks until there is an answer. When ctx ends there is none.
 func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.Value, intents []guest.Intent, _ *guest.Fault) {
 	call, nodes := &guest.Call{Phase: abi.Begin, Arg: q.Arg}, []fwk.NodeInfo(nil)
+	named := false // the nodes: the policy takes one that is left out for none
 	until := time.Now().Add(StepTime)
 	most, used := StepFuel*uint64(q.Fuel), uint64(0)
 	fault := func(err error) (guest.Verdict, abi.Value, []guest.Intent, *guest.Fault) {
 		return guest.Verdict{}, abi.Value{}, nil, q.Blame(q.Point, err)
 	}
 	for range abi.MaxSteps {
-		r, err := q.step(call, nodes, &used)
+		r, err := q.step(call, nodes, named, &used)
 		switch {
 		case err != nil:
 			return fault(err)
@@ -61,6 +62,7 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 			return fault(&guest.Fault{Cause: guest.Fuel, Err: fmt.Errorf("want at most %d units in all steps, got %d", most, used)})
 		}
 		call = &guest.Call{Phase: abi.Step}
+		_, named = r.Reply.Get("nodes")
 		if nodes, call.Arg, err = q.Answer(ctx, r.Reply, until); err == nil && !time.Now().Before(until) {
 			err = ErrSlow
 		}
@@ -77,13 +79,13 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 }
 
 // step makes one call. Of its result the verdict, the reply and the intents stay.
-func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, used *uint64) (r guest.Result, _ error) {
+func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, all bool, used *uint64) (r guest.Result, _ error) {
 	t := q.talk(q.Point)
 	defer t.end()
 	if f := t.enter(); f != nil {
 		return r, f
 	}
-	refs, err := t.refs(nodes)
+	refs, err := t.refs(nodes, all)
 	if err != nil {
 		return r, err
 	}

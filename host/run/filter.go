@@ -226,6 +226,9 @@ func (t *Talk) filterChunk(slot uint32, ni fwk.NodeInfo) (guest.Verdict, error) 
 			continue // said when it is asked for
 		}
 		seen, t.refBuf = append(seen, n), append(t.refBuf, ref)
+		if t.inst.Enough() {
+			break
+		}
 	}
 	t.pending = seen
 	if err := t.verdicts(t.refBuf); err != nil {

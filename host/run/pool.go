@@ -253,8 +253,11 @@ func (cp *CyclePolicy) askBeside(w *worker, c *world.Scene, p abi.Point) bool {
 			cp.pool.give(w)
 			return false
 		}
-		w.refs = append(w.refs, ref)
+		if w.refs = append(w.refs, ref); w.inst.Enough() {
+			break
+		}
 	}
+	w.pending = w.pending[:len(w.refs)]
 	start := time.Now()
 	err := w.inst.Call(&guest.Call{Point: p, Cycle: c.ID, Nodes: w.refs}, &w.result)
 	if err != nil || w.result.Code != abi.Success || len(w.result.Intents) > 0 {

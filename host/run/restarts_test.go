@@ -3,6 +3,7 @@
 package run
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -39,6 +40,9 @@ func TestRestarts(t *testing.T) {
 	}
 	if said := schedule("victim"); said != "100" {
 		t.Errorf("want another instance for others, got %q", said)
+	}
+	if said := schedule("evil"); !strings.Contains(said, "in place of faulty ones") {
+		t.Errorf("want the others' instance kept from it, got %q", said)
 	}
 	s.restarts = newRestarts()
 	s.restarts.Wait("", time.Now().Add(-time.Minute))

@@ -259,7 +259,7 @@ func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) error {
 			continue
 		}
 		seen, t.refBuf = append(seen, i), append(t.refBuf, ref)
-		if set.slots[i] == noSlot {
+		if set.slots[i] == noSlot || t.inst.Enough() {
 			break
 		}
 	}

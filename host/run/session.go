@@ -42,6 +42,7 @@ type session struct {
 	gone       []uint32      // slots of nodes that are gone, to be dropped
 	Closed     bool
 	restarts   restarts
+	epochs     pace.Budget
 }
 
 // lock waits for the version's own instance.
@@ -126,9 +127,15 @@ func newRestarts() restarts {
 func (r *restarts) begin(namespace string) (done func(), _ error) {
 	begun, culprit := time.Now(), r.served
 	if r.Wait(namespace, begun) > 0 {
-		return nil, &guest.Fault{Cause: guest.Fuel, Err: fmt.Errorf("want instances in place of faulty ones started within %v, got more", RestartBurst)}
+		return nil, noRestart()
 	}
 	return func() { r.Took(culprit, time.Since(begun)) }, nil
+}
+
+// noRestart is the fault of a namespace that has no time left for that. It gets no instance that was
+// started for others either: it would end that one, too.
+func noRestart() error {
+	return &guest.Fault{Cause: guest.Fuel, Err: fmt.Errorf("want instances in place of faulty ones started within %v, got more", RestartBurst)}
 }
 
 // live makes sure that there is an instance to call for a namespace.
@@ -154,13 +161,18 @@ func (s *session) live(namespace string) error {
 // in this: their states live till its end, and so does the instance. One that cycles
 // past Reserve need goes on for these alone.
 func (s *session) startCycle(group uint64, namespace string) error {
+	if s.restarts.Spent(namespace) {
+		return noRestart()
+	}
 	if group != 0 && s.group == group {
 		return s.live(namespace)
 	}
 	s.group = group
 	s.age++
 	alive := s.inst != nil && !s.inst.Dead()
-	if s.age > minEpoch && (s.views.crowded() || alive && s.inst.Bloated()) && (*s.kept == 0 || !alive || s.part()) {
+	crowded := s.views.crowded() && !s.epochs.Spent(time.Now(), epochBurst, epochsSecond)
+	if s.age > minEpoch && (crowded || alive && s.inst.Bloated()) && (*s.kept == 0 || !alive || s.part()) {
+		s.epochs.Used++
 		if err := s.newInstance(context.Background()); err != nil {
 			return err
 		}

@@ -4,7 +4,6 @@ package run
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -168,21 +167,22 @@ func (t *Talk) InPhases(nodes []fwk.NodeInfo, arg []byte, took func(part []fwk.N
 	if done, err := ask(&guest.Call{Phase: abi.Begin, Arg: arg}, nil); done {
 		return err
 	}
-	for part := range slices.Chunk(nodes, MaxChunk) {
-		refs, err := t.refs(part)
+	for len(nodes) > 0 {
+		refs, err := t.refs(nodes, false)
 		if err != nil {
 			return err
 		}
-		if done, err := ask(&guest.Call{Phase: abi.Chunk, Nodes: refs}, part); done {
+		if done, err := ask(&guest.Call{Phase: abi.Chunk, Nodes: refs}, nodes[:len(refs)]); done {
 			return err
 		}
+		nodes = nodes[len(refs):]
 	}
 	_, err := ask(&guest.Call{Phase: abi.End}, nil)
 	return err
 }
 
-// refs are the views of nodes of the snapshot.
-func (t *Talk) refs(nodes []fwk.NodeInfo) ([]guest.NodeRef, error) {
+// refs are the views of nodes of the snapshot: of all, or of as many as are enough for one call.
+func (t *Talk) refs(nodes []fwk.NodeInfo, all bool) ([]guest.NodeRef, error) {
 	t.refBuf = t.refBuf[:0]
 	for _, ni := range nodes {
 		slot, ok := t.scene.World.Index.SlotOf(ni)
@@ -193,7 +193,9 @@ func (t *Talk) refs(nodes []fwk.NodeInfo) ([]guest.NodeRef, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.refBuf = append(t.refBuf, ref)
+		if t.refBuf = append(t.refBuf, ref); !all && (len(t.refBuf) == MaxChunk || t.inst.Enough()) {
+			break
+		}
 	}
 	return t.refBuf, nil
 }

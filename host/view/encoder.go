@@ -109,17 +109,23 @@ func Incomplete(record []byte) uint32 {
 }
 
 // Misleads says whether a node looks emptier by its record than it is, or has lost what
-// its owner says of it. What else may be missing, as ports in use, is checked by the
-// scheduler's own plugins, too.
-func Misleads(node []byte) bool {
-	const harmless = 1<<abi.NodePorts | 1<<abi.NodeImages | 1<<abi.NodePVCs | 1<<abi.NodePodAffinity
-	return Incomplete(node)&^harmless != 0
-}
+// its owner says of it.
+func Misleads(node []byte) bool { return Incomplete(node)&^harmless != 0 }
+
+// harmless are the sections of a node that may be missing, as ports in use: the scheduler's own plugins
+// check them, too. A single pod can fill them, so none may take more than maxHarmless from the others.
+const (
+	harmless    = 1<<abi.NodePorts | 1<<abi.NodeImages | 1<<abi.NodePVCs | 1<<abi.NodePodAffinity
+	maxHarmless = MaxRecordBytes / 8
+)
+
+// spareBytes of a record are for the empty sections that may follow a full one.
+const spareBytes = 32 * 2 * abi.ListEntries
 
 // settle takes back a section that began at and has no room: it is empty then, and the
 // record says so.
 func (e *Encoder) settle(section *abi.Section, at int) {
-	if !e.full && !e.tooLarge() {
+	if !e.full && len(e.w.b)-e.w.base <= MaxRecordBytes-spareBytes {
 		return
 	}
 	e.w.b, e.full = e.w.b[:at], false

@@ -78,6 +78,7 @@ func (e *Encoder) nodeSections(ni fwk.NodeInfo, headed bool) {
 		case abi.NodePodAffinity:
 			e.nodePodAffinity(ni.GetPods())
 		}
+		e.full = e.full || harmless&(1<<index) != 0 && len(e.w.b)-at > maxHarmless
 		e.settle(&abi.NodeSections[i], at)
 	}
 }
@@ -230,7 +231,11 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo) {
 	e.w.text(off+abi.NodePodName, pod.Name)
 	e.w.text(off+abi.NodePodUID, string(pod.UID))
 	e.w.i32(off+abi.NodePodPriority, priority(pod))
-	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
+	switch owner := metav1.GetControllerOfNoCopy(pod); {
+	case owner == nil:
+	case max(len(owner.Kind), len(owner.Name), len(owner.UID)) > abi.MaxNameBytes: // the API server takes any length
+		flags |= abi.NodePodIncomplete
+	default:
 		e.w.u32(off+abi.NodePodOwnerKind, e.id(owner.Kind))
 		e.w.text(off+abi.NodePodOwnerName, owner.Name)
 		e.w.text(off+abi.NodePodOwnerUID, string(owner.UID))
@@ -297,7 +302,9 @@ func (e *Encoder) keep(at int, lists ...uint32) bool {
 func (e *Encoder) nodePVCs(counts map[string]int) {
 	names := e.names[:0]
 	for name := range counts {
-		names = append(names, name)
+		if len(name) <= abi.MaxNamePartBytes { // a pod may name a claim that can't exist
+			names = append(names, name)
+		}
 	}
 	e.names = names
 	slices.Sort(names)
