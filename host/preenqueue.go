@@ -5,6 +5,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -61,7 +62,9 @@ func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 	h := b.host
 	var buf [8]*run.Entry
 	matching := set.Matching(buf[:0], b.profile, pod)
-	h.desk.Served(len(matching))
+	if slices.ContainsFunc(matching, gates) {
+		h.desk.Served(pod, len(matching))
+	}
 	if e, why := set.UnknownNamespace(matching, pod); e != nil {
 		return gating{by: e, status: fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)}, true
 	}
@@ -70,7 +73,7 @@ func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 	}
 	now := h.world.Clock()
 	for _, e := range matching {
-		if e.Version == nil || !e.Version.Points[abi.PreEnqueue] {
+		if !gates(e) {
 			continue
 		}
 		v, blocked := e.AvailableTo(pod.Namespace, now)
@@ -91,6 +94,8 @@ func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 	}
 	return gating{}, true
 }
+
+func gates(e *run.Entry) bool { return e.Version != nil && e.Version.Points[abi.PreEnqueue] }
 
 // askPreEnqueue asks one policy: nil if the pod passes.
 func (b *Berth) askPreEnqueue(v *run.Version, pod *v1.Pod) *fwk.Status {

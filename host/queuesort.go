@@ -81,7 +81,7 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 			h.keys.unset(pod)
 			return q.pass(pod)
 		}
-		h.desk.Served(1)
+		h.desk.Served(pod, 1)
 		v, blocked := e.AvailableTo(pod.Namespace, h.world.Clock())
 		if blocked != nil {
 			h.holdBack(set, gating{e, true, blocked}, pod)

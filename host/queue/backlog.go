@@ -3,11 +3,14 @@
 package queue
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	corev1 "k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/pace"
@@ -16,8 +19,9 @@ import (
 
 // One event may move thousands of pods under the queue's lock. Even where no policy is called, each
 // policy that matches a pod takes up to a microsecond. So the desk serves ServedAtOnce such
-// matches in a row, and servedSecond in the long run. Other pods are put off: they are gated and put on
-// a list, which takes the same short time for any pod and any policies, and come back a few at a time.
+// matches in a row for each priority, and servedSecond in the long run. Other pods are put off: they are
+// gated and put on a list, which takes the same short time for any pod and any policies, and come back
+// a few at a time. No pod is put off because of pods with a lower priority.
 const (
 	ServedAtOnce = 256
 	servedSecond = 25_000
@@ -25,22 +29,24 @@ const (
 
 // backlog is the pods that were put off. It is safe for concurrent use.
 type backlog struct {
-	mu     sync.Mutex
-	served pace.Budget
-	pods   []*v1.Pod         // some of them more than once
-	spare  []*v1.Pod         // for pods: who allocates under the queue's lock may have to help the garbage collector
-	worked bool              // somebody brings them back
-	coming map[types.UID]int // on their way back: they aren't put off again
+	mu      sync.Mutex
+	served  map[int32]*pace.Budget // by priority, of which tenants can't make more
+	highest int32                  // of the pods that wait
+	pods    []*v1.Pod              // some of them more than once
+	spare   []*v1.Pod              // for pods: who allocates under the queue's lock may have to help the garbage collector
+	worked  bool                   // somebody brings them back
+	coming  map[types.UID]int      // on their way back: they aren't put off again
 }
 
-// Served counts the policies that matched a pod under the queue's lock.
-func (d *Desk) Served(policies int) {
-	if d.cycles.Active.Load().Asides == 0 {
-		return
+// Served counts the policies that matched a pod of which one was to be asked under the queue's lock.
+func (d *Desk) Served(pod *v1.Pod, policies int) {
+	b, priority := &d.backlog, corev1.PodPriority(pod)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.served[priority] == nil {
+		b.served[priority] = &pace.Budget{UsedAt: time.Now()}
 	}
-	d.backlog.mu.Lock()
-	defer d.backlog.mu.Unlock()
-	d.backlog.served.Used = min(d.backlog.served.Used+float64(policies), 2*ServedAtOnce)
+	b.served[priority].Used = min(b.served[priority].Used+float64(policies), 2*ServedAtOnce)
 }
 
 // PutOff is the status of a pod that must come again, which the desk sees to; nil if it is served
@@ -49,11 +55,17 @@ func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
 	if d.cycles.Active.Load().Asides == 0 || pod.Spec.SchedulingGroup != nil {
 		return nil
 	}
-	b := &d.backlog
+	b, priority := &d.backlog, corev1.PodPriority(pod)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.worked && !b.served.Spent(time.Now(), ServedAtOnce, servedSecond) || b.coming[pod.UID] > 0 {
+	if b.coming[pod.UID] > 0 {
 		return nil
+	}
+	if !b.worked || priority > b.highest {
+		if s := b.served[priority]; s == nil || !s.Spent(time.Now(), ServedAtOnce, servedSecond) {
+			return nil
+		}
+		b.highest = priority
 	}
 	b.pods = append(b.pods, pod)
 	if !b.worked && !d.world.Closed.Load() {
@@ -65,7 +77,8 @@ func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
 
 var putOff = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, run.NotAskedYet)
 
-// workOff brings the pods back until there are none. Namespaces take turns.
+// workOff brings the pods back until there are none. Namespaces take turns, each with its
+// most important and oldest pods first.
 func (d *Desk) workOff() {
 	var waiting line[*v1.Pod]
 	inLine := map[types.UID]bool{}
@@ -74,6 +87,9 @@ func (d *Desk) workOff() {
 		if len(pods)+len(inLine) == 0 {
 			return
 		}
+		slices.SortFunc(pods, func(a, b *v1.Pod) int {
+			return cmp.Or(cmp.Compare(corev1.PodPriority(b), corev1.PodPriority(a)), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
+		})
 		for _, pod := range pods {
 			if !inLine[pod.UID] {
 				inLine[pod.UID] = true
@@ -86,7 +102,7 @@ func (d *Desk) workOff() {
 			batch[i], _ = waiting.take()
 			delete(inLine, batch[i].UID)
 		}
-		d.TryAgain("", batch)
+		d.bringBack("", batch)
 		time.Sleep(time.Millisecond) // the queue is for others, too
 	}
 }
@@ -105,9 +121,6 @@ func (b *backlog) take(left bool) []*v1.Pod {
 func (b *backlog) letIn(pods []*v1.Pod, by int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.coming == nil {
-		b.coming = map[types.UID]int{}
-	}
 	for _, pod := range pods {
 		if b.coming[pod.UID] += by; b.coming[pod.UID] == 0 {
 			delete(b.coming, pod.UID)

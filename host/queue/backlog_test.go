@@ -36,7 +36,7 @@ func (q *gatingQueue) move(pods []*v1.Pod) (passed int) {
 	defer func() { <-q.lock }()
 	for _, pod := range pods {
 		if q.desk.PutOff(pod) == nil {
-			q.desk.Served(1)
+			q.desk.Served(pod, 1)
 			q.passed = append(q.passed, pod.Name)
 			passed++
 		}
@@ -54,7 +54,7 @@ func TestBacklog(t *testing.T) {
 		group  *v1.PodSchedulingGroup
 		atOnce int
 	}{
-		"a gate":       {abi.PreEnqueue, nil, ServedAtOnce},
+		"a gate":       {abi.PreEnqueue, nil, ServedAtOnce + 1},
 		"no gate":      {abi.Filter, nil, many},
 		"of one group": {abi.PreEnqueue, group, many},
 	} {
@@ -67,6 +67,7 @@ func TestBacklog(t *testing.T) {
 				pods[i] = hosttest.Pod(fmt.Sprint("p-", i))
 				pods[i].Spec.SchedulingGroup = c.group
 			}
+			pods[many-2].Spec.Priority = new(int32(1)) // which is served at once
 			last := pods[many-1]
 			last.Namespace = "other"
 			if got := q.move(pods); got != c.atOnce {

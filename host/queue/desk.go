@@ -8,6 +8,7 @@ package queue
 import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
@@ -36,6 +37,7 @@ func (d *Desk) Open(w *world.World, c *run.Cycles) {
 	d.world, d.cycles = w, c
 	d.Early = pace.Rates{PerSecond: EarlySecond, Burst: EarlyBurst}
 	d.Hearings.ask = d.helps
+	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[types.UID]int{}
 	d.Waker = newWaker(d)
 }
 
@@ -43,12 +45,22 @@ func (d *Desk) Open(w *world.World, c *run.Cycles) {
 // queue's lock. Activate skips back-off, so it is called once for all pods of
 // one cause.
 func (d *Desk) Activate(pods []*v1.Pod) {
+	d.Questions.doubt(pods...)
+	d.activate(pods)
+}
+
+// activate is Activate for pods to which nothing has happened: they only had to wait for the desk.
+func (d *Desk) activate(pods []*v1.Pod) {
 	if len(pods) == 0 {
 		return
 	}
 	set := make(map[string]*v1.Pod, len(pods))
 	for _, p := range pods {
-		set[p.Namespace+"/"+p.Name] = p
+		key := p.Namespace + "/" + p.Name
+		if g := p.Spec.SchedulingGroup; g != nil && g.PodGroupName != nil && d.Rejections.gated(p.UID) {
+			key = p.Namespace + "//" + *g.PodGroupName // one is enough: for each, the queue has all pass PreEnqueue
+		}
+		set[key] = p
 	}
 	d.world.Handle.Activate(d.world.Logger, set)
 }

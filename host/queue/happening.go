@@ -42,6 +42,16 @@ type happening struct {
 	more    bool         // than maxUpdates
 }
 
+// clone is the event for another hearing, which may be held at the same time.
+func (x *happening) clone() *happening {
+	y := *x
+	y.updates = nil
+	for _, u := range x.updates {
+		y.updates = append(y.updates, u.clone())
+	}
+	return &y
+}
+
 // help is what an event does for a pod that was turned down.
 type help int
 

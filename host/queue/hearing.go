@@ -30,6 +30,9 @@ const (
 	// HearingMost is how long a hearing may take. What it means to pods that weren't asked
 	// about by then isn't known.
 	HearingMost = 5 * time.Second
+	// hearingSlice is how much of a hearing the pods of one namespace may take. The rest of them get
+	// a hearing of their own, so that a tenant with many pods doesn't delay those of others.
+	hearingSlice = 20 * time.Millisecond
 	// MaxHappenings is how many objects a hearing may be about. What others on top mean to
 	// pods isn't known.
 	MaxHappenings = 256
@@ -54,7 +57,20 @@ type audience struct{ pods []*v1.Pod }
 
 // sender is whose objects a policy hears of together: whoever sends too much uses up
 // nobody else's hearings.
-type sender struct{ policy, namespace string }
+type sender struct {
+	policy, namespace string
+	apart             string // the namespace whose pods have the hearing to themselves
+}
+
+// account is whose time a hearing takes. Those that are held apart have time of their own.
+func (s sender) account() (pool, string) {
+	return pool{s.policy, s.apart != ""}, s.namespace + "/" + s.apart
+}
+
+type pool struct {
+	policy string
+	apart  bool
+}
 
 // hearings are those that wait, or are over since a moment ago. It is safe for concurrent
 // use.
@@ -67,8 +83,8 @@ type hearings struct {
 // docket is what the hearings have.
 type docket struct {
 	by     map[sender]*hearing
-	shares map[string]*pace.Shares // of the time that a policy takes
-	event  event                   // that came last, once for each pod
+	shares map[pool]*pace.Shares // of the time that a policy takes
+	event  event                 // that came last, once for each pod
 }
 
 // event is one of which the queue asks.
@@ -110,7 +126,8 @@ func (x *event) listener(e *run.Entry, interests func(*run.Version) bool) *liste
 func (h *hearings) Forget(policy string) {
 	x := h.docket.Lock()
 	defer h.docket.Unlock()
-	delete(x.shares, policy)
+	delete(x.shares, pool{policy, false})
+	delete(x.shares, pool{policy, true})
 }
 
 // Hear has the policies that turned a pod down asked soon whether an event helps it, if
@@ -125,6 +142,7 @@ func (d *Desk) Hear(by []*run.Entry, pod *v1.Pod, name string, before, after any
 	}
 	if e := &x.event; !slices.Equal(by, e.by) {
 		if e.moves(by, pod, interests) {
+			d.Questions.doubt(pod)
 			return true
 		}
 		e.by, e.noted = by, false
@@ -182,6 +200,13 @@ func (x *docket) summon(d *Desk, policy, event string, before, after any) *heari
 			of.namespace = m.GetNamespace()
 		}
 	}
+	r := x.hearing(d, of)
+	r.note(event, before, after, d.Rejections.moment.Add(1))
+	return r
+}
+
+// hearing is the next one for a sender.
+func (x *docket) hearing(d *Desk, of sender) *hearing {
 	r := x.by[of]
 	if r == nil {
 		if x.by == nil {
@@ -191,8 +216,29 @@ func (x *docket) summon(d *Desk, policy, event string, before, after any) *heari
 		x.by[of] = r
 		time.AfterFunc(hearingDelay, func() { d.holdHearing(of) })
 	}
-	r.note(event, before, after, d.Rejections.moment.Add(1))
 	return r
+}
+
+// waits says whether there is a hearing for a sender.
+func (h *hearings) waits(of sender) bool {
+	x := h.docket.RLock()
+	defer h.docket.RUnlock()
+	return x.by[of] != nil
+}
+
+// adjourn has a policy asked about some pods of a hearing in another one.
+func (d *Desk) adjourn(from *hearing, to sender, pods []*v1.Pod) {
+	r := d.Hearings.docket.Lock().hearing(d, to)
+	defer d.Hearings.docket.Unlock()
+	r.invite(&audience{pods})
+	r.full = r.full || from.full
+	for _, x := range from.list {
+		if len(r.list) >= MaxHappenings {
+			r.full = true
+			return
+		}
+		r.list = append(r.list, x.clone())
+	}
 }
 
 // note keeps an event, if there aren't too many.
@@ -220,7 +266,7 @@ func (d *Desk) holdHearing(of sender) {
 	r, wait := d.Hearings.next(of)
 	if r != nil {
 		begun := time.Now()
-		helped, unsure := d.helped(of.policy, r)
+		helped, unsure := d.helped(of, r)
 		d.Hearings.took(of, time.Since(begun))
 		d.TryAgain(of.policy, helped)
 		d.Waker.wakeInTurn(unsure)
@@ -240,15 +286,16 @@ func (h *hearings) next(of sender) (r *hearing, wait time.Duration) {
 		delete(x.by, of)
 		return nil, 0
 	}
-	s := x.shares[of.policy]
+	in, account := of.account()
+	s := x.shares[in]
 	if s == nil {
 		if x.shares == nil {
-			x.shares = map[string]*pace.Shares{}
+			x.shares = map[pool]*pace.Shares{}
 		}
 		s = &pace.Shares{Most: HearingMost, Share: hearingShare}
-		x.shares[of.policy] = s
+		x.shares[in] = s
 	}
-	if wait = s.Wait(of.namespace, time.Now()); wait > 0 {
+	if wait = s.Wait(account, time.Now()); wait > 0 {
 		return nil, wait
 	}
 	x.by[of] = &hearing{}
@@ -260,17 +307,19 @@ func (h *hearings) next(of sender) (r *hearing, wait time.Duration) {
 func (h *hearings) took(of sender, d time.Duration) {
 	x := h.docket.Lock()
 	defer h.docket.Unlock()
-	if s := x.shares[of.policy]; s != nil { // the policy isn't gone
-		s.Took(of.namespace, d)
+	in, account := of.account()
+	if s := x.shares[in]; s != nil { // the policy isn't gone
+		s.Took(account, d)
 	}
 }
 
 // helped are the pods that what happened helps, and those of which nobody knows. No wake-up
 // is lost: where the policy can't be asked, all are helped.
-func (d *Desk) helped(name string, r *hearing) (helped, unsure []*v1.Pod) {
+func (d *Desk) helped(of sender, r *hearing) (helped, unsure []*v1.Pod) {
+	name := of.policy
 	var pods []turnedDown
 	if r.all {
-		pods = d.Rejections.still(name, d.Rejections.OfPolicy(name))
+		pods = d.Rejections.still(name, slices.DeleteFunc(d.Rejections.OfPolicy(name), func(p *v1.Pod) bool { return of.apart != "" && p.Namespace != of.apart }))
 	} else {
 		var concerned []*v1.Pod
 		seen := map[types.UID]bool{}
@@ -290,19 +339,24 @@ func (d *Desk) helped(name string, r *hearing) (helped, unsure []*v1.Pod) {
 		defer v.Release()
 	}
 	until := time.Now().Add(HearingMost)
+	took, later := map[sender]time.Duration{}, map[sender][]*v1.Pod{}
 	for _, p := range pods {
 		if d.world.Closed.Load() {
 			return nil, nil
 		}
-		says := helps
+		says, own, begun := helps, sender{name, of.namespace, p.pod.Namespace}, time.Now()
 		switch {
 		case !canAsk || v.OutFor(p.pod, d.world.Clock()):
-		case time.Now().After(until):
+		case begun.After(until):
 			says = mayHelp
+		case own != of && (later[own] != nil || took[own] > hearingSlice || took[own] == 0 && d.Hearings.waits(own)):
+			later[own] = append(later[own], p.pod)
+			continue
 		default:
 			says = best(r.list, func(x *happening) help {
 				return x.helps(p.at, func(x *happening) help { return d.Hearings.ask(v, p.pod, x) })
 			})
+			took[own] += time.Since(begun)
 		}
 		switch {
 		case says == helps:
@@ -310,6 +364,9 @@ func (d *Desk) helped(name string, r *hearing) (helped, unsure []*v1.Pod) {
 		case says == mayHelp || r.full:
 			unsure = append(unsure, p.pod)
 		}
+	}
+	for to, pods := range later {
+		d.adjourn(r, to, pods)
 	}
 	return helped, unsure
 }

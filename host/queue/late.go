@@ -39,6 +39,8 @@ type Answer struct {
 	Fault *guest.Fault
 }
 
+func (a *Answer) passes() bool { return a.Fault == nil && a.Said.Code == abi.Success }
+
 // take copies a result.
 func (a *Answer) take(p abi.Point, r *guest.Result) {
 	a.Said = r.Verdict
@@ -135,7 +137,7 @@ func (d *Desk) answerLate(v *run.Version) {
 			}
 			replies[i] = d.answerQuestion(q)
 		}
-		d.TryAgain(v.Name, d.Questions.answer(list, replies))
+		d.bringBack(v.Name, d.Questions.answer(list, replies))
 		if n = min(2*n, lateBatch); time.Since(begun) > lateWait/2 {
 			n = max(len(list)/2, 1)
 		}
@@ -177,7 +179,8 @@ const (
 )
 
 // find looks for the answer about the pod as it is. One that lets the pod pass is kept;
-// any other is given once, since the pod comes again when it may have changed. If others
+// any other is given once, since the pod comes again when it may have changed. But a pod of a group
+// also comes with each answer about another of its pods: its own stays until doubt. If others
 // wait for answers of the version, it is asked about this pod after them.
 func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, standing) {
 	x.mu.Lock()
@@ -194,7 +197,7 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 		x.book.drop(q)
 	default:
 		a := q.reply.Answer
-		if a.Fault != nil || a.Said.Code != abi.Success {
+		if !a.passes() && pod.Spec.SchedulingGroup == nil {
 			x.book.drop(q)
 		}
 		return a, isKnown
@@ -204,6 +207,22 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 		return Answer{}, isAsked
 	}
 	return Answer{}, notAsked
+}
+
+// doubt drops the answers that gate pods of groups: something has happened that may help them.
+func (x *questions) doubt(pods ...*v1.Pod) {
+	for _, pod := range pods {
+		if pod.Spec.SchedulingGroup == nil {
+			continue
+		}
+		x.mu.Lock()
+		for q := x.book.pods[pod.UID]; q != nil; q = q.other {
+			if q.reply != nil && !q.reply.passes() {
+				x.book.drop(q)
+			}
+		}
+		x.mu.Unlock()
+	}
 }
 
 // add notes a question. It says whether somebody answers those of the version already.
@@ -324,6 +343,12 @@ const (
 // TryAgain brings pods back to the queue, those that were tried a moment ago when
 // their back-off is over: Activate skips it. It isn't called under the queue's lock.
 func (d *Desk) TryAgain(policyName string, pods []*v1.Pod) {
+	d.Questions.doubt(pods...)
+	d.bringBack(policyName, pods)
+}
+
+// bringBack is TryAgain for pods that only had to wait for the desk.
+func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
 	waits := d.Rejections.backoffs(pods, time.Now())
 	var due []*v1.Pod
 	for i, pod := range pods {
@@ -343,7 +368,7 @@ func (d *Desk) TryAgain(policyName string, pods []*v1.Pod) {
 func (d *Desk) activateInTurns(pods []*v1.Pod) {
 	for turn := range slices.Chunk(pods, lateBatch) {
 		d.backlog.letIn(turn, 1)
-		d.Activate(turn)
+		d.activate(turn)
 		d.backlog.letIn(turn, -1)
 	}
 }

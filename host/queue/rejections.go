@@ -122,18 +122,31 @@ func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 	rec.pod, rec.by, rec.at, rec.gated = pod, []*run.Entry{e}, r.moment.Load(), true
 }
 
+func (r *rejections) gated(uid types.UID) bool {
+	rec := r.records.RLock().pods[uid]
+	defer r.records.RUnlock()
+	return rec != nil && rec.gated
+}
+
+// waiting is a pod that is turned down, nil if it is gone or being tried.
+func (r *rejections) waiting(uid types.UID) *v1.Pod {
+	rec := r.records.RLock().pods[uid]
+	defer r.records.RUnlock()
+	if rec == nil || len(rec.by) == 0 {
+		return nil
+	}
+	return rec.pod
+}
+
 // Ungate forgets who held a pod back: it passes.
 func (r *rejections) Ungate(uid types.UID) {
-	x := r.records.RLock()
-	rec := x.pods[uid]
-	gated := rec != nil && rec.gated
-	r.records.RUnlock()
-	if !gated {
+	if !r.gated(uid) {
 		return
 	}
-	x = r.records.Lock()
+	x := r.records.Lock()
 	defer r.records.Unlock()
-	if rec = x.pods[uid]; rec == nil || !rec.gated {
+	rec := x.pods[uid]
+	if rec == nil || !rec.gated {
 		return
 	}
 	if rec.by, rec.gated = nil, false; rec.tries == 0 {

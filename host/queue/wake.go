@@ -32,6 +32,7 @@ const maxNames = 10_000
 type waker struct {
 	activate func([]*v1.Pod)                              // may take the queue's lock
 	find     func(policy, namespace, name string) *v1.Pod // nil if there is none that the policy may wake
+	waiting  func(types.UID) *v1.Pod                      // nil if it doesn't
 	kick     chan struct{}                                // something is due earlier
 
 	mu     sync.Mutex
@@ -43,7 +44,9 @@ type agenda struct {
 	Pods     map[types.UID]duePod
 	policies map[string]*duePolicy
 	next     time.Time // when run looks again; zero is never
-	turn     time.Time // of the last pod that wakeInTurn wakes
+	turn     time.Time // of the next pod in line; zero without any
+	line     line[types.UID]
+	inLine   map[types.UID]bool
 }
 
 // duePod is when to wake a pod: for one reason soon, for another later. Zero is
@@ -63,10 +66,14 @@ type duePolicy struct {
 // newWaker makes the waker of a desk.
 func newWaker(d *Desk) *waker {
 	return &waker{
-		activate: d.activateInTurns,
-		find:     d.findPending,
-		kick:     make(chan struct{}, 1),
-		Agenda:   agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}},
+		activate: func(pods []*v1.Pod) {
+			d.Questions.doubt(pods...)
+			d.activateInTurns(pods)
+		},
+		waiting: d.Rejections.waiting,
+		find:    d.findPending,
+		kick:    make(chan struct{}, 1),
+		Agenda:  agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}},
 	}
 }
 
@@ -106,25 +113,35 @@ func (w *waker) wakePods(d time.Duration, pods ...*v1.Pod) {
 }
 
 // wakeInTurn wakes pods one after the other, EarlySecond a second, whoever has them woken so.
-// A pod that is woken anyway doesn't wait for another turn.
+// Namespaces take turns.
 func (w *waker) wakeInTurn(pods []*v1.Pod) {
 	if len(pods) == 0 {
 		return
 	}
 	w.plan(func(a *agenda) time.Time {
-		now := time.Now()
-		if a.turn.Before(now) {
-			a.turn = now
-		}
 		for _, p := range pods {
-			if due := a.Pods[p.UID]; due.soon.IsZero() {
-				a.turn = a.turn.Add(time.Second / EarlySecond)
-				due.pod, due.soon = p, a.turn
-				a.Pods[p.UID] = due
+			if !a.inLine[p.UID] {
+				a.inLine[p.UID] = true
+				a.line.put(p.Namespace, p.UID)
 			}
 		}
-		return now
+		a.turn = earliest(a.turn, time.Now().Add(time.Second/EarlySecond))
+		return a.turn
 	})
+}
+
+// takeTurn takes the next pod in line that still waits, if it is time for one.
+func (a *agenda) takeTurn(now time.Time, waiting func(types.UID) *v1.Pod) *v1.Pod {
+	for isDue(a.turn, now) {
+		uid, ok := a.line.take()
+		if delete(a.inLine, uid); !ok {
+			a.turn = time.Time{}
+		} else if pod := waiting(uid); pod != nil {
+			a.turn = now.Add(time.Second / EarlySecond)
+			return pod
+		}
+	}
+	return nil
 }
 
 func (w *waker) wakeLater(d time.Duration, pod *v1.Pod) {
@@ -200,6 +217,9 @@ func (w *waker) Run(ctx context.Context) {
 func (w *waker) flush(now time.Time) time.Time {
 	w.mu.Lock()
 	set, due := w.Agenda.takeDue(now)
+	if pod := w.Agenda.takeTurn(now, w.waiting); pod != nil {
+		set[pod.UID] = pod
+	}
 	w.mu.Unlock()
 	for name, p := range due {
 		for key := range p.names {
@@ -213,7 +233,7 @@ func (w *waker) flush(now time.Time) time.Time {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var next time.Time
+	next := w.Agenda.turn
 	for _, p := range w.Agenda.Pods {
 		next = earliest(next, earliest(p.soon, p.Later))
 	}

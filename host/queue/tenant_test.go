@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
+)
+
+// A pod of which nobody knows whether an event helps it doesn't wait for such pods of another tenant.
+func TestTurnsOfNamespaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, handle := testHost()
+		pods := append(podsOf("evil", 5000), hosttest.Pod("victim"))
+		for _, p := range pods {
+			h.desk.Rejections.Gate(p, &run.Entry{Name: "p"})
+		}
+		go h.desk.Waker.Run(t.Context())
+		h.desk.Waker.wakeInTurn(pods)
+		h.desk.Rejections.Drop(pods[1].UID)
+		time.Sleep(3 * time.Second / EarlySecond)
+		synctest.Wait()
+		if got, want := sets.New(handle.Activated()...), sets.New("evil/0", "default/victim", "evil/2"); !got.Equal(want) {
+			t.Errorf("want %v woken, got %v", sets.List(want), sets.List(got))
+		}
+	})
+}
+
+func podsOf(namespace string, n int) (pods []*v1.Pod) {
+	for i := range n {
+		pods = append(pods, hosttest.PodOn("", namespace, fmt.Sprint(i), nil))
+	}
+	return pods
+}
+
+// The time for asking about a tenant's many pods isn't missing for those of others. Its own come later.
+func TestHearingApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint))
+		h, handle := testHost(e)
+		h.desk.Hearings.ask = func(_ *run.Version, pod *v1.Pod, x *happening) help {
+			if time.Sleep(time.Millisecond); metaOf(x.after).GetName() == pod.Name {
+				return helps
+			}
+			return helpsNot
+		}
+		pods := append(podsOf("evil", 400), hosttest.Pod("victim"))
+		for _, p := range pods {
+			h.desk.Rejections.Gate(p, e)
+		}
+		go h.desk.Waker.Run(t.Context())
+		wakes := func(node, pod string, within time.Duration) bool {
+			before, n := len(handle.Activated()), hosttest.Nodes(node)[0].Node()
+			for _, p := range pods {
+				h.hear(p, "node/add", nil, n)
+			}
+			time.Sleep(within)
+			return slices.Contains(handle.Activated()[before:], pod)
+		}
+		if !wakes("399", "evil/399", time.Second) {
+			t.Error("want the last of many pods woken")
+		}
+		for i := range 100 {
+			if !wakes("victim", "default/victim", time.Second/2) {
+				t.Errorf("event %d: want the other tenant's pod woken at once", i)
+				break
+			}
+		}
+		time.Sleep(time.Hour) // until all hearings are over
+	})
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
+	featuretesting "k8s.io/component-base/featuregate/testing"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
+	kq "k8s.io/kubernetes/pkg/scheduler/backend/queue"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/queuesort"
+	kmetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/view"
+)
+
+// reading is a policy that reads more sections.
+func reading(wasm func() (*guestModule, error), more ...string) func() (*guestModule, error) {
+	return func() (*guestModule, error) {
+		g, err := wasm()
+		if err != nil {
+			return nil, err
+		}
+		d := *g.desc
+		d.Reads = slices.Concat(d.Reads, more)
+		return &guestModule{g.module, &d}, nil
+	}
+}
+
+// However large a tenant's pods make the data of nodes, the policy decides about them for others.
+func TestLargeNodes(t *testing.T) {
+	owned := func(bytes int) func(*v1.Pod) {
+		name := strings.Repeat("x", bytes)
+		return func(p *v1.Pod) {
+			p.OwnerReferences = []metav1.OwnerReference{{Kind: "X", UID: types.UID(name), Name: name, Controller: new(true)}}
+		}
+	}
+	stateful := sync.OnceValues(func() (*guestModule, error) { return loadGuest("../test/conformance/guests/stateful", "") })
+	for name, c := range map[string]struct {
+		nodes, pods int
+		change      func(*v1.Pod)
+	}{
+		"a long owner":                  {2, 1, owned(1 << 20)},
+		"more than the policy's memory": {128, 1200, owned(abi.MaxNameBytes)},
+		"ports that fill the record": {2, 1, func(p *v1.Pod) {
+			for i := range (view.MaxRecordBytes - 1200) / abi.PortSize {
+				p.Spec.Containers[0].Ports = append(p.Spec.Containers[0].Ports, v1.ContainerPort{HostPort: int32(1 + i/2), Protocol: []v1.Protocol{"TCP", "UDP"}[i%2]})
+			}
+		}},
+	} {
+		pod := hosttest.PodOn("n", "evil", "p", nil)
+		pod.Spec.Containers[0].Resources = v1.ResourceRequirements{}
+		c.change(pod)
+		nodes := hosttest.ClusterNodes(t, c.nodes, true)
+		for _, ni := range nodes {
+			for range c.pods {
+				ni.AddPodInfo(&framework.PodInfo{Pod: pod})
+			}
+		}
+		for _, wasm := range []func() (*guestModule, error){impurePools, stateful} {
+			x := newCluster(t, settings{wasm: reading(wasm, "node.pods", "node.ports", "node.pvcs")})
+			state, victim := framework.NewCycleState(), hosttest.ClusterPod("x", "victim")
+			_, status := x.plugin.PreFilter(t.Context(), state, victim, nodes)
+			for i := 0; i < len(nodes) && status.IsSuccess(); i++ {
+				status = x.plugin.Filter(t.Context(), state, victim, nodes[i])
+			}
+			if !status.IsSuccess() {
+				t.Errorf("%s: want all nodes accepted, got %.200s", name, status.Message())
+			}
+			x.close()
+		}
+	}
+}
+
+// realQueue is Kubernetes' own queue with Berth's gate, whose calls it counts.
+type realQueue struct {
+	fwk.Handle
+	queue *kq.PriorityQueue
+	berth *Berth
+	calls atomic.Int64
+}
+
+func (q *realQueue) Name() string { return Name }
+
+func (q *realQueue) PreEnqueue(ctx context.Context, pod *v1.Pod) *fwk.Status {
+	q.calls.Add(1)
+	return q.berth.PreEnqueue(ctx, pod)
+}
+
+// endless is after how many calls the queue stops.
+const endless = 1_000_000
+
+func (q *realQueue) Activate(l klog.Logger, pods map[string]*v1.Pod) {
+	if q.calls.Load() < endless {
+		q.queue.Activate(l, pods)
+	}
+}
+
+// Each late answer has all pods of a group pass the gate. That comes to an end, and a wake-up has the
+// policy asked anew.
+func TestGatedGroupRests(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	kmetrics.Register()
+	x := newCluster(t, settings{wasm: queueingGuest, fields: "config: {gate: true}\n"})
+	x.versions[0].Aside.Session.Slow = time.Now().Add(time.Hour)
+	q := &realQueue{berth: x.plugin}
+	q.queue = kq.NewPriorityQueue((&queuesort.PrioritySort{}).Less, informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0),
+		kq.WithMetricsRecorder(kmetrics.NewMetricsAsyncRecorder(10, time.Second, t.Context().Done())),
+		kq.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {Name: q}}))
+	x.host.world.Handle = q
+	x.host.gate.release()
+	q.queue.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}})
+	const pods = 200
+	labels := map[string]string{"gated": ""}
+	for i := range pods {
+		p := hosttest.Pod(fmt.Sprint("p", i))
+		p.Labels, p.Spec.SchedulingGroup = labels, &v1.PodSchedulingGroup{PodGroupName: new("g")}
+		q.queue.Add(t.Context(), p)
+	}
+	for _, want := range []int{0, pods} {
+		x.host.world.Closing.Wait()
+		if want > 0 {
+			clear(labels) // as if the policy had changed its mind
+		}
+		around{x.host}.TryAgain("pools-0", "")
+		x.host.world.Closing.Wait()
+		if got := len(q.queue.PodsInActiveQ()); got != want || q.calls.Load() >= endless {
+			t.Fatalf("want %d pods queued, got %d after %d calls", want, got, q.calls.Load())
+		}
+	}
+}
