@@ -73,6 +73,9 @@ any for every difference.
 			if opts.pods < 1 {
 				return usageError{fmt.Errorf("--pods: want 1 or more, got %d", opts.pods)}
 			}
+			if isRecord(opts.file) {
+				return usageError{fmt.Errorf("--file: want the output of kubectl get, got a record; use berth replay %s %s", opts.file, strings.Join(args, " "))}
+			}
 			doc, err := newerPolicy(args, io)
 			if err != nil {
 				return err

@@ -209,7 +209,7 @@ func decided(ctx context.Context, in snapshot, pod *v1.Pod, o explainOptions, no
 	}
 	failed, err := s.Policies(ctx)
 	for _, name := range sortedKeys(failed) {
-		e.Notes = append(e.Notes, fmt.Sprintf("policy %s can't run: %s", name, failed[name]))
+		e.Notes = append(e.Notes, fmt.Sprintf("the newest version of policy %s can't run: %s", name, failed[name]))
 	}
 	e.Answer = e.Sentence()
 	return e, err

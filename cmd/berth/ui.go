@@ -25,7 +25,7 @@ import (
 func newUI(io streams) *cobra.Command {
 	var where connection
 	var port uint16
-	var config string
+	opts := explainOptions{output: "html"}
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Show the pending pods in your browser, and why they are pending",
@@ -53,7 +53,7 @@ Don't share the address: it has a secret, which is a new one each time.
 			if err != nil {
 				return err
 			}
-			s := newSite(l, config, io, listener.Addr())
+			s := newSite(l, opts, io, listener.Addr())
 			fmt.Fprintln(io.err, "Open this address in your browser. Press ctrl-C to stop.")
 			fmt.Fprintln(io.out, s.url())
 			return s.serve(cmd.Context(), listener)
@@ -61,7 +61,8 @@ Don't share the address: it has a secret, which is a new one each time.
 	}
 	where.addTo(cmd, "namespace of the pods (default: all)")
 	cmd.Flags().Uint16Var(&port, "port", 0, "port on 127.0.0.1 (default: a free one)")
-	cmd.Flags().StringVar(&config, "config", "", "file with the scheduler's KubeSchedulerConfiguration (default: the one in the cluster)")
+	cmd.Flags().StringVar(&opts.config, "config", "", "file with the scheduler's KubeSchedulerConfiguration (default: the one in the cluster)")
+	opts.access.addTo(cmd)
 	return cmd
 }
 
@@ -69,7 +70,7 @@ Don't share the address: it has a secret, which is a new one each time.
 // know the token. A name that an attacker's DNS points to this machine isn't one of the hosts.
 type site struct {
 	cluster *liveCluster
-	config  string
+	options explainOptions
 	io      streams
 	hosts   []string
 	token   string
@@ -77,9 +78,9 @@ type site struct {
 	turn    chan struct{} // a large cluster takes much memory: one decision at a time
 }
 
-func newSite(l *liveCluster, config string, io streams, address net.Addr) *site {
+func newSite(l *liveCluster, o explainOptions, io streams, address net.Addr) *site {
 	_, port, _ := net.SplitHostPort(address.String())
-	s := &site{cluster: l, config: config, io: io, hosts: []string{"127.0.0.1:" + port, "localhost:" + port}, token: rand.Text(), turn: make(chan struct{}, 1)}
+	s := &site{cluster: l, options: o, io: io, hosts: []string{"127.0.0.1:" + port, "localhost:" + port}, token: rand.Text(), turn: make(chan struct{}, 1)}
 	s.pages = &why.Pages{Pods: l.pending, Explain: s.explain}
 	return s
 }
@@ -115,7 +116,9 @@ func (s *site) explain(ctx context.Context, namespace, name string) (*why.Explan
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	return s.cluster.explain(ctx, namespace, explainOptions{pod: name, config: s.config, output: "html"}, s.io)
+	o := s.options
+	o.pod = name
+	return s.cluster.explain(ctx, namespace, o, s.io)
 }
 
 // pending are the pods that wait for a node.

@@ -19,7 +19,7 @@ func TestSite(t *testing.T) {
 	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ml", Name: "train"}, Status: v1.PodStatus{
 		Phase: v1.PodPending, Conditions: []v1.PodCondition{{Type: v1.PodScheduled, Message: "Insufficient cpu"}},
 	}}
-	s := newSite(&liveCluster{client: fake.NewClientset(pod)}, "", streams{}, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8080})
+	s := newSite(&liveCluster{client: fake.NewClientset(pod)}, explainOptions{output: "html"}, streams{}, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8080})
 	for _, c := range []struct {
 		name, method, url string
 		code              int

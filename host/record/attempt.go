@@ -36,6 +36,8 @@ type Attempt struct {
 	Woken string `json:"woken,omitempty"`
 	// Policies had a say, in this order.
 	Policies []Deciding `json:"policies,omitempty"`
+	// Ignored are policies that apply to the pod, but failed or couldn't run.
+	Ignored []run.LeftOut `json:"ignored,omitempty"`
 	// Nodes is how many nodes the cluster had.
 	Nodes int `json:"nodes"`
 	// Node is the chosen node, empty if the pod fitted none.

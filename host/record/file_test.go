@@ -5,11 +5,14 @@ package record
 import (
 	"bytes"
 	"compress/gzip"
+	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // zipped is text as a file.
@@ -130,4 +133,20 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Nodes that only have a score are hashed, too, and names in what a policy failed with.
+func TestHashScoredNodes(t *testing.T) {
+	r := &Record{Header: Header{Version: Version}, Attempts: []*Attempt{{Pod: "a/b", Scores: []Score{{Node: "secret"}}, Ignored: []run.LeftOut{{Why: `node "secret"`}}}}}
+	var file bytes.Buffer
+	if err := r.WriteHashed(&file); err != nil {
+		t.Fatal(err)
+	}
+	got, err := Read(&file, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := fmt.Sprint(*got.Attempts[0]); strings.Contains(text, "secret") {
+		t.Errorf("want no name of a node, got %s", text)
+	}
 }

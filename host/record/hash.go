@@ -25,6 +25,9 @@ func (r *Record) WriteHashed(to io.Writer) error {
 		for _, x := range a.Rejected {
 			h.learn(x.Nodes.names...)
 		}
+		for _, s := range a.Scores {
+			h.learn(s.Node)
+		}
 		h.learn(a.Node, string(a.UID))
 		h.learn(strings.Split(a.Pod, "/")...)
 		_, object, _ := strings.Cut(a.Woken, " ")
@@ -66,6 +69,10 @@ func (h *hasher) text(s string) string {
 func (h *hasher) attempt(a Attempt) *Attempt {
 	a.Pod, a.UID, a.Node = h.text(a.Pod), types.UID(h.text(string(a.UID))), h.text(a.Node)
 	a.Woken, a.PreFilter, a.Failure = h.text(a.Woken), h.text(a.PreFilter), h.text(a.Failure)
+	a.Ignored = slices.Clone(a.Ignored)
+	for i := range a.Ignored {
+		a.Ignored[i].Why = h.text(a.Ignored[i].Why)
+	}
 	a.Scores = slices.Clone(a.Scores)
 	for i := range a.Scores {
 		a.Scores[i].Node = h.text(a.Scores[i].Node)

@@ -120,6 +120,9 @@ const (
 // size is an estimate of the attempt's memory. Strings that it shares with others count in full.
 func (a *stored) size() int {
 	n := perAttempt + len(a.Pod) + len(a.UID) + len(a.Woken) + len(a.PreFilter) + len(a.Failure) + len(a.Policies)*int(unsafe.Sizeof(run.Deciding{}))
+	for _, l := range a.Ignored {
+		n += int(unsafe.Sizeof(l)) + len(l.Why)
+	}
 	for i, r := range a.Rejected {
 		n += int(unsafe.Sizeof(r)+unsafe.Sizeof(a.nodes[i])) + 8*cap(a.nodes[i])
 		for _, reason := range r.Reasons {

@@ -146,7 +146,7 @@ func (w *watched) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod
 
 // end notes what the attempt came to.
 func (w *watched) end(state fwk.CycleState, node string, err error) {
-	w.attempt.Policies = run.PoliciesOf(state)
+	w.attempt.Policies, w.attempt.Ignored = run.PoliciesOf(state), run.LeftOutOf(state)
 	w.attempt.Node = node
 	if fit := (*framework.FitError)(nil); errors.As(err, &fit) {
 		w.unfit(&fit.Diagnosis)

@@ -9,7 +9,10 @@ import (
 )
 
 // LeftOut is a policy that was ignored for a pod, and why.
-type LeftOut struct{ Policy, Why string }
+type LeftOut struct {
+	Policy string `json:"policy"`
+	Why    string `json:"why"`
+}
 
 // WhyOut is why a policy that matches can't be asked.
 func (e *Entry) WhyOut() string {

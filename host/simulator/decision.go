@@ -30,6 +30,8 @@ type Decision struct {
 	Scheduler string `json:"schedulerName"`
 	// Policies had a say, in this order.
 	Policies []record.Deciding `json:"policies,omitempty"`
+	// Ignored are policies that apply to the pod, but failed or couldn't run.
+	Ignored []run.LeftOut `json:"ignored,omitempty"`
 	// Gates say why the pod may not enter the scheduling queue. Without them it is tried.
 	Gates []Reason `json:"gates,omitempty"`
 	// Node is the chosen node, empty if the pod fits none.
@@ -134,7 +136,7 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 	w := &watched{steady: steady{r, s.seed}, parts: r.parts}
 	state := framework.NewCycleState()
 	result, err := s.scheduler.SchedulePod(ctx, w, state, &framework.QueuedPodInfo{PodInfo: info})
-	d.Policies = run.PoliciesOf(state)
+	d.Policies, d.Ignored = run.PoliciesOf(state), run.LeftOutOf(state)
 	var fit *framework.FitError
 	switch {
 	case err == nil:

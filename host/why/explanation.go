@@ -83,7 +83,7 @@ type Attempt struct {
 }
 
 func past(a *record.Attempt) Attempt {
-	d := &simulator.Decision{Pod: a.Pod, Scheduler: a.Scheduler, Policies: a.Policies, Node: a.Node, Nodes: a.Nodes, Scores: a.Scores}
+	d := &simulator.Decision{Pod: a.Pod, Scheduler: a.Scheduler, Policies: a.Policies, Ignored: a.Ignored, Node: a.Node, Nodes: a.Nodes, Scores: a.Scores}
 	if d.Message = a.Failure; a.Node == "" {
 		d.Message = a.Message()
 	}

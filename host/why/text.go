@@ -63,6 +63,17 @@ func (e *Explanation) WritePage(to io.Writer, back string) error {
 
 // Sentence is the answer in short.
 func (e *Explanation) Sentence() string {
+	said, d, is := e.outcome(), e.Decision, "is"
+	if a := e.Latest(); a != nil && e.About == "" {
+		d, is = a.Decision, "was"
+	}
+	for _, l := range d.Ignored {
+		said += fmt.Sprintf(" Policy %s %s ignored (%s).", l.Policy, is, l.Why)
+	}
+	return said
+}
+
+func (e *Explanation) outcome() string {
 	d := e.Decision
 	pod := fmt.Sprintf("pod %s/%s", e.Pod.Namespace, e.Pod.Name)
 	pending := fmt.Sprintf("%s has been pending for %s", pod, duration.HumanDuration(e.Time.Sub(e.Pod.Created)))
@@ -227,7 +238,7 @@ func reasons(b *strings.Builder, d *simulator.Decision) {
 
 func (e *Explanation) changes(b *strings.Builder) {
 	if len(e.Changes) == 0 {
-		fmt.Fprintln(b, "\nNone of the changes that were tried, of its requests, selectors, tolerations and affinity, would let the pod run.")
+		fmt.Fprintln(b, "\nNone of the changes that were tried, of its requests, selectors, tolerations and affinity, would let the pod run. Other labels and annotations weren't tried.")
 		return
 	}
 	fmt.Fprintln(b, "\nThe pod would fit")
@@ -240,21 +251,25 @@ func (e *Explanation) changes(b *strings.Builder) {
 	}
 }
 
-// scores are those of the best nodes, and of the pod's own one.
+// scores are those of the best nodes, and of the pod's own one. The nodes that got none follow.
 func scores(b *strings.Builder, d *simulator.Decision, own string) {
+	defer reasons(b, d)
 	if len(d.Scores) == 0 {
 		fmt.Fprintln(b, "\nIt is the only node that the pod fits, so there are no scores.")
 		return
 	}
 	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\nNODE\tPOINTS\tOF WHICH")
+	more := 0
 	for i, s := range d.Scores {
 		if i < shownScores || s.Node == own {
 			fmt.Fprintf(w, "%s\t%d\t%s\n", s.Node, s.Total, parts(&s))
+		} else {
+			more++
 		}
 	}
 	_ = w.Flush()
-	if n := len(d.Scores) - shownScores; n > 0 {
-		fmt.Fprintf(b, "… and %d more nodes\n", n)
+	if more > 0 {
+		fmt.Fprintf(b, "… and %d more nodes\n", more)
 	}
 }

@@ -46,6 +46,9 @@ func TestRecord(t *testing.T) {
 	if out, _, ok := c.run(nil, c.berth, "replay", file, same, module, "--fail-if", "any"); !ok || !strings.Contains(out, "0 of 7 pods") {
 		t.Errorf("berth replay: want no difference with the same policy, got %s", out)
 	}
+	if _, stderr, ok := c.run(nil, c.berth, "diff", same, module, "-f", file); ok || !strings.Contains(stderr, "use berth replay") {
+		t.Errorf("berth diff of a record: want the right command named, got %s", stderr)
+	}
 	other := c.file("policy.yaml", []byte(poolsYAML(ruleTwo)))
 	out, _, ok := c.run(nil, c.berth, "replay", file, other, module, "--fail-if", "moved", "-o", "json")
 	if ok || strings.Count(out, `"what": "moved"`) != 6 {
@@ -61,6 +64,16 @@ func TestRecord(t *testing.T) {
 	}
 	if out := berth("test", c.dir, "--module", module); !strings.Contains(out, "ok") {
 		t.Errorf("berth test: want the same decision again, got %s", out)
+	}
+
+	faulty, err := os.ReadFile("../conformance/wat/faulty.wasm")
+	w.check(err)
+	w.put("faulty", faultyYAML, faulty)
+	w.active("faulty", "1")
+	w.createPods("without", 1, "team-a")
+	w.running("without", 1)
+	if out := berth("explain", "pod", "without-000", "-n", w.name, "--config", config, "--scheduler", scheduler.URL); !strings.Contains(out, "Policy faulty was ignored (pre_filter: trap") {
+		t.Errorf("berth explain: want the policy that failed, got %s", out)
 	}
 
 	berth("record", "-f", file, "--hash-names", "--scheduler", scheduler.URL)
