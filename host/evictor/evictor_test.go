@@ -208,6 +208,22 @@ func TestConflict(t *testing.T) {
 	}
 }
 
+// A pod that changes all the time is evicted, too.
+func TestEndlessConflicts(t *testing.T) {
+	a := testPod("a", "n1", 1)
+	a.ResourceVersion = "1"
+	s := newStage(t, a)
+	s.client.PrependReactor("delete", "pods", func(x clienttesting.Action) (bool, runtime.Object, error) {
+		changed := x.(clienttesting.DeleteAction).GetDeleteOptions().Preconditions.ResourceVersion != nil
+		return changed, nil, apierrors.NewConflict(schema.GroupResource{Resource: "pods"}, "a", fmt.Errorf("it changed"))
+	})
+	s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
+	if _, err := s.client.CoreV1().Pods("default").Get(context.Background(), "a", metav1.GetOptions{}); !apierrors.IsNotFound(err) || len(s.deleted()) != conflicts+1 {
+		t.Errorf("want it gone with the last try, got %v after %d", err, len(s.deleted()))
+	}
+}
+
 // When an eviction fails the preemptor is tried again, and may choose anew at
 // once if no other victim is ending.
 func TestFailure(t *testing.T) {

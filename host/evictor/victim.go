@@ -89,7 +89,7 @@ func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 		}
 		var marked *v1.Pod
 		if marked, err = mark(ctx, p, pod); err == nil {
-			err = api.Delete(ctx, pod.Name, metav1.DeleteOptions{Preconditions: preconditions(marked)})
+			err = api.Delete(ctx, pod.Name, metav1.DeleteOptions{Preconditions: preconditions(marked, try == conflicts)})
 		}
 		switch {
 		case err == nil:
@@ -103,10 +103,11 @@ func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 	}
 }
 
-// preconditions let only this version of this pod be deleted.
-func preconditions(pod *v1.Pod) *metav1.Preconditions {
+// preconditions let only this version of this pod be deleted. The last try takes any version:
+// whoever keeps changing a pod would else never lose it.
+func preconditions(pod *v1.Pod, last bool) *metav1.Preconditions {
 	p := &metav1.Preconditions{UID: &pod.UID}
-	if pod.ResourceVersion != "" {
+	if pod.ResourceVersion != "" && !last {
 		p.ResourceVersion = &pod.ResourceVersion
 	}
 	return p
