@@ -22,7 +22,6 @@ type heap struct {
 	slabs []region
 	next  uint32 // bytes used of the last slab
 	free  map[uint32][]uint32
-	used  uint64 // bytes handed out
 	total uint64 // bytes of slabs
 }
 
@@ -46,7 +45,6 @@ func (h *heap) get(n uint32) (region, error) {
 	c := sizeClass(n)
 	if l := h.free[c]; len(l) > 0 {
 		h.free[c] = l[:len(l)-1]
-		h.used += uint64(c)
 		return region{l[len(l)-1], c}, nil
 	}
 	if len(h.slabs) == 0 || h.slabs[len(h.slabs)-1].cap-h.next < c {
@@ -62,8 +60,13 @@ func (h *heap) get(n uint32) (region, error) {
 	s := h.slabs[len(h.slabs)-1]
 	r := region{s.ptr + h.next, c}
 	h.next += c
-	h.used += uint64(c)
 	return r, nil
+}
+
+// has says whether there is room for n bytes without more slabs than most.
+func (h *heap) has(n uint32, most uint64) bool {
+	c := sizeClass(n)
+	return len(h.free[c]) > 0 || h.total+uint64(max(c, slabSize)) <= most
 }
 
 // put gives a region back.
@@ -75,7 +78,6 @@ func (h *heap) put(r region) {
 		h.free = map[uint32][]uint32{}
 	}
 	h.free[r.cap] = append(h.free[r.cap], r.ptr)
-	h.used -= uint64(r.cap)
 }
 
 // grow makes r hold n bytes; the content is lost if it moves.

@@ -56,8 +56,8 @@ type Options struct {
 	// dropped, which a last line says.
 	LogBytes int
 	// HostBytes is how much of the guest's memory the host may use for strings and
-	// views; past it the views that weren't asked for last are dropped, and written
-	// again when they are needed. 0 is no limit.
+	// views. Past half of it further views are written for each call that
+	// needs them. 0 is no limit.
 	HostBytes uint64
 	// Dropped is told, once a call, that a part of its output was dropped: of a
 	// line that is too long, of what it printed, or of all. It may be nil.
@@ -89,10 +89,8 @@ type Instance struct {
 	textLen uint32
 
 	slots   []slot
-	hand    int      // where views are dropped next
-	turn    int      // counts Call
-	given   uint64   // bytes of the views that were got ready for the next one
-	brief   []uint32 // slots whose views go after it
+	passing passing
+	given   uint64 // bytes of the views that were got ready for the next call
 	nodeBuf []byte
 	// Of Call: what goes through an interface would be allocated each time.
 	frameBuf [abi.FrameSize]byte

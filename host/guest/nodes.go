@@ -13,7 +13,6 @@ type slot struct {
 	region
 	len     uint32
 	version uint64
-	turn    int // of the call that it was last got ready for
 }
 
 // NodeRef refers to a node's view in the instance.
@@ -33,67 +32,67 @@ func (in *Instance) Resident(slot uint32, version uint64) bool {
 // Ref refers to what slot holds.
 func (in *Instance) Ref(slot uint32) NodeRef {
 	s := &in.slots[slot]
-	s.turn, in.given = in.turn, in.given+uint64(s.len)
+	in.given += uint64(s.len)
 	return NodeRef{s.ptr, s.len, slot, 0, s.version}
 }
 
 // SetNode makes slot hold a record under a version, which is not 0 and stands
-// for these bytes alone.
+// for these bytes alone. Where there is no room for that, the view is good for the next call only.
 func (in *Instance) SetNode(slotIndex uint32, version uint64, record []byte) (NodeRef, error) {
 	for int(slotIndex) >= len(in.slots) {
 		in.slots = append(in.slots, slot{})
 	}
 	s := &in.slots[slotIndex]
-	s.version, s.turn = 0, in.turn
-	if most := in.opts.HostBytes; most > 0 && in.heap.used+uint64(len(record)) > most {
-		in.makeRoom(most / 8 * 7)
-	}
-	if most := in.opts.HostBytes; most > 0 && in.given > most/4*3 {
-		in.endTurn()
-		return NodeRef{}, Unfit(fmt.Errorf("views of the nodes of one call: want at most %d bytes, got more", most/4*3))
+	s.version = 0
+	if size := uint32(len(record)); size > s.cap && in.opts.HostBytes > 0 && !in.heap.has(size, in.opts.HostBytes/2) {
+		in.DropNode(slotIndex)
+		ptr, err := in.pass(record)
+		return NodeRef{ptr, size, slotIndex, 0, version}, err
 	}
 	if err := in.place(abi.Filter, &s.region, record); err != nil {
 		return NodeRef{}, err
-	}
-	if len(record) > slabSize {
-		in.brief = append(in.brief, slotIndex)
 	}
 	s.len, s.version = uint32(len(record)), version
 	return in.Ref(slotIndex), nil
 }
 
-// Enough says that the next call should be about no more nodes: tenants decide how large their
-// views are.
-func (in *Instance) Enough() bool { return in.opts.HostBytes > 0 && in.given > in.opts.HostBytes/48 }
+// passing is room for the views of one call, in blocks that hold the largest one. Tenants decide how
+// large views are. Dropping some to make room for others would leave gaps that fit none.
+type passing struct {
+	blocks []region
+	block  int    // that is being filled
+	used   uint32 // of it
+}
 
-// endTurn lets go of the views of a call. Very large ones don't stay: they would push out many
-// others, and leave gaps that fit no other size.
-func (in *Instance) endTurn() {
-	for _, slot := range in.brief {
-		in.DropNode(slot)
+const blockBytes = 1 << 20
+
+// pass writes a view for the next call.
+func (in *Instance) pass(record []byte) (ptr uint32, _ error) {
+	p, size := &in.passing, uint32(len(record)+7)&^7
+	if p.used+size > blockBytes {
+		p.block, p.used = p.block+1, 0
 	}
-	in.turn, in.given, in.brief = in.turn+1, 0, in.brief[:0]
-}
-
-// makeRoom drops views until the host uses no more than that, but none that the next
-// call is about.
-func (in *Instance) makeRoom(most uint64) {
-	for range in.slots {
-		if in.heap.used <= most {
-			return
-		}
-		in.hand = (in.hand + 1) % len(in.slots)
-		if in.slots[in.hand].turn != in.turn {
-			in.DropNode(uint32(in.hand))
-		}
+	if most := max(in.opts.HostBytes/3, 2*blockBytes); size > blockBytes || uint64(p.block)*blockBytes >= most {
+		in.endTurn()
+		return 0, Unfit(fmt.Errorf("views of the nodes of one call: want at most %d bytes, got more", most))
 	}
+	if p.block == len(p.blocks) {
+		r, err := in.heap.get(blockBytes)
+		if err != nil {
+			return 0, in.memoryFault(abi.Filter, err)
+		}
+		p.blocks = append(p.blocks, r)
+	}
+	ptr = p.blocks[p.block].ptr + p.used
+	p.used, in.given = p.used+size, in.given+uint64(size)
+	return ptr, in.write(abi.Filter, ptr, record)
 }
 
-// Bloated says that the host has much more memory than it uses: sizes that come and go
-// leave gaps. A new instance has none.
-func (in *Instance) Bloated() bool {
-	return in.opts.HostBytes > 0 && in.heap.total > in.opts.HostBytes/8*9
-}
+// Enough says that the next call should be about no more nodes.
+func (in *Instance) Enough() bool { return in.given > blockBytes }
+
+// endTurn lets go of the views of a call.
+func (in *Instance) endTurn() { in.given, in.passing.block, in.passing.used = 0, 0, 0 }
 
 // DropNode frees a slot.
 func (in *Instance) DropNode(slotIndex uint32) {

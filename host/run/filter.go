@@ -215,7 +215,7 @@ func (t *Talk) filterChunk(slot uint32, ni fwk.NodeInfo) (guest.Verdict, error) 
 	t.refBuf = t.refBuf[:0]
 	seen := t.pending[:0]
 	for j, n := range t.pending {
-		ref, misleads, err := t.views.resident(t.inst, n.slot, n.node, false)
+		ref, misleads, err := t.views.resident(t.inst, n.slot, n.node, false, false)
 		if err != nil {
 			return guest.Verdict{}, err
 		}

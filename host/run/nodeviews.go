@@ -146,13 +146,16 @@ func (x *views) version(slot uint32, ni fwk.NodeInfo) (uint64, error) {
 }
 
 // resident makes the view of a snapshot node current in an instance, and says whether it
-// misleads.
-func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simulated bool) (_ guest.NodeRef, misleads bool, _ error) {
+// misleads. One that does is left out, unless it is wanted anyway.
+func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simulated, anyway bool) (_ guest.NodeRef, misleads bool, _ error) {
 	r := x.lock()
 	defer x.mu.Unlock()
 	nv, err := r.node(slot, ni, simulated)
 	if err != nil {
 		return guest.NodeRef{}, false, err
+	}
+	if nv.misleads && !anyway {
+		return guest.NodeRef{}, true, nil
 	}
 	if in.Resident(slot, nv.version) {
 		return in.Ref(slot), nv.misleads, nil

@@ -244,14 +244,17 @@ func (ps *policyScores) scoreBeside(w *worker, set *scoreSet, pos int) bool {
 func (cp *CyclePolicy) askBeside(w *worker, c *world.Scene, p abi.Point) bool {
 	w.refs = w.refs[:0]
 	for _, n := range w.pending {
-		ref, misleads, err := cp.views.resident(w.inst, n.slot, n.node, false)
+		ref, misleads, err := cp.views.resident(w.inst, n.slot, n.node, false, false)
 		if err != nil {
 			cp.pool.lose(w)
 			return false
 		}
-		if misleads {
+		if misleads && len(w.refs) == 0 {
 			cp.pool.give(w)
 			return false
+		}
+		if misleads {
+			break
 		}
 		if w.refs = append(w.refs, ref); w.inst.Enough() {
 			break

@@ -249,7 +249,7 @@ func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) error {
 			slot, _ = c.World.Index.Slot(ni.Node().Name)
 			ref, misleads, err = t.views.scratch(t.inst, slot, ni)
 		} else {
-			ref, misleads, err = t.views.resident(t.inst, slot, ni, false)
+			ref, misleads, err = t.views.resident(t.inst, slot, ni, false, false)
 		}
 		if err != nil {
 			return err

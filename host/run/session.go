@@ -171,7 +171,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	s.age++
 	alive := s.inst != nil && !s.inst.Dead()
 	crowded := s.views.crowded() && !s.epochs.Spent(time.Now(), epochBurst, epochsSecond)
-	if s.age > minEpoch && (crowded || alive && s.inst.Bloated()) && (*s.kept == 0 || !alive || s.part()) {
+	if s.age > minEpoch && crowded && (*s.kept == 0 || !alive || s.part()) {
 		s.epochs.Used++
 		if err := s.newInstance(context.Background()); err != nil {
 			return err

@@ -189,7 +189,7 @@ func (t *Talk) refs(nodes []fwk.NodeInfo, all bool) ([]guest.NodeRef, error) {
 		if !ok {
 			return nil, fmt.Errorf("node %q is not in the snapshot", ni.Node().Name)
 		}
-		ref, _, err := t.views.resident(t.inst, slot, ni, t.scene.Group != 0)
+		ref, _, err := t.views.resident(t.inst, slot, ni, t.scene.Group != 0, true)
 		if err != nil {
 			return nil, err
 		}
@@ -337,7 +337,7 @@ func (t *Talk) given(ni fwk.NodeInfo) (guest.NodeRef, error) {
 	} else {
 		var ok bool
 		if slot, ok = t.scene.World.Index.SlotOf(ni); ok && t.scene.Group == 0 {
-			ref, _, err := t.shown.resident(t.inst, slot, ni, false)
+			ref, _, err := t.shown.resident(t.inst, slot, ni, false, true)
 			return ref, err
 		}
 		slot, _ = t.scene.World.Index.Slot(ni.Node().Name)

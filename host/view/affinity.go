@@ -3,6 +3,8 @@
 package view
 
 import (
+	"slices"
+
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -107,18 +109,21 @@ func (e *Encoder) podPodAffinity(pod *v1.Pod) {
 
 // nodePodAffinity writes the terms of a node's pods. Few pods have any. Those of a pod
 // whose strings have no room stay as they were reserved: terms of weight 0 that match
-// nothing.
-func (e *Encoder) nodePodAffinity(pods []fwk.PodInfo) {
+// nothing. Terms name their pods by place among the listed ones, so others have none.
+func (e *Encoder) nodePodAffinity(pods, listed []fwk.PodInfo) {
+	shows := func(pod *v1.Pod) bool {
+		return pod.Spec.Affinity != nil && showsTerms(pod) && slices.ContainsFunc(pods, func(p fwk.PodInfo) bool { return p.GetPod().Namespace == pod.Namespace })
+	}
 	n := 0
-	for _, pi := range pods {
-		if showsTerms(pi.GetPod()) {
+	for _, pi := range listed {
+		if shows(pi.GetPod()) {
 			n += podTerms(pi.GetPod())
 		}
 	}
 	off := e.listSection(abi.NodePodAffinity, n, abi.PodTermSize)
-	for i, pi := range pods {
+	for i, pi := range listed {
 		pod := pi.GetPod()
-		if pod.Spec.Affinity == nil || !showsTerms(pod) {
+		if !shows(pod) {
 			continue
 		}
 		e.owner = pod.Namespace

@@ -61,7 +61,7 @@ func NewEncoder(strings *intern.Table, reads []string) *Encoder {
 }
 
 // Node appends the record of a node, as the framework passed it, to dst. The
-// record's offsets count from its own start. A section that has no room is empty, and
+// record's offsets count from its own start. A section that has no room lacks entries, and
 // the record says so. On an error, which names the node, the result is dst as it was.
 func (e *Encoder) Node(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
 	return e.NodeAgain(dst, ni, nil)
@@ -102,7 +102,7 @@ func (e *Encoder) OtherPod(dst []byte, pod *v1.Pod) ([]byte, error) {
 	return e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.podSections(pod, true) })
 }
 
-// Incomplete says which sections of a record are empty because they have no room: bit i
+// Incomplete says which sections of a record lack entries because they have no room: bit i
 // is section i.
 func Incomplete(record []byte) uint32 {
 	return binary.LittleEndian.Uint32(record[abi.RecordIncomplete:])
@@ -125,12 +125,18 @@ const spareBytes = 32 * 2 * abi.ListEntries
 // settle takes back a section that began at and has no room: it is empty then, and the
 // record says so.
 func (e *Encoder) settle(section *abi.Section, at int) {
-	if !e.full && len(e.w.b)-e.w.base <= MaxRecordBytes-spareBytes {
+	if !e.overflows() {
 		return
 	}
-	e.w.b, e.full = e.w.b[:at], false
+	e.takeBack(section.Index, at)
 	e.listSection(section.Index, 0, section.Entry.Size)
-	e.w.u32(abi.RecordIncomplete, Incomplete(e.w.b[e.w.base:])|1<<section.Index)
+}
+
+func (e *Encoder) overflows() bool { return e.full || len(e.w.b)-e.w.base > MaxRecordBytes-spareBytes }
+
+func (e *Encoder) takeBack(section uint32, at int) {
+	e.w.b, e.full = e.w.b[:at], false
+	e.w.u32(abi.RecordIncomplete, Incomplete(e.w.b[e.w.base:])|1<<section)
 }
 
 // record writes one. It begins with head, if there is one.
@@ -165,14 +171,20 @@ func (e *Encoder) tooLarge() bool { return len(e.w.b)-e.w.base > MaxRecordBytes 
 
 // release lets go of the object's strings and of the caller's buffer.
 func (e *Encoder) release() {
-	clear(e.pairs[:cap(e.pairs)])
-	clear(e.amounts[:cap(e.amounts)])
-	clear(e.rows[:cap(e.rows)])
-	clear(e.ports[:cap(e.ports)])
-	clear(e.images[:cap(e.images)])
-	clear(e.names[:cap(e.names)])
+	e.pairs, e.amounts, e.rows = emptied(e.pairs), emptied(e.amounts), emptied(e.rows)
+	e.ports, e.images, e.names = emptied(e.ports), emptied(e.images), emptied(e.names)
 	clear(e.chosen)
 	e.w = writer{}
+}
+
+// emptied is a scratch buffer for the next record. That of a very large object is dropped: all
+// later records would pay for clearing it.
+func emptied[T any](scratch []T) []T {
+	if cap(scratch) > 512 {
+		return nil
+	}
+	clear(scratch[:cap(scratch)])
+	return scratch
 }
 
 // id interns s. Where the table is full it notes that, and the record fails.

@@ -41,7 +41,7 @@ const (
 
 // nodeSections writes a node's sections, or only those behind nodeHead.
 func (e *Encoder) nodeSections(ni fwk.NodeInfo, headed bool) {
-	node := ni.Node()
+	node, listed := ni.Node(), ni.GetPods()
 	if headed { // what is said of the sections behind it will be said anew
 		e.w.u32(abi.RecordIncomplete, Incomplete(e.w.b[e.w.base:])&(1<<firstOfPods-1))
 	} else {
@@ -53,34 +53,46 @@ func (e *Encoder) nodeSections(ni fwk.NodeInfo, headed bool) {
 			continue
 		}
 		at := len(e.w.b)
-		e.owner = ""
-		switch index {
-		case abi.NodeLabels:
-			e.pairSection(index, node.Labels)
-		case abi.NodeAnnotations:
-			e.annotationSection(index, node.Annotations, e.reads.NodeAnnotations)
-		case abi.NodeTaints:
-			e.nodeTaints(node.Spec.Taints)
-		case abi.NodeConditions:
-			e.nodeConditions(node.Status.Conditions)
-		case abi.NodeResources:
-			e.nodeResources(ni)
-		case abi.NodePorts:
-			e.nodePorts(ni.GetUsedPorts())
-		case abi.NodeImages:
-			e.nodeImages(ni.GetImageStates())
-		case abi.NodePods:
-			e.nodePods(ni.GetPods())
-		case abi.NodePVCs:
-			e.nodePVCs(ni.GetPVCRefCounts())
-		case abi.NodeFeatures:
-			e.nodeFeatures(node.Status.DeclaredFeatures)
-		case abi.NodePodAffinity:
-			e.nodePodAffinity(ni.GetPods())
+		if e.nodeSection(index, ni, listed); e.overflows() && weights[index] != nil {
+			e.takeBack(index, at)
+			others := withoutHeaviest(ni, weights[index])
+			if e.nodeSection(index, others, listed); index == abi.NodePods {
+				listed = others.GetPods()
+			}
 		}
-		e.full = e.full || harmless&(1<<index) != 0 && len(e.w.b)-at > maxHarmless
 		e.settle(&abi.NodeSections[i], at)
 	}
+}
+
+// nodeSection writes one. listed are the pods that the section of pods has.
+func (e *Encoder) nodeSection(index uint32, ni fwk.NodeInfo, listed []fwk.PodInfo) {
+	node, at := ni.Node(), len(e.w.b)
+	e.owner = ""
+	switch index {
+	case abi.NodeLabels:
+		e.pairSection(index, node.Labels)
+	case abi.NodeAnnotations:
+		e.annotationSection(index, node.Annotations, e.reads.NodeAnnotations)
+	case abi.NodeTaints:
+		e.nodeTaints(node.Spec.Taints)
+	case abi.NodeConditions:
+		e.nodeConditions(node.Status.Conditions)
+	case abi.NodeResources:
+		e.nodeResources(ni)
+	case abi.NodePorts:
+		e.nodePorts(ni.GetUsedPorts())
+	case abi.NodeImages:
+		e.nodeImages(ni.GetImageStates())
+	case abi.NodePods:
+		e.nodePods(ni.GetPods())
+	case abi.NodePVCs:
+		e.nodePVCs(ni.GetPVCRefCounts())
+	case abi.NodeFeatures:
+		e.nodeFeatures(node.Status.DeclaredFeatures)
+	case abi.NodePodAffinity:
+		e.nodePodAffinity(ni.GetPods(), listed)
+	}
+	e.full = e.full || harmless&(1<<index) != 0 && len(e.w.b)-at > maxHarmless
 }
 
 func (e *Encoder) nodeMeta(node *v1.Node) {
@@ -142,6 +154,9 @@ type hostPort struct {
 }
 
 func (e *Encoder) nodePorts(used fwk.HostPortInfo) {
+	if e.full = len(used) > maxHarmless/abi.PortSize || used.Len() > maxHarmless/abi.PortSize; e.full {
+		return
+	}
 	e.owner = ofPorts
 	ports := e.ports[:0]
 	for ip, list := range used {
@@ -300,6 +315,9 @@ func (e *Encoder) keep(at int, lists ...uint32) bool {
 }
 
 func (e *Encoder) nodePVCs(counts map[string]int) {
+	if e.full = len(counts) > maxHarmless/abi.NodePVCSize; e.full {
+		return
+	}
 	names := e.names[:0]
 	for name := range counts {
 		if len(name) <= abi.MaxNamePartBytes { // a pod may name a claim that can't exist

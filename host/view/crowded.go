@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view
+
+import (
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/util"
+
+	"github.com/berth-scheduler/berth/abi"
+)
+
+// weights say about how much a pod adds to the sections of its node that pods can fill.
+var weights = map[uint32]func(*v1.Pod) int{
+	abi.NodePods:  func(*v1.Pod) int { return 1 },
+	abi.NodePorts: func(pod *v1.Pod) int { return len(util.GetHostPorts(pod)) },
+	abi.NodePVCs: func(pod *v1.Pod) (n int) {
+		for i := range pod.Spec.Volumes {
+			if c := pod.Spec.Volumes[i].PersistentVolumeClaim; c != nil {
+				n += abi.NodePVCSize + len(pod.Namespace) + len(c.ClaimName)
+			}
+		}
+		return n
+	},
+	abi.NodePodAffinity: func(pod *v1.Pod) int {
+		if pod.Spec.Affinity == nil {
+			return 0
+		}
+		return termEntries(pod.Spec.Affinity)
+	},
+}
+
+// withoutHeaviest is a node without the pods of the namespace that weighs most. A tenant who fills
+// a section hides its own pods, not those of others.
+func withoutHeaviest(ni fwk.NodeInfo, weight func(*v1.Pod) int) fwk.NodeInfo {
+	sums, heaviest := map[string]int{}, ""
+	for _, p := range ni.GetPods() {
+		namespace := p.GetPod().Namespace
+		if sums[namespace] += weight(p.GetPod()); sums[namespace] > sums[heaviest] {
+			heaviest = namespace
+		}
+	}
+	others := framework.NewNodeInfo()
+	for _, p := range ni.GetPods() {
+		if p.GetPod().Namespace != heaviest {
+			others.AddPodInfo(p)
+		}
+	}
+	return others
+}
