@@ -61,6 +61,7 @@ func TestLargeNodes(t *testing.T) {
 	}{
 		"a long owner":                  {2, 1, owned(1 << 20)},
 		"more than the policy's memory": {128, 1200, owned(abi.MaxNameBytes)},
+		"sizes that leave gaps":         {500, 130, owned(abi.MaxNameBytes)},
 		"ports that fill the record": {2, 1, func(p *v1.Pod) {
 			for i := range (view.MaxRecordBytes - 1200) / abi.PortSize {
 				p.Spec.Containers[0].Ports = append(p.Spec.Containers[0].Ports, v1.ContainerPort{HostPort: int32(1 + i/2), Protocol: []v1.Protocol{"TCP", "UDP"}[i%2]})
@@ -118,7 +119,13 @@ func (q *realQueue) Activate(l klog.Logger, pods map[string]*v1.Pod) {
 // Each late answer has all pods of a group pass the gate. That comes to an end, and a wake-up has the
 // policy asked anew.
 func TestGatedGroupRests(t *testing.T) {
-	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	for _, enabled := range []bool{true, false} {
+		t.Run(fmt.Sprint("GenericWorkload=", enabled), func(t *testing.T) { testGatedGroup(t, enabled) })
+	}
+}
+
+func testGatedGroup(t *testing.T, enabled bool) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, enabled)
 	kmetrics.Register()
 	x := newCluster(t, settings{wasm: queueingGuest, fields: "config: {gate: true}\n"})
 	x.versions[0].Aside.Session.Slow = time.Now().Add(time.Hour)
@@ -141,9 +148,10 @@ func TestGatedGroupRests(t *testing.T) {
 		if want > 0 {
 			clear(labels) // as if the policy had changed its mind
 		}
+		q.calls.Store(0)
 		around{x.host}.TryAgain("pools-0", "")
 		x.host.world.Closing.Wait()
-		if got := len(q.queue.PodsInActiveQ()); got != want || q.calls.Load() >= endless {
+		if got := len(q.queue.PodsInActiveQ()); got != want || q.calls.Load() > 5*pods {
 			t.Fatalf("want %d pods queued, got %d after %d calls", want, got, q.calls.Load())
 		}
 	}

@@ -52,7 +52,7 @@ func (d *Desk) Served(pod *v1.Pod, policies int) {
 // PutOff is the status of a pod that must come again, which the desk sees to; nil if it is served
 // now. Pods of a group always are, since all of them must pass at once.
 func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
-	if d.cycles.Active.Load().Asides == 0 || pod.Spec.SchedulingGroup != nil {
+	if d.cycles.Active.Load().Asides == 0 || inGroup(pod) {
 		return nil
 	}
 	b, priority := &d.backlog, corev1.PodPriority(pod)

@@ -11,8 +11,11 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -47,6 +50,7 @@ func (q *gatingQueue) move(pods []*v1.Pod) (passed int) {
 // Of very many pods that move at once few are served under the lock. All others come back once, and
 // those of another namespace don't wait for them.
 func TestBacklog(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
 	const many = 5000
 	group := &v1.PodSchedulingGroup{PodGroupName: new("group")}
 	for name, c := range map[string]struct {

@@ -9,6 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	"k8s.io/kubernetes/pkg/features"
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
@@ -46,21 +48,38 @@ func (d *Desk) Open(w *world.World, c *run.Cycles) {
 // one cause.
 func (d *Desk) Activate(pods []*v1.Pod) {
 	d.Questions.doubt(pods...)
-	d.activate(pods)
+	d.activate(d.onePerGroup(pods))
 }
 
-// activate is Activate for pods to which nothing has happened: they only had to wait for the desk.
+// inGroup says whether the queue holds a pod together with the others of its group.
+func inGroup(pod *v1.Pod) bool {
+	g := pod.Spec.SchedulingGroup
+	return g != nil && g.PodGroupName != nil && utilfeature.DefaultFeatureGate.Enabled(features.GenericWorkload)
+}
+
+// onePerGroup leaves one of the gated pods of each group: for each, the queue has all pass PreEnqueue.
+func (d *Desk) onePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
+	seen := map[types.NamespacedName]bool{}
+	for _, p := range pods {
+		if inGroup(p) && d.Rejections.gated(p.UID) {
+			group := types.NamespacedName{Namespace: p.Namespace, Name: *p.Spec.SchedulingGroup.PodGroupName}
+			if seen[group] {
+				continue
+			}
+			seen[group] = true
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
 func (d *Desk) activate(pods []*v1.Pod) {
 	if len(pods) == 0 {
 		return
 	}
 	set := make(map[string]*v1.Pod, len(pods))
 	for _, p := range pods {
-		key := p.Namespace + "/" + p.Name
-		if g := p.Spec.SchedulingGroup; g != nil && g.PodGroupName != nil && d.Rejections.gated(p.UID) {
-			key = p.Namespace + "//" + *g.PodGroupName // one is enough: for each, the queue has all pass PreEnqueue
-		}
-		set[key] = p
+		set[p.Namespace+"/"+p.Name] = p
 	}
 	d.world.Handle.Activate(d.world.Logger, set)
 }

@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -62,14 +63,24 @@ type sender struct {
 	apart             string // the namespace whose pods have the hearing to themselves
 }
 
-// account is whose time a hearing takes. Those that are held apart have time of their own.
-func (s sender) account() (pool, string) {
-	return pool{s.policy, s.apart != ""}, s.namespace + "/" + s.apart
+// account is whose time a hearing takes: the sender's, or if it is held apart, that of the pods'
+// namespace. That has one for events of other tenants, and one for all other events.
+type account struct {
+	pool
+	namespace string
 }
 
+// pool is accounts that share some time.
 type pool struct {
-	policy string
-	apart  bool
+	policy         string
+	apart, foreign bool
+}
+
+func (s sender) account() account {
+	if s.apart == "" {
+		return account{pool{policy: s.policy}, s.namespace}
+	}
+	return account{pool{s.policy, true, s.namespace != "" && s.namespace != s.apart}, s.apart}
 }
 
 // hearings are those that wait, or are over since a moment ago. It is safe for concurrent
@@ -84,6 +95,7 @@ type hearings struct {
 type docket struct {
 	by     map[sender]*hearing
 	shares map[pool]*pace.Shares // of the time that a policy takes
+	held   map[account]bool      // one of its hearings is
 	event  event                 // that came last, once for each pod
 }
 
@@ -126,8 +138,7 @@ func (x *event) listener(e *run.Entry, interests func(*run.Version) bool) *liste
 func (h *hearings) Forget(policy string) {
 	x := h.docket.Lock()
 	defer h.docket.Unlock()
-	delete(x.shares, pool{policy, false})
-	delete(x.shares, pool{policy, true})
+	maps.DeleteFunc(x.shares, func(p pool, _ *pace.Shares) bool { return p.policy == policy })
 }
 
 // Hear has the policies that turned a pod down asked soon whether an event helps it, if
@@ -286,19 +297,22 @@ func (h *hearings) next(of sender) (r *hearing, wait time.Duration) {
 		delete(x.by, of)
 		return nil, 0
 	}
-	in, account := of.account()
-	s := x.shares[in]
+	a := of.account()
+	if x.held[a] { // they would wait for the same instance, and each pay for that
+		return nil, hearingSlice
+	}
+	s := x.shares[a.pool]
 	if s == nil {
 		if x.shares == nil {
-			x.shares = map[pool]*pace.Shares{}
+			x.shares, x.held = map[pool]*pace.Shares{}, map[account]bool{}
 		}
 		s = &pace.Shares{Most: HearingMost, Share: hearingShare}
-		x.shares[in] = s
+		x.shares[a.pool] = s
 	}
-	if wait = s.Wait(account, time.Now()); wait > 0 {
+	if wait = s.Wait(a.namespace, time.Now()); wait > 0 {
 		return nil, wait
 	}
-	x.by[of] = &hearing{}
+	x.by[of], x.held[a] = &hearing{}, true
 	x.event.listeners, x.event.audience, x.event.by = x.event.listeners[:0], &audience{}, nil // from now on for the next one
 	return r, 0
 }
@@ -307,9 +321,10 @@ func (h *hearings) next(of sender) (r *hearing, wait time.Duration) {
 func (h *hearings) took(of sender, d time.Duration) {
 	x := h.docket.Lock()
 	defer h.docket.Unlock()
-	in, account := of.account()
-	if s := x.shares[in]; s != nil { // the policy isn't gone
-		s.Took(account, d)
+	a := of.account()
+	delete(x.held, a)
+	if s := x.shares[a.pool]; s != nil { // the policy isn't gone
+		s.Took(a.namespace, d)
 	}
 }
 

@@ -53,12 +53,13 @@ func (a *Answer) take(p abi.Point, r *guest.Result) {
 // Question is one that the queue didn't wait for. Without a pod the version's
 // instance is only made ready for the next one.
 type Question struct {
-	V     *run.Version
-	pod   *v1.Pod
-	point abi.Point
-	void  bool        // nobody waits for the answer any more
-	reply *lateAnswer // nil if there is none yet
-	other *Question   // about the same pod
+	V       *run.Version
+	pod     *v1.Pod
+	point   abi.Point
+	void    bool        // nobody waits for the answer any more
+	doubted bool        // since the policy was asked
+	reply   *lateAnswer // nil if there is none yet
+	other   *Question   // about the same pod
 }
 
 // lateAnswer is an answer that came late.
@@ -125,9 +126,10 @@ func (d *Desk) AskLate(q Question) {
 }
 
 // answerLate answers the questions to a version until there are none. As long as that is
-// quick, ever more pods come back to the queue together.
+// quick, ever more pods come back to the queue together. Groups come back with the last answer for
+// their namespace, since all of their pods pass the gate each time.
 func (d *Desk) answerLate(v *run.Version) {
-	n := 1
+	n, grouped := 1, map[string][]*v1.Pod{}
 	for list := d.Questions.next(v, n); len(list) > 0; list = d.Questions.next(v, n) {
 		begun := time.Now()
 		replies := make([]*lateAnswer, len(list))
@@ -137,10 +139,27 @@ func (d *Desk) answerLate(v *run.Version) {
 			}
 			replies[i] = d.answerQuestion(q)
 		}
-		d.bringBack(v.Name, d.Questions.answer(list, replies))
+		var back []*v1.Pod
+		for _, pod := range d.Questions.answer(list, replies) {
+			if inGroup(pod) {
+				grouped[pod.Namespace] = append(grouped[pod.Namespace], pod)
+			} else {
+				back = append(back, pod)
+			}
+		}
+		for namespace, pods := range grouped {
+			if !d.Questions.asks(v, namespace) {
+				back = append(back, pods...)
+				delete(grouped, namespace)
+			}
+		}
+		d.bringBack(v.Name, back)
 		if n = min(2*n, lateBatch); time.Since(begun) > lateWait/2 {
 			n = max(len(list)/2, 1)
 		}
+	}
+	for _, pods := range grouped { // nobody waited for the last questions
+		d.bringBack(v.Name, pods)
 	}
 }
 
@@ -197,7 +216,7 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 		x.book.drop(q)
 	default:
 		a := q.reply.Answer
-		if !a.passes() && pod.Spec.SchedulingGroup == nil {
+		if !a.passes() && !inGroup(pod) {
 			x.book.drop(q)
 		}
 		return a, isKnown
@@ -209,20 +228,24 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 	return Answer{}, notAsked
 }
 
-// doubt drops the answers that gate pods of groups: something has happened that may help them.
+// doubt drops the answers that gate pods, also those on their way: something has happened that may help them.
 func (x *questions) doubt(pods ...*v1.Pod) {
 	for _, pod := range pods {
-		if pod.Spec.SchedulingGroup == nil {
-			continue
-		}
 		x.mu.Lock()
 		for q := x.book.pods[pod.UID]; q != nil; q = q.other {
-			if q.reply != nil && !q.reply.passes() {
+			if q.doubted = true; q.reply != nil && !q.reply.passes() {
 				x.book.drop(q)
 			}
 		}
 		x.mu.Unlock()
 	}
+}
+
+// asks says whether a version, which somebody asks, has questions about pods of a namespace left.
+func (x *questions) asks(v *run.Version, namespace string) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.book.open[v].waiting[namespace] != nil
 }
 
 // add notes a question. It says whether somebody answers those of the version already.
@@ -292,7 +315,7 @@ func (x *questions) next(v *run.Version, n int) (list []*Question) {
 		if !ok {
 			break
 		}
-		if !q.void {
+		if q.doubted = false; !q.void {
 			list = append(list, q)
 		}
 	}
@@ -315,7 +338,7 @@ func (x *questions) answer(list []*Question, replies []*lateAnswer) []*v1.Pod {
 			continue
 		}
 		pods = append(pods, q.pod)
-		if q.reply = r; r == nil {
+		if q.reply = r; r == nil || q.doubted && !r.passes() {
 			x.book.drop(q)
 		}
 	}
@@ -349,6 +372,7 @@ func (d *Desk) TryAgain(policyName string, pods []*v1.Pod) {
 
 // bringBack is TryAgain for pods that only had to wait for the desk.
 func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
+	pods = d.onePerGroup(pods)
 	waits := d.Rejections.backoffs(pods, time.Now())
 	var due []*v1.Pod
 	for i, pod := range pods {
@@ -366,7 +390,7 @@ func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
 // activateInTurns is activate for many pods, whoever they are: others get at the
 // queue in between.
 func (d *Desk) activateInTurns(pods []*v1.Pod) {
-	for turn := range slices.Chunk(pods, lateBatch) {
+	for turn := range slices.Chunk(d.onePerGroup(pods), lateBatch) {
 		d.backlog.letIn(turn, 1)
 		d.activate(turn)
 		d.backlog.letIn(turn, -1)

@@ -139,3 +139,17 @@ func TestQuestionsOfAPod(t *testing.T) {
 		t.Errorf("want all pods forgotten, got %d", len(x.book.pods))
 	}
 }
+
+// A pod isn't gated by an answer that was on its way when something happened that may help it.
+func TestWakeUpDuringQuestion(t *testing.T) {
+	v, pod := runtest.Version(t, "p", "", abi.PreEnqueue), hosttest.Pod("p")
+	h, _ := testHost(runtest.Entry(v))
+	x := &h.desk.Questions
+	x.add(Question{V: v, point: abi.PreEnqueue, pod: pod})
+	asked := x.next(v, 1)
+	h.desk.TryAgain("p", []*v1.Pod{pod})
+	back := x.answer(asked, []*lateAnswer{{Answer{Said: guest.Verdict{Code: abi.Unschedulable}}, time.Now()}})
+	if _, got := x.find(v, abi.PreEnqueue, pod); len(back) != 1 || got != isAsked {
+		t.Errorf("want the pod back, and asked about again, got %d pods and standing %d", len(back), got)
+	}
+}

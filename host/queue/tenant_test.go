@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -40,6 +41,7 @@ func TestTurnsOfNamespaces(t *testing.T) {
 func podsOf(namespace string, n int) (pods []*v1.Pod) {
 	for i := range n {
 		pods = append(pods, hosttest.PodOn("", namespace, fmt.Sprint(i), nil))
+		pods[i].UID += types.UID(namespace)
 	}
 	return pods
 }
@@ -76,6 +78,39 @@ func TestHearingApart(t *testing.T) {
 				t.Errorf("event %d: want the other tenant's pod woken at once", i)
 				break
 			}
+		}
+		time.Sleep(time.Hour) // until all hearings are over
+	})
+}
+
+// A tenant's many pods, and events of many others, leave time for the many pods of a third one.
+func TestHearingsOfTwoLargeTenants(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint))
+		h, handle := testHost(e)
+		instance := make(chan struct{}, 1)
+		h.desk.Hearings.ask = func(_ *run.Version, pod *v1.Pod, x *happening) help {
+			instance <- struct{}{}
+			time.Sleep(100 * time.Microsecond)
+			if <-instance; metaOf(x.after).GetName() == pod.Namespace {
+				return helps
+			}
+			return helpsNot
+		}
+		event := func(pods []*v1.Pod, object any) {
+			for _, p := range pods {
+				h.desk.Rejections.Gate(p, e)
+				h.hear(p, "add", nil, object)
+			}
+		}
+		evil := podsOf("evil", 2000)
+		for i := range 50 {
+			event(evil, hosttest.PodOn("n", fmt.Sprint("ns", i), "x", nil))
+		}
+		time.Sleep(10 * time.Second)
+		event(append(evil, podsOf("victim", 300)...), hosttest.Nodes("victim")[0].Node())
+		if time.Sleep(time.Second); len(handle.Activated()) != 300 {
+			t.Errorf("want 300 pods woken, got %d", len(handle.Activated()))
 		}
 		time.Sleep(time.Hour) // until all hearings are over
 	})
