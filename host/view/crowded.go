@@ -42,6 +42,7 @@ func withoutHeaviest(ni fwk.NodeInfo, weight func(*v1.Pod) int) fwk.NodeInfo {
 		}
 	}
 	others := framework.NewNodeInfo()
+	others.SetNode(ni.Node())
 	for _, p := range ni.GetPods() {
 		if p.GetPod().Namespace != heaviest {
 			others.AddPodInfo(p)

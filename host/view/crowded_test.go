@@ -4,6 +4,7 @@ package view
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"strings"
 	"testing"
@@ -61,6 +62,30 @@ func TestCrowdedSections(t *testing.T) {
 		}
 		if _, err := e.Pod(nil, large.Obj()); err != nil || cap(e.pairs) > 1000 {
 			t.Errorf("want no large buffer kept, got one of %d, %v", cap(e.pairs), err)
+		}
+	}
+}
+
+// Made-up resources don't hide what a pod takes of its node, nor made-up addresses the ports of others.
+func TestMadeUpNames(t *testing.T) {
+	requests := map[v1.ResourceName]string{"cpu": "77", "example.com/gpu": "1234"}
+	node := st.MakeNode().Capacity(requests).Obj()
+	for i := range MaxPodResources {
+		requests[v1.ResourceName(fmt.Sprint("example.com/", i))] = "0"
+	}
+	table := intern.New(1<<20, 1<<10)
+	for i := range 1 << 10 {
+		table.IDOf(ofPorts, fmt.Sprint(i))
+	}
+	ni := framework.NewNodeInfo(st.MakePod().Req(requests).Obj(), st.MakePod().HostPort(80).Obj())
+	ni.SetNode(node)
+	got, err := NewEncoder(table, []string{"node.pods", "node.ports"}).Node(nil, ni)
+	if err != nil || Incomplete(got) != 0 {
+		t.Fatalf("want all sections, got %v", err)
+	}
+	for _, want := range []uint64{77_000, 1234} {
+		if !bytes.Contains(got, binary.LittleEndian.AppendUint64(nil, want)) {
+			t.Errorf("want the request of %d shown", want)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func Incomplete(record []byte) uint32 {
 func Misleads(node []byte) bool { return Incomplete(node)&^harmless != 0 }
 
 // harmless are the sections of a node that may be missing, as ports in use: the scheduler's own plugins
-// check them, too. A single pod can fill them, so none may take more than maxHarmless from the others.
+// check them, too. A single pod can fill most of them, so none may take more than maxHarmless from the others.
 const (
 	harmless    = 1<<abi.NodePorts | 1<<abi.NodeImages | 1<<abi.NodePVCs | 1<<abi.NodePodAffinity
 	maxHarmless = MaxRecordBytes / 8

@@ -84,7 +84,7 @@ func (e *Encoder) nodeSection(index uint32, ni fwk.NodeInfo, listed []fwk.PodInf
 	case abi.NodeImages:
 		e.nodeImages(ni.GetImageStates())
 	case abi.NodePods:
-		e.nodePods(ni.GetPods())
+		e.nodePods(ni.GetPods(), ni.GetAllocatable())
 	case abi.NodePVCs:
 		e.nodePVCs(ni.GetPVCRefCounts())
 	case abi.NodeFeatures:
@@ -157,7 +157,6 @@ func (e *Encoder) nodePorts(used fwk.HostPortInfo) {
 	if e.full = len(used) > maxHarmless/abi.PortSize || used.Len() > maxHarmless/abi.PortSize; e.full {
 		return
 	}
-	e.owner = ofPorts
 	ports := e.ports[:0]
 	for ip, list := range used {
 		for p := range list {
@@ -169,7 +168,12 @@ func (e *Encoder) nodePorts(used fwk.HostPortInfo) {
 		return cmp.Or(cmp.Compare(a.port, b.port), cmp.Compare(a.protocol, b.protocol), cmp.Compare(a.ip, b.ip))
 	})
 	for i := range ports {
-		ports[i].ipID, ports[i].protocolID = e.id(ports[i].ip), e.id(ports[i].protocol)
+		if ports[i].ip != fwk.DefaultBindAllHostIP { // made-up addresses don't take the room of the usual one
+			e.owner = ofPorts
+		}
+		ports[i].ipID = e.id(ports[i].ip)
+		e.owner = ""
+		ports[i].protocolID = e.id(ports[i].protocol)
 	}
 	slices.SortFunc(ports, func(a, b hostPort) int {
 		return cmp.Or(cmp.Compare(a.port, b.port), cmp.Compare(a.protocolID, b.protocolID), cmp.Compare(a.ipID, b.ipID))
@@ -221,10 +225,10 @@ func (e *Encoder) nodeImages(states map[string]*fwk.ImageStateSummary) {
 	}
 }
 
-func (e *Encoder) nodePods(pods []fwk.PodInfo) {
+func (e *Encoder) nodePods(pods []fwk.PodInfo, have fwk.Resource) {
 	off := e.listSection(abi.NodePods, len(pods), abi.NodePodStructSize)
 	for _, pi := range pods {
-		e.nodePod(off, pi)
+		e.nodePod(off, pi, have)
 		off += abi.NodePodStructSize
 		if e.tooLarge() {
 			return
@@ -234,7 +238,7 @@ func (e *Encoder) nodePods(pods []fwk.PodInfo) {
 
 // nodePod writes a pod. What it has too much of is its author's matter: it is shown
 // without that, and with a flag.
-func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo) {
+func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	pod := pi.GetPod()
 	e.owner = ""
 	e.w.u32(off+abi.NodePodNamespace, e.id(pod.Namespace))
@@ -275,6 +279,12 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo) {
 		e.quantityList(off + abi.NodePodLimits)
 	}
 	few = e.keep(at, off+abi.NodePodRequests, off+abi.NodePodLimits) && few
+	if !few { // what it takes of the node is shown in any case, or it would escape every quota
+		e.owner = ""
+		e.addOffered(0, total, have)
+		e.quantityList(off + abi.NodePodRequests)
+		e.owner = pod.Namespace
+	}
 	noted := true
 	if len(e.reads.OnNode) > 0 {
 		at = len(e.w.b)

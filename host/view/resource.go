@@ -128,17 +128,23 @@ func (e *Encoder) nodeResources(ni fwk.NodeInfo) {
 	}
 }
 
-// addRequested is addCounted of what a node's pods ask for. They may ask for what no node
-// has, under any name, and be bound all the same: a few such names are shown.
-func (e *Encoder) addRequested(column int, used, have fwk.Resource) {
+// addOffered is addCounted of the resources that a node has.
+func (e *Encoder) addOffered(column int, used, have fwk.Resource) {
 	e.add(column, v1.ResourceCPU, used.GetMilliCPU(), false)
 	e.add(column, v1.ResourceMemory, used.GetMemory(), false)
 	e.add(column, v1.ResourceEphemeralStorage, used.GetEphemeralStorage(), false)
+	for name := range have.GetScalarResources() {
+		e.add(column, name, used.GetScalarResources()[name], false)
+	}
+}
+
+// addRequested is addCounted of what a node's pods ask for. They may ask for what no node
+// has, under any name, and be bound all the same: a few such names are shown.
+func (e *Encoder) addRequested(column int, used, have fwk.Resource) {
+	e.addOffered(column, used, have)
 	strays := e.names[:0]
 	for name, v := range used.GetScalarResources() {
-		if _, ok := have.GetScalarResources()[name]; ok {
-			e.add(column, name, v, false)
-		} else if v != 0 {
+		if _, ok := have.GetScalarResources()[name]; !ok && v != 0 {
 			strays = append(strays, string(name))
 		}
 	}

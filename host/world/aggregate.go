@@ -4,6 +4,7 @@ package world
 
 import (
 	"context"
+	"maps"
 	"math"
 	"math/bits"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	apiresource "k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	resourcehelper "k8s.io/component-helpers/resource"
@@ -26,7 +28,8 @@ import (
 // those from Reserve, so that what is decided counts at once. They are kept while
 // a policy declares one. It is safe for concurrent use.
 type aggregates struct {
-	used atomic.Bool // a policy declares one
+	used    atomic.Bool // a policy declares one
+	offered func(node string) v1.ResourceList
 
 	mu    sync.RWMutex
 	tally tally
@@ -177,14 +180,14 @@ func (a *aggregates) seen(obj any) {
 	case pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed:
 		a.remove(pod.UID)
 	default:
-		a.put(counted{pod: pod, requests: requestsOf(pod), node: pod.Spec.NodeName})
+		a.put(counted{pod: pod, requests: a.requestsOf(pod, pod.Spec.NodeName), node: pod.Spec.NodeName})
 	}
 }
 
 // Assume counts a pod that was given a node.
 func (a *aggregates) Assume(pod *v1.Pod, node string) {
 	if a.used.Load() {
-		a.put(counted{pod: pod, requests: requestsOf(pod), node: node, assumed: true})
+		a.put(counted{pod: pod, requests: a.requestsOf(pod, node), node: node, assumed: true})
 	}
 }
 
@@ -270,13 +273,18 @@ func aggregateValue(name string, pod *v1.Pod) (string, bool) {
 }
 
 // requestsOf is what a pod asks for, in the units of view records: cpu in
-// millicores, every other resource in its unit. Of a pod that asks for more resources than
-// a node has, only these three count, so that nobody fills the sums with names.
-func requestsOf(pod *v1.Pod) map[string]int64 {
+// millicores, every other resource in its unit. Of a pod that asks for very many
+// resources, only those count that its node has, so that nobody fills the sums with names.
+func (a *aggregates) requestsOf(pod *v1.Pod, node string) map[string]int64 {
 	list := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{UseStatusResources: true})
+	maps.DeleteFunc(list, func(_ v1.ResourceName, q apiresource.Quantity) bool { return q.IsZero() })
 	requests := make(map[string]int64, min(len(list), view.MaxPodResources))
+	var offered v1.ResourceList
+	if len(list) > view.MaxPodResources {
+		offered = a.offered(node)
+	}
 	for name, q := range list {
-		if len(list) <= view.MaxPodResources || name == v1.ResourceCPU || name == v1.ResourceMemory || name == v1.ResourceEphemeralStorage {
+		if _, ok := offered[name]; ok || len(list) <= view.MaxPodResources || name == v1.ResourceCPU || name == v1.ResourceMemory || name == v1.ResourceEphemeralStorage {
 			requests[string(name)] = view.Unit(name, &q)
 		}
 	}

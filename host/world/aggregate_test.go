@@ -19,6 +19,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Sums follow the pods that have a node, by namespace and by label.
@@ -155,5 +156,21 @@ func TestSumOfManyNames(t *testing.T) {
 	want := map[string]any{"pods": int64(pods + 1), "requests": map[string]any{"cpu": int64(5000), "example.com/gpu": int64(1)}}
 	if diff := cmp.Diff(want, readAggregate(r).tree); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
+	}
+}
+
+// Made-up resources don't hide what a pod takes of its node.
+func TestRequestsAmongMadeUpOnes(t *testing.T) {
+	handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewClientset(), 0)}
+	requests := map[v1.ResourceName]string{"example.com/gpu": "8"}
+	if err := handle.Factory.Core().V1().Nodes().Informer().GetStore().Add(st.MakeNode().Name("n").Capacity(requests).Obj()); err != nil {
+		t.Fatal(err)
+	}
+	for i := range view.MaxPodResources {
+		requests[v1.ResourceName(fmt.Sprint("example.com/", i))] = "1"
+	}
+	w, _ := testWorld(handle)
+	if got := w.Aggregates.requestsOf(st.MakePod().Req(requests).Obj(), "n"); len(got) != 1 || got["example.com/gpu"] != 8 {
+		t.Errorf("want 8 GPUs, got %v", got)
 	}
 }

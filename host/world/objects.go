@@ -49,7 +49,11 @@ func readPodOnNode(r *Reading) readAnswer {
 }
 
 func (r *Reading) object(obj runtime.Object) readAnswer {
-	return r.one(data.NewObject(obj, everything))
+	o, err := data.NewObject(obj, everything)
+	if err != nil {
+		return r.broken(err)
+	}
+	return readAnswer{tree: o.Object}
 }
 
 // snapshotNode finds a node in the scheduler's snapshot.

@@ -13,7 +13,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
@@ -130,7 +129,7 @@ func (r *Reading) answer(what abi.Read, key string) (record []byte, code int64) 
 		if l, ok := a.tree.(*view.List); ok && l.Incomplete > 0 {
 			r.purse.Pay(fuel.Refusal)
 			r.Client.Over(metrics.LimitRead)
-			r.log(abi.LogWarning, fmt.Sprintf("read objects %.60s: incomplete for %d who have more than their part", r.part(0), l.Incomplete))
+			r.log(abi.LogWarning, fmt.Sprintf("read objects %.60s: incomplete: %d namespaces or objects exceed their share", r.part(0), l.Incomplete))
 		}
 	}
 	if len(a.record) > r.most() && !a.given {
@@ -194,12 +193,4 @@ func (r *Reading) broken(err error) readAnswer {
 		return tooLarge
 	}
 	return absent
-}
-
-// one answers with an object.
-func (r *Reading) one(o *data.Object, err error) readAnswer {
-	if err != nil {
-		return r.broken(err)
-	}
-	return readAnswer{tree: o.Object}
 }

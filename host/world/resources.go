@@ -193,7 +193,7 @@ func readObject(r *Reading) readAnswer {
 		r.purse.Pay(fuel.Missing)
 		return absent
 	}
-	return r.one(o, nil)
+	return readAnswer{tree: o.Object}
 }
 
 // readObjects is a list of the objects of a declared resource. Those of other namespaces than

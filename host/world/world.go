@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
 	"k8s.io/klog/v2"
@@ -75,6 +76,7 @@ func (w *World) Open(s Scheduler) {
 	w.scheduler, w.Clock = s, time.Now
 	w.Events = pace.Rates{PerSecond: EventsSecond, Burst: EventBurst}
 	w.Aggregates.tally = newTally()
+	w.Aggregates.offered = w.allocatable
 	w.State.expired = func(policy string) { s.Changed(policy, nil, nil) }
 }
 
@@ -84,6 +86,16 @@ func (w *World) factory() informers.SharedInformerFactory {
 		return nil
 	}
 	return w.Handle.SharedInformerFactory()
+}
+
+// allocatable is what a node offers, nil if it isn't known.
+func (w *World) allocatable(node string) v1.ResourceList {
+	if f := w.factory(); f != nil {
+		if n, err := f.Core().V1().Nodes().Lister().Get(node); err == nil {
+			return n.Status.Allocatable
+		}
+	}
+	return nil
 }
 
 // Count keeps the sums and the numbers of pods that a version declared, until uncount. It
