@@ -67,7 +67,7 @@ var callLimits = []limit{
 	{"labels or annotations of an object in an event. More are left out.", queue.MaxEventEntries, "", "", "maxEventEntries", "host/queue/hearing_test.go TestHappeningEncode"},
 	{"size of an object in an event, bytes. Larger objects are shown without spec and status.", queue.MaxEventBytes, "", "", "a large spec", "host/queue/hearing_test.go TestHappeningEncode"},
 	{"objects of one namespace with events that wait for `queueing_hint`. With more, rejected pods are tried again one by one.", queue.MaxHappenings, "", "", "maxHappenings", "host/queue/hearing_test.go TestHearing"},
-	{"pods that enter the queue at once, times the policies that match each. Others follow.", queue.ServedAtOnce, "", "", "ServedAtOnce", "host/queue/backlog_test.go TestBacklog"},
+	{"pods that enter the queue at once, per priority. A pod counts once per matching policy. Other pods follow.", queue.ServedAtOnce, "", "", "ServedAtOnce", "host/queue/backlog_test.go TestBacklog"},
 	{"pods that one event returns to the queue at once. Others follow.", queue.MaxMoved, "", "", "maxMoved", "host/hints_test.go TestMoves"},
 	{"time of all calls of `queueing_hint` for these events. The remaining pods are tried again one by one.", queue.HearingMost, "", "", "hearingMost", "host/queue/hearing_test.go TestHearing"},
 	{"pods that a policy returns to the queue early, at once", queue.EarlyBurst, "", "", "early.burst", "host/queue/hearing_test.go TestTryAgain"},

@@ -71,7 +71,7 @@ func (e *Evictor) say(p *Preemption, v Victim, how string) {
 }
 
 // remove deletes a victim, but only the very pod that was chosen, on the node
-// where it was seen, in the version that carries the condition.
+// where it was seen, after it got the condition.
 func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 	api := p.Handle.ClientSet().CoreV1().Pods(v.Pod.Namespace)
 	pod, err := p.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(v.Pod.Namespace).Get(v.Pod.Name)

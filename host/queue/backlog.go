@@ -4,6 +4,7 @@ package queue
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -21,7 +22,7 @@ import (
 // policy that matches a pod takes up to a microsecond. So the desk serves ServedAtOnce such
 // matches in a row for each priority, and servedSecond in the long run. Other pods are put off: they are
 // gated and put on a list, which takes the same short time for any pod and any policies, and come back
-// a few at a time. No pod is put off because of pods with a lower priority.
+// a few at a time. A pod of a higher priority than all that were put off is still served.
 const (
 	ServedAtOnce = 256
 	servedSecond = 25_000
@@ -31,7 +32,7 @@ const (
 type backlog struct {
 	mu      sync.Mutex
 	served  map[int32]*pace.Budget // by priority, of which tenants can't make more
-	highest int32                  // of the pods that wait
+	highest int32                  // of the pods that were put off since the list was empty
 	pods    []*v1.Pod              // some of them more than once
 	spare   []*v1.Pod              // for pods: who allocates under the queue's lock may have to help the garbage collector
 	worked  bool                   // somebody brings them back
@@ -77,8 +78,8 @@ func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
 
 var putOff = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, run.NotAskedYet)
 
-// workOff brings the pods back until there are none. Namespaces take turns, each with its
-// most important and oldest pods first.
+// workOff brings the pods back until there are none. Each priority of each namespace has its
+// turn, the highest and the oldest first. A strict order would let one tenant keep all others out.
 func (d *Desk) workOff() {
 	var waiting line[*v1.Pod]
 	inLine := map[types.UID]bool{}
@@ -93,7 +94,7 @@ func (d *Desk) workOff() {
 		for _, pod := range pods {
 			if !inLine[pod.UID] {
 				inLine[pod.UID] = true
-				waiting.put(pod.Namespace, pod)
+				waiting.put(fmt.Sprint(pod.Namespace, "/", corev1.PodPriority(pod)), pod)
 			}
 		}
 		clear(pods)

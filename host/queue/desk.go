@@ -57,11 +57,12 @@ func inGroup(pod *v1.Pod) bool {
 	return g != nil && g.PodGroupName != nil && utilfeature.DefaultFeatureGate.Enabled(features.GenericWorkload)
 }
 
-// onePerGroup leaves one of the gated pods of each group: for each, the queue has all pass PreEnqueue.
+// onePerGroup leaves one of the pods of each group that were turned down: for each, the queue has all
+// pass PreEnqueue. Others may have come during the group's attempt, and then don't stand for it.
 func (d *Desk) onePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
 	seen := map[types.NamespacedName]bool{}
 	for _, p := range pods {
-		if inGroup(p) && d.Rejections.gated(p.UID) {
+		if inGroup(p) && d.Rejections.waiting(p.UID) != nil {
 			group := types.NamespacedName{Namespace: p.Namespace, Name: *p.Spec.SchedulingGroup.PodGroupName}
 			if seen[group] {
 				continue

@@ -149,6 +149,7 @@ func (d *Desk) answerLate(v *run.Version) {
 		}
 		for namespace, pods := range grouped {
 			if !d.Questions.asks(v, namespace) {
+				d.Questions.renew(pods)
 				back = append(back, pods...)
 				delete(grouped, namespace)
 			}
@@ -235,6 +236,21 @@ func (x *questions) doubt(pods ...*v1.Pod) {
 		for q := x.book.pods[pod.UID]; q != nil; q = q.other {
 			if q.doubted = true; q.reply != nil && !q.reply.passes() {
 				x.book.drop(q)
+			}
+		}
+		x.mu.Unlock()
+	}
+}
+
+// renew has the answers about pods count as new. Those about a group must all be there at once,
+// however long it took to get them.
+func (x *questions) renew(pods []*v1.Pod) {
+	now := time.Now()
+	for _, pod := range pods {
+		x.mu.Lock()
+		for q := x.book.pods[pod.UID]; q != nil; q = q.other {
+			if q.reply != nil {
+				q.reply.at = now
 			}
 		}
 		x.mu.Unlock()
@@ -390,7 +406,7 @@ func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
 // activateInTurns is activate for many pods, whoever they are: others get at the
 // queue in between.
 func (d *Desk) activateInTurns(pods []*v1.Pod) {
-	for turn := range slices.Chunk(d.onePerGroup(pods), lateBatch) {
+	for turn := range slices.Chunk(pods, lateBatch) {
 		d.backlog.letIn(turn, 1)
 		d.activate(turn)
 		d.backlog.letIn(turn, -1)

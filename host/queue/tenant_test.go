@@ -12,6 +12,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuretesting "k8s.io/component-base/featuregate/testing"
+	"k8s.io/kubernetes/pkg/features"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -114,4 +117,18 @@ func TestHearingsOfTwoLargeTenants(t *testing.T) {
 		}
 		time.Sleep(time.Hour) // until all hearings are over
 	})
+}
+
+// One pod stands for a group that was turned down, whoever gates it.
+func TestOnePerGroup(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	h, handle := testHost()
+	pods := podsOf("evil", 100)
+	for i, p := range pods {
+		p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new(fmt.Sprint(i % 2))}
+		h.desk.Rejections.Add(p, &run.Entry{Name: "p"})
+	}
+	if h.desk.Activate(pods); len(handle.Activated()) != 2 {
+		t.Errorf("want a pod of each of two groups, got %d", len(handle.Activated()))
+	}
 }

@@ -68,7 +68,7 @@ func newWaker(d *Desk) *waker {
 	return &waker{
 		activate: func(pods []*v1.Pod) {
 			d.Questions.doubt(pods...)
-			d.activateInTurns(pods)
+			d.activateInTurns(d.onePerGroup(pods))
 		},
 		waiting: d.Rejections.waiting,
 		find:    d.findPending,

@@ -135,9 +135,9 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// Nodes that only have a score are hashed, too, and names in what a policy failed with.
+// Nodes that only have a score are hashed, too, and what a policy failed with is left out.
 func TestHashScoredNodes(t *testing.T) {
-	r := &Record{Header: Header{Version: Version}, Attempts: []*Attempt{{Pod: "a/b", Scores: []Score{{Node: "secret"}}, Ignored: []run.LeftOut{{Why: `node "secret"`}}}}}
+	r := &Record{Header: Header{Version: Version}, Attempts: []*Attempt{{Pod: "a/b", Scores: []Score{{Node: "secret"}}, Ignored: []run.LeftOut{{Why: `node "secret-2"`}}}}}
 	var file bytes.Buffer
 	if err := r.WriteHashed(&file); err != nil {
 		t.Fatal(err)

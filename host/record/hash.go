@@ -71,7 +71,7 @@ func (h *hasher) attempt(a Attempt) *Attempt {
 	a.Woken, a.PreFilter, a.Failure = h.text(a.Woken), h.text(a.PreFilter), h.text(a.Failure)
 	a.Ignored = slices.Clone(a.Ignored)
 	for i := range a.Ignored {
-		a.Ignored[i].Why = h.text(a.Ignored[i].Why)
+		a.Ignored[i].Why = "the reason is left out" // it may name any node
 	}
 	a.Scores = slices.Clone(a.Scores)
 	for i := range a.Scores {

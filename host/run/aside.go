@@ -55,17 +55,18 @@ type aside struct {
 // asideSession is the instance for these points, and what calls of it need. It holds no views
 // of nodes and no cycle state. It is made when it is first needed, and anew after a fault.
 type asideSession struct {
-	v       *Version
-	Inst    *guest.Instance
-	strings *intern.Table
-	encoder *view.Encoder
-	podBuf  []byte
-	calls   int
-	reading world.Reading
-	result  guest.Result
-	closed  bool
-	budget  pace.Budget // of LockBurst, in seconds
-	Slow    time.Time   // until then the queue doesn't wait for answers
+	v         *Version
+	Inst      *guest.Instance
+	strings   *intern.Table
+	encoder   *view.Encoder
+	podBuf    []byte
+	calls     int
+	namespace string // of the last call's pod
+	reading   world.Reading
+	result    guest.Result
+	closed    bool
+	budget    pace.Budget // of LockBurst, in seconds
+	Slow      time.Time   // until then the queue doesn't wait for answers
 
 	Restarts restarts
 }
@@ -104,7 +105,7 @@ func (s *asideSession) live(namespace string) error {
 	s.strings = newStrings(int64(v.Policy.Limits.Memory))
 	s.encoder = view.NewEncoder(s.strings, v.Desc.Reads)
 	inst, err := v.startInstance(context.Background(), guest.Options{
-		Strings: s.strings, Budgets: guest.Budgets{Call: AsideFuel}, Log: v.logFor(&s.Restarts.served), Dropped: v.dropped, Read: s.reading.Read,
+		Strings: s.strings, Budgets: guest.Budgets{Call: AsideFuel}, Log: v.logFor(&s.namespace), Dropped: v.dropped, Read: s.reading.Read,
 	})
 	if err != nil {
 		return err
@@ -167,7 +168,8 @@ func (s *asideSession) tidy(namespace string) error {
 // own, to use. The error is a *guest.Fault, or says why there is no answer.
 func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest.Result)) error {
 	s.calls++
-	if s.Restarts.served = world.NamespaceOf(pod); p == abi.QueueingHint {
+	s.namespace = world.NamespaceOf(pod)
+	if s.Restarts.served = s.namespace; p == abi.QueueingHint {
 		s.Restarts.served += "/hints" // somebody else's event may be to blame, which mustn't close the gate
 	}
 	if s.Restarts.Spent(s.Restarts.served) {

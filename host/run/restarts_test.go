@@ -33,7 +33,7 @@ func TestRestarts(t *testing.T) {
 	if said := schedule("victim"); said != "100" || s.restarts.Wait("evil", time.Now()) > 0 {
 		t.Errorf("want another instance, got %q", said)
 	}
-	s.restarts.Took("evil", RestartBurst)
+	s.restarts.Took("evil", 2*RestartBurst)
 	fail()
 	if said, want := schedule("evil"), "Error: pools-0: filter: fuel: want instances in place of faulty ones started within 3s, got more"; said != want {
 		t.Errorf("want %q, got %q", want, said)
