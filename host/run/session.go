@@ -42,7 +42,6 @@ type session struct {
 	gone       []uint32      // slots of nodes that are gone, to be dropped
 	Closed     bool
 	restarts   restarts
-	epochs     pace.Budget
 }
 
 // lock waits for the version's own instance.
@@ -170,9 +169,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	s.group = group
 	s.age++
 	alive := s.inst != nil && !s.inst.Dead()
-	crowded := s.views.crowded() && !s.epochs.Spent(time.Now(), epochBurst, epochsSecond)
-	if s.age > minEpoch && crowded && (*s.kept == 0 || !alive || s.part()) {
-		s.epochs.Used++
+	if s.age > minEpoch && s.views.crowded() && (*s.kept == 0 || !alive || s.part()) {
 		if err := s.newInstance(context.Background()); err != nil {
 			return err
 		}

@@ -29,13 +29,8 @@ const (
 
 // minEpoch is how many cycles a table of strings serves at least before a
 // crowded one is left: a cluster that fills it by itself would start anew in
-// each. And since all answers go with it, that happens epochBurst times in a row at most,
-// then epochsSecond: one tenant's running pods can crowd each new table.
-const (
-	minEpoch     = 16
-	epochBurst   = 8
-	epochsSecond = 0.1
-)
+// each.
+const minEpoch = 16
 
 // NotAskedYet is the reason for which a pod stays out of the queue until a policy has been
 // asked about it, which takes a moment.
