@@ -19,10 +19,10 @@ func BenchmarkReplay(b *testing.B) {
 }
 
 func benchmarkReplay(b *testing.B, configuration string) {
-	const nodes, pods = 1000, 1000
+	const nodes, pods = 1000, 10_000
 	p := newPast()
 	for i := range nodes {
-		p.Objects = append(p.Objects, &record.Object{Node: node(fmt.Sprintf("node-%04d", i), "4").Label("zone", fmt.Sprint(i%3)).Label(pool, "a").Obj()})
+		p.Objects = append(p.Objects, &record.Object{Node: node(fmt.Sprintf("node-%04d", i), "8").Label("zone", fmt.Sprint(i%3)).Label(pool, "a").Obj()})
 	}
 	for i := range pods {
 		x := pod(fmt.Sprint("pod-", i), fmt.Sprint(1+i%10, "00m")).Label("app", fmt.Sprint(i%10)).Label(pool, "a").Obj()

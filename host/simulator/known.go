@@ -31,7 +31,7 @@ var nodeLocal = [...]string{
 	names.DynamicResources, names.VolumeBinding, // for pods without claims
 }
 
-// maxKnown is how many answers are kept, of 200 bytes each.
+// maxKnown is how many answers are kept.
 const maxKnown = 1 << 19
 
 // known is what plugins said about nodes.
@@ -39,12 +39,31 @@ type known struct {
 	plugins map[string]*config.Plugins // by profile
 	index   nodes.Index
 	rows    map[[sha256.Size]byte][]knownNode // by the pod's template, by slot
+	shared  map[[len(nodeLocal)]fwk.PluginScore]*sharedScores
+	round   int // of scoring
 }
 
 type knownNode struct {
 	filtered, scored int64 // the node's generations
 	status           *fwk.Status
-	raw              []fwk.PluginScore
+	raw              *sharedScores
+}
+
+// sharedScores are raw scores that any number of nodes have.
+type sharedScores struct {
+	scores       []fwk.PluginScore
+	round, place int // where they were among the different ones, the last time
+}
+
+func (k *known) share(scores []fwk.PluginScore) *sharedScores {
+	var key [len(nodeLocal)]fwk.PluginScore
+	if copy(key[:], scores); k.shared == nil || len(k.shared) > maxKnown/16 {
+		k.shared = map[[len(nodeLocal)]fwk.PluginScore]*sharedScores{}
+	}
+	if k.shared[key] == nil {
+		k.shared[key] = &sharedScores{scores: scores}
+	}
+	return k.shared[key]
 }
 
 // forget is for when nodes changed in more than their pods.
@@ -112,7 +131,7 @@ func (r *remembering) about(ni fwk.NodeInfo) *knownNode {
 	return &r.row[slot]
 }
 
-// RunFilterPluginsWithNominatedPods is called for several nodes at once.
+// RunFilterPluginsWithNominatedPods asks about a node that changed.
 func (r *remembering) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
 	if !r.filters {
 		return r.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
@@ -160,27 +179,23 @@ func (r *remembering) parts(i int) []fwk.PluginScore {
 }
 
 // rawScores are the different ones that the nodes have, and each node's place among them.
-func (r *remembering) rawScores(ctx context.Context, state fwk.CycleState, pod *v1.Pod, list []fwk.NodeInfo) (different []fwk.NodePluginScores, places []int, status *fwk.Status) {
-	seen := map[[len(nodeLocal)]int64]int{}
+func (r *remembering) rawScores(ctx context.Context, state fwk.CycleState, pod *v1.Pod, list []fwk.NodeInfo) (different []fwk.NodePluginScores, places []int, _ *fwk.Status) {
+	r.known.round++
 	places = make([]int, len(list))
 	for i, ni := range list {
 		n := r.about(ni)
 		if n.scored != ni.GetGeneration() {
-			if n.raw, status = r.RunRawScorePlugins(ctx, state, pod, ni); !status.IsSuccess() {
+			raw, status := r.RunRawScorePlugins(ctx, state, pod, ni)
+			if !status.IsSuccess() {
 				return nil, nil, status
 			}
-			n.scored = ni.GetGeneration()
+			n.raw, n.scored = r.known.share(raw), ni.GetGeneration()
 		}
-		var key [len(nodeLocal)]int64
-		for j := range n.raw {
-			key[j] = n.raw[j].Score
+		if n.raw.round != r.known.round {
+			n.raw.round, n.raw.place = r.known.round, len(different)
+			different = append(different, fwk.NodePluginScores{Name: ni.Node().Name, RawScores: n.raw.scores})
 		}
-		at, ok := seen[key]
-		if !ok {
-			at, seen[key] = len(different), len(different)
-			different = append(different, fwk.NodePluginScores{Name: ni.Node().Name, RawScores: n.raw})
-		}
-		places[i] = at
+		places[i] = n.raw.place
 	}
 	return different, places, nil
 }
