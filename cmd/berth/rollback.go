@@ -22,6 +22,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	applyv1 "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/util/retry"
 
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
@@ -257,15 +259,32 @@ func (l *liveCluster) putResourceBack(ctx context.Context, resource *unstructure
 	if then.Spec["module"], err = runtime.DefaultUnstructuredConverter.ToUnstructured(&policy.Module{Digest: c.Policy.Module.Digest, ConfigMap: where}); err != nil {
 		return err
 	}
-	client := l.resources.Resource(policy.Resource).Namespace(resource.GetNamespace())
+	return replaceSpec(ctx, l.resources.Resource(policy.Resource).Namespace(resource.GetNamespace()), resource, then.Spec)
+}
+
+// replaceSpec writes a spec, unless somebody has changed the one that was read. The scheduler may
+// write the status at any time.
+func replaceSpec(ctx context.Context, client dynamic.ResourceInterface, read *unstructured.Unstructured, spec map[string]any) error {
+	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		now, err := client.Get(ctx, read.GetName(), metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		if now.GetUID() != read.GetUID() || now.GetGeneration() != read.GetGeneration() {
+			return fmt.Errorf("want policy %s unchanged during the rollback, got a new version; see berth status, and try again", read.GetName())
+		}
+		return writeSpec(ctx, client, now, spec)
+	})
+}
+
+func writeSpec(ctx context.Context, client dynamic.ResourceInterface, resource *unstructured.Unstructured, spec map[string]any) (err error) {
 	manager := applier(resource, "spec")
 	if manager == "" {
-		resource = resource.DeepCopy()
-		resource.Object["spec"] = then.Spec
+		resource.Object["spec"] = spec
 		_, err = client.Update(ctx, resource, metav1.UpdateOptions{FieldManager: rollbackManager})
 		return err
 	}
-	next := &unstructured.Unstructured{Object: map[string]any{"spec": then.Spec}}
+	next := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	next.SetGroupVersionKind(resource.GroupVersionKind())
 	next.SetName(resource.GetName())
 	next.SetLabels(resource.GetLabels())
