@@ -225,6 +225,7 @@ func TestTryAgain(t *testing.T) {
 		h.desk.TryAgain("p", append(pods, hosttest.Pod("new")))
 		go h.desk.Waker.Run(t.Context())
 		time.Sleep(time.Minute)
+		synctest.Wait()
 		if diff := cmp.Diff([]string{"0s [a new]", "1s [b c]"}, w.calls); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}
