@@ -207,11 +207,16 @@ func (g *gallery) classes(pairs ...any) {
 	}
 }
 
-// create creates pods one after the other, in this order.
+// create creates pods one after the other, in this order. The API server's admission reads
+// PriorityClasses from a cache, so it may not know a new one yet.
 func (g *gallery) create(pods ...*corev1.Pod) {
 	g.t.Helper()
 	for _, p := range pods {
-		_, err := cluster.Client.CoreV1().Pods(p.Namespace).Create(g.ctx, p, metav1.CreateOptions{})
+		var err error
+		g.until("admission to know the PriorityClass of "+p.Name, func() bool {
+			_, err = cluster.Client.CoreV1().Pods(p.Namespace).Create(g.ctx, p, metav1.CreateOptions{})
+			return err == nil || !strings.Contains(err.Error(), "no PriorityClass with name")
+		})
 		g.check(err)
 	}
 }
