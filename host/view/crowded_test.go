@@ -66,7 +66,7 @@ func TestCrowdedSections(t *testing.T) {
 	}
 }
 
-// Made-up resources don't hide what a pod takes of its node, nor made-up addresses the ports of others.
+// Made-up resources don't hide what a pod takes of its node.
 func TestMadeUpNames(t *testing.T) {
 	requests := map[v1.ResourceName]string{"cpu": "77", "example.com/gpu": "1234"}
 	node := st.MakeNode().Capacity(requests).Obj()
@@ -74,12 +74,9 @@ func TestMadeUpNames(t *testing.T) {
 		requests[v1.ResourceName(fmt.Sprint("example.com/", i))] = "0"
 	}
 	table := intern.New(1<<20, 1<<10)
-	for i := range 1 << 10 {
-		table.IDOf(ofPorts, fmt.Sprint(i))
-	}
-	ni := framework.NewNodeInfo(st.MakePod().Req(requests).Obj(), st.MakePod().HostPort(80).Obj())
+	ni := framework.NewNodeInfo(st.MakePod().Req(requests).Obj())
 	ni.SetNode(node)
-	got, err := NewEncoder(table, []string{"node.pods", "node.ports"}).Node(nil, ni)
+	got, err := NewEncoder(table, []string{"node.pods"}).Node(nil, ni)
 	if err != nil || Incomplete(got) != 0 {
 		t.Fatalf("want all sections, got %v", err)
 	}
@@ -87,5 +84,34 @@ func TestMadeUpNames(t *testing.T) {
 		if !bytes.Contains(got, binary.LittleEndian.AppendUint64(nil, want)) {
 			t.Errorf("want the request of %d shown", want)
 		}
+	}
+}
+
+// A namespace with too many host addresses hides its own ports only, also on a node that it shares.
+func TestMadeUpAddresses(t *testing.T) {
+	e := NewEncoder(intern.New(1<<20, 1<<10), []string{"node.ports"})
+	pod := func(namespace, address string) *v1.Pod {
+		return st.MakePod().Namespace(namespace).ContainerPort([]v1.ContainerPort{{HostIP: address, HostPort: 80}}).Obj()
+	}
+	record := func(pods ...*v1.Pod) []byte {
+		ni := framework.NewNodeInfo(pods...)
+		ni.SetNode(&v1.Node{})
+		b, err := e.Node(nil, ni)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	for i := range 1 << 10 {
+		record(pod("evil", fmt.Sprint("fd00::", i)))
+	}
+	usual, own := pod("victim", ""), pod("victim", "10.0.0.1")
+	shared := record(pod("evil", "10.0.0.1"), pod("evil", "10.0.0.2"), usual, own)
+	alone := record(usual, own)
+	if Incomplete(alone) != 0 {
+		t.Error("the victim's own node: want all ports, got it marked incomplete")
+	}
+	if Incomplete(shared) != 1<<abi.NodePorts || !bytes.Equal(shared[abi.RecordTable:], alone[abi.RecordTable:]) {
+		t.Errorf("a shared node: want the ports of %x, marked incomplete, got %x", alone, shared)
 	}
 }

@@ -136,6 +136,11 @@ func (e *Encoder) overflows() bool { return e.full || len(e.w.b)-e.w.base > MaxR
 
 func (e *Encoder) takeBack(section uint32, at int) {
 	e.w.b, e.full = e.w.b[:at], false
+	e.lacks(section)
+}
+
+// lacks has the record say that a section is incomplete.
+func (e *Encoder) lacks(section uint32) {
 	e.w.u32(abi.RecordIncomplete, Incomplete(e.w.b[e.w.base:])|1<<section)
 }
 

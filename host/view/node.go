@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -34,7 +35,6 @@ func nodeHead(record []byte) []byte {
 // Owners of strings that pods bring to a node without their namespace being known. No
 // namespace has a dot.
 const (
-	ofPorts     = "node.ports"
 	ofImages    = "node.images"
 	ofResources = "node.resources"
 )
@@ -80,7 +80,7 @@ func (e *Encoder) nodeSection(index uint32, ni fwk.NodeInfo, listed []fwk.PodInf
 	case abi.NodeResources:
 		e.nodeResources(ni)
 	case abi.NodePorts:
-		e.nodePorts(ni.GetUsedPorts())
+		e.nodePorts(ni)
 	case abi.NodeImages:
 		e.nodeImages(ni.GetImageStates())
 	case abi.NodePods:
@@ -153,7 +153,22 @@ type hostPort struct {
 	port             int32
 }
 
-func (e *Encoder) nodePorts(used fwk.HostPortInfo) {
+// addresses interns the host addresses of pods, each within the share of its pod's namespace. Those
+// without room are missing.
+func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
+	ids := map[string]uint32{}
+	for _, p := range pods {
+		for _, port := range util.GetHostPorts(p.GetPod()) {
+			if id, ok := e.strings.IDOf(p.GetPod().Namespace, port.HostIP); ok {
+				ids[port.HostIP] = id
+			}
+		}
+	}
+	return ids
+}
+
+func (e *Encoder) nodePorts(ni fwk.NodeInfo) {
+	used := ni.GetUsedPorts()
 	if e.full = len(used) > maxHarmless/abi.PortSize || used.Len() > maxHarmless/abi.PortSize; e.full {
 		return
 	}
@@ -167,13 +182,21 @@ func (e *Encoder) nodePorts(used fwk.HostPortInfo) {
 	slices.SortFunc(ports, func(a, b hostPort) int {
 		return cmp.Or(cmp.Compare(a.port, b.port), cmp.Compare(a.protocol, b.protocol), cmp.Compare(a.ip, b.ip))
 	})
+	var unusual map[string]uint32
 	for i := range ports {
-		if ports[i].ip != fwk.DefaultBindAllHostIP { // made-up addresses don't take the room of the usual one
-			e.owner = ofPorts
+		p := &ports[i]
+		if p.ip == fwk.DefaultBindAllHostIP {
+			p.ipID = e.id(p.ip)
+		} else {
+			if unusual == nil {
+				unusual = e.addresses(ni.GetPods())
+			}
+			p.ipID = unusual[p.ip]
 		}
-		ports[i].ipID = e.id(ports[i].ip)
-		e.owner = ""
-		ports[i].protocolID = e.id(ports[i].protocol)
+		p.protocolID = e.id(p.protocol)
+	}
+	if ports = slices.DeleteFunc(ports, func(p hostPort) bool { return p.ipID == 0 }); len(ports) < len(e.ports) {
+		e.lacks(abi.NodePorts)
 	}
 	slices.SortFunc(ports, func(a, b hostPort) int {
 		return cmp.Or(cmp.Compare(a.port, b.port), cmp.Compare(a.protocolID, b.protocolID), cmp.Compare(a.ipID, b.ipID))
