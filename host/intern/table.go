@@ -106,9 +106,11 @@ func (t *Table) add(owner, s string) (uint32, bool) {
 	return id, true
 }
 
+// times is how much an owner may take, as a multiple of what it leaves free.
+const times = 2
+
 // take counts a string of an owner, unless its share is used up.
 func (x *shares) take(owner string, n int) bool {
-	const times = 2
 	of := x.owners[owner]
 	free := amount{x.most.bytes - x.owned.bytes - n, x.most.count - x.owned.count - 1}
 	of.bytes, of.count = of.bytes+n, of.count+1
@@ -120,8 +122,13 @@ func (x *shares) take(owner string, n int) bool {
 	}
 	x.owners[owner] = of
 	x.owned.bytes, x.owned.count = x.owned.bytes+n, x.owned.count+1
-	x.crowded = x.crowded || of.bytes > times*free.bytes/4*3 || of.count > times*free.count/4*3
+	x.crowded = x.crowded || of.crowds(free)
 	return true
+}
+
+// crowds says whether an owner that leaves so much free has used most of its share.
+func (a amount) crowds(free amount) bool {
+	return a.bytes > times*free.bytes/4*3 || a.count > times*free.count/4*3
 }
 
 // IDs are those of the strings that a table holds. Who has them got them from RLock.
@@ -159,6 +166,20 @@ func (t *Table) Crowded() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.shares.crowded || t.bytes > t.maxBytes/4*3 || len(t.texts) > t.maxCount/4*3
+}
+
+// CrowdedFor says whether an owner has used most of its share, or may have no room for the next
+// string. The share of the cluster, "", is all that the owners have left.
+func (t *Table) CrowdedFor(owner string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	x := &t.shares
+	if owner == "" {
+		return t.maxBytes-t.bytes < (t.maxBytes-x.owned.bytes)/4 || t.maxCount-len(t.texts) < (t.maxCount-x.owned.count)/4
+	}
+	of := x.owners[owner]
+	of.bytes, of.count = of.bytes+abi.MaxInternBytes, of.count+1
+	return of.crowds(amount{x.most.bytes - x.owned.bytes - abi.MaxInternBytes, x.most.count - x.owned.count - 1})
 }
 
 // Text is the string of an id, "" for one that was never given out.

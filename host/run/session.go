@@ -42,6 +42,7 @@ type session struct {
 	gone       []uint32      // slots of nodes that are gone, to be dropped
 	Closed     bool
 	restarts   restarts
+	epochs     epochs
 }
 
 // lock waits for the version's own instance.
@@ -168,11 +169,8 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	}
 	s.group = group
 	s.age++
-	alive := s.inst != nil && !s.inst.Dead()
-	if s.age > minEpoch && s.views.crowded() && (*s.kept == 0 || !alive || s.part()) {
-		if err := s.newInstance(context.Background()); err != nil {
-			return err
-		}
+	if err := s.renew(namespace); err != nil {
+		return err
 	}
 	if err := s.live(namespace); err != nil {
 		return err

@@ -136,7 +136,7 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
 	v.meters = newMeters(v.Name)
 	v.views.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory)}
-	v.Session = session{Version: v, shown: &v.views, kept: new(int), restarts: newRestarts()}
+	v.Session = session{Version: v, shown: &v.views, kept: new(int), restarts: newRestarts(), epochs: newEpochs()}
 	v.memo.init(v.Name, x.Memo)
 	v.Refs.Store(1)
 	return v

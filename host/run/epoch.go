@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"context"
+	"time"
+
+	"github.com/berth-scheduler/berth/host/intern"
+	"github.com/berth-scheduler/berth/host/pace"
+)
+
+const (
+	// epochEvery is how often a crowded table of strings is left, whoever crowds it. A namespace
+	// whose pods the policy only sees on nodes has no cycle in which to ask for room.
+	epochEvery = time.Minute
+	// epochBurst is how many new tables a namespace gets at once for its own cycles. After
+	// them it gets one per epochEvery.
+	epochBurst = 16
+)
+
+// epochs say when a version begins a new table of strings. All known answers go with the old one,
+// and one tenant's pods can crowd each new one. A limit for all namespaces together would let this
+// tenant use up the new tables that others need.
+type epochs struct {
+	last   time.Time
+	shares pace.Shares // an epoch counts as epochEvery
+}
+
+func newEpochs() epochs {
+	return epochs{shares: pace.Shares{Most: epochBurst * epochEvery, Share: 1}}
+}
+
+// due says whether a crowded table is left before a cycle of a namespace.
+func (e *epochs) due(table *intern.Table, namespace string, now time.Time) bool {
+	return table.CrowdedFor(namespace) && e.shares.Wait(namespace, now) == 0 ||
+		table.CrowdedFor("") || now.Sub(e.last) >= epochEvery
+}
+
+// renew begins an epoch before a cycle of a namespace, if one is due.
+func (s *session) renew(namespace string) error {
+	if s.age <= minEpoch || !s.views.crowded() {
+		return nil
+	}
+	table, now := s.views.table(), s.World.Clock()
+	needed := *s.kept > 0 && s.inst != nil && !s.inst.Dead()
+	if !s.epochs.due(table, namespace, now) || needed && !s.part() {
+		return nil
+	}
+	s.epochs.last = now
+	if table.CrowdedFor(namespace) {
+		s.epochs.shares.Took(namespace, epochEvery)
+	}
+	return s.newInstance(context.Background())
+}
