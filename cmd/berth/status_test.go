@@ -220,11 +220,16 @@ func TestStatusWithFewRights(t *testing.T) {
 func TestStatusWithoutScheduler(t *testing.T) {
 	var out, errs bytes.Buffer
 	io := streams{out: &out, err: &errs}
-	if err := live(t).status(t.Context(), statusOptions{timeout: time.Minute}, io); err != nil || errs.String() != "There are no policies.\n" {
+	if err := live(t, statusDocument()).status(t.Context(), statusOptions{timeout: time.Minute}, io); err != nil || errs.String() != "There are no policies.\n" {
 		t.Errorf("want none, got %v and %q", err, &errs)
 	}
+	errs.Reset()
+	const want = "no scheduler has written a status in namespace berth-state: is one running?"
+	if err := live(t).status(t.Context(), statusOptions{timeout: time.Minute}, io); err != nil || errs.String() != want+"\n" {
+		t.Errorf("want %q, got %v and %q", want, err, &errs)
+	}
 	_ = live(t, object(policyNamespace, "p", true)).status(t.Context(), statusOptions{timeout: time.Minute}, io)
-	if want := "no scheduler has written a status in namespace berth-state: is one running?"; !strings.Contains(out.String(), want) {
+	if !strings.Contains(out.String(), want) {
 		t.Errorf("want %q, got %s", want, &out)
 	}
 }

@@ -31,6 +31,7 @@ type statusReport struct {
 	EmulatedVersion string `json:"emulatedVersion,omitempty"`
 
 	missing []string // names that nothing has
+	silence string   // says that no scheduler has written a status; "" if one has
 }
 
 // policyStatus is what the scheduler reports of a policy, and whether that is about
@@ -64,6 +65,8 @@ func (l *liveCluster) report(ctx context.Context, names []string) (r statusRepor
 	}
 	if document != nil {
 		r.EmulatedVersion = document.Annotations[store.EmulatedVersion]
+	} else { // a leader writes one also without policies
+		r.silence = "no scheduler has written a status in namespace " + l.stateNamespace + ": is one running?"
 	}
 	// Without the right to list them nobody knows what is newer than the status.
 	objects, err := l.policyObjects(ctx)
@@ -77,10 +80,7 @@ func (l *liveCluster) report(ctx context.Context, names []string) (r statusRepor
 		all = append(all, policyStatus{st, there && version != objectVersion(st.Generation, st.ResourceVersion)})
 	}
 	for key := range objects {
-		st := store.Status{Name: key[strings.LastIndexByte(key, '/')+1:], Source: key, State: stateLoading, Message: "the scheduler hasn't looked at it yet"}
-		if document == nil {
-			st.Message = "no scheduler has written a status in namespace " + l.stateNamespace + ": is one running?"
-		}
+		st := store.Status{Name: key[strings.LastIndexByte(key, '/')+1:], Source: key, State: stateLoading, Message: cmp.Or(r.silence, "the scheduler hasn't looked at it yet")}
 		all = append(all, policyStatus{st, true})
 	}
 	slices.SortFunc(all, func(a, b policyStatus) int { return cmp.Compare(a.Name, b.Name) })
@@ -157,7 +157,7 @@ func (r *statusReport) write(io streams, format string) error {
 		fmt.Fprintf(io.err, "The scheduler emulates Kubernetes %s.\n", r.EmulatedVersion)
 	}
 	if len(r.Policies)+len(r.Ignored) == 0 {
-		_, err := fmt.Fprintln(io.err, "There are no policies.")
+		_, err := fmt.Fprintln(io.err, cmp.Or(r.silence, "There are no policies."))
 		return err
 	}
 	return r.writeText(io, format == "wide")
