@@ -78,7 +78,7 @@ func Records() []PointKeys {
 	group := []KeyInfo{{"group", "map", "kind (PodGroup or CompositePodGroup), name, namespace, uid, spec and labels of the pod group; incomplete, true for one that has more than max_pod_labels and is shown without any", true}, {"pods", "int", "how many unscheduled pods it has: read group_pods gives them", true}}
 	ask := []KeyInfo{
 		{"candidates", "int", "the next nodes, from this place among those that preemption may help on: they are the next frame's nodes", false},
-		{"nodes", "list of strings", "these nodes: they are the next frame's nodes; names of no node are left out", false},
+		{"nodes", "list of strings", "the next frame's nodes, in order, without unknown names; ask again for those after its last", false},
 		{"dry_run", "list of maps", "node, and remove, a list of maps of node and uid: would the pod fit the node without those pods?", false},
 	}
 	step := []KeyInfo{{"answers", "list of maps", "to dry_run: code and reasons, in the order of the questions", false}}
@@ -89,7 +89,7 @@ func Records() []PointKeys {
 		{PostFilter, Step, step, ask, []KeyInfo{{"node", "string", "the node that the pod is nominated to", false}}},
 		{Permit, Whole, nil, nil, []KeyInfo{{"timeout_ns", "int", "with wait: how long at most", false}, {"hold", "string", "with wait: a name for it, at most max_hold_bytes; empty without", false}}},
 		{SignPod, Whole, nil, nil, []KeyInfo{{"key", "string", "pods are alike only if theirs are equal, too", false}}},
-		{PodGroupPostFilter, Begin, group, []KeyInfo{{"nodes", "list of strings", "these nodes: they are the next frame's nodes; names of no node are left out", false}, {"dry_run", "list of maps", "node and uid of pods: would the group fit without them?", false}}, []KeyInfo{{"nodes", "map", "the node that each pod, by UID, is nominated to", false}}},
+		{PodGroupPostFilter, Begin, group, []KeyInfo{{"nodes", "list of strings", "the next frame's nodes, in order, without unknown names; ask again for those after its last", false}, {"dry_run", "list of maps", "node and uid of pods: would the group fit without them?", false}}, []KeyInfo{{"nodes", "map", "the node that each pod, by UID, is nominated to", false}}},
 		{PodGroupPostFilter, Step, []KeyInfo{{"answers", "list of maps", "to dry_run: one, of code, reasons, and nodes, a map of which pod by UID would get which node", false}}, []KeyInfo{{"nodes", "list of strings", "as in begin", false}, {"dry_run", "list of maps", "as in begin", false}}, []KeyInfo{{"nodes", "map", "the node that each pod, by UID, is nominated to", false}}},
 		{GeneratePlacements, Begin, group, nil, nil},
 		{GeneratePlacements, End, nil, nil, []KeyInfo{{"placements", "list of maps", "name, which no other has, and nodes, a list of names; none is no placement", true}}},

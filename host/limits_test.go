@@ -73,7 +73,7 @@ var callLimits = []limit{
 	{"pods that a policy returns to the queue early, at once", queue.EarlyBurst, "", "", "early.burst", "host/queue/hearing_test.go TestTryAgain"},
 	{"pods that a policy returns to the queue early, per second", queue.EarlySecond, "", "", "early.perSecond", "host/queue/hearing_test.go TestTryAgain"},
 	{"time to start new instances after failures, at once", run.RestartBurst, "", fuelFault, "started within 3s", "host/run/restarts_test.go TestRestarts"},
-	{"work of all calls of one `post_filter`, as a multiple of `limits.fuel.base`", run.StepFuel, "spec.limits.fuel.base", fuelFault, "in all steps", "test/conformance/postfilter.go testPostFilterFaults"},
+	{"work of one whole `post_filter`, except for reading large nodes, in multiples of `limits.fuel.base`", run.StepFuel, "spec.limits.fuel.base", fuelFault, "in all steps", "test/conformance/postfilter.go testPostFilterFaults"},
 	{"work of the start function", weave.DefaultLimits().StartFuel, "", refusedLoad, "unreachable", "test/conformance/hostile.go testLoad"},
 	{"work of `_initialize`, `describe`, `configure` and `gc`", module.LifeFuel, "", refusedLoad, "fuel", "test/conformance/hostile.go testLoad"},
 	{"work of `alloc`, in addition to one instruction per byte", guest.AllocFuel, "", fuelFault, "units", "host/guest/heap_test.go TestAllocFuel"},

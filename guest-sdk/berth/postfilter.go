@@ -97,7 +97,7 @@ func (c *PostFilterCycle) Node(name string) (Node, bool) {
 }
 
 // Nodes ranges over nodes by their names; names of no node are left out. The
-// body must not ask questions.
+// body must not ask questions, and its node is gone after it.
 func (c *PostFilterCycle) Nodes(names ...string) iter.Seq[Node] { return c.talk.nodes(names) }
 
 // DryRun says of each trial whether the pod would fit: nil, or why not. It runs

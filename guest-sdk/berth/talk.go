@@ -7,6 +7,7 @@ package berth
 import (
 	"iter"
 	"runtime"
+	"slices"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -103,12 +104,24 @@ func (t *talk) ask(key string, write func(w *abi.ValueWriter, cell int)) {
 	}
 }
 
+// nodes asks until it has them all: of large nodes the host gives the first ones only.
 func (t *talk) nodes(names []string) iter.Seq[Node] {
 	return func(yield func(Node) bool) {
-		t.ask("nodes", func(w *abi.ValueWriter, cell int) { w.Strings(cell, names) })
-		f := t.frame
-		for i := range f.nodes() {
-			if !yield(f.node(i)) {
+		rest := make([]string, len(names))
+		for i, name := range names {
+			rest[i] = string([]byte(name)) // it may be in a view, which a question ends
+		}
+		for {
+			t.ask("nodes", func(w *abi.ValueWriter, cell int) { w.Strings(cell, rest) })
+			f := t.frame
+			for i := range f.nodes() {
+				node := f.node(i)
+				rest = rest[slices.Index(rest, node.Name())+1:]
+				if !yield(node) {
+					return
+				}
+			}
+			if f.nodes() == 0 || len(rest) == 0 {
 				return
 			}
 		}

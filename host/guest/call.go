@@ -95,7 +95,7 @@ func (in *Instance) Call(c *Call, out *Result) error {
 	}
 	budget := c.budget
 	if budget == 0 {
-		budget = in.opts.Budgets.Call + in.opts.Budgets.PerNode*uint64(c.parts()) + in.readingFuel(c)
+		budget = in.opts.Budgets.Call + in.opts.Budgets.PerNode*uint64(c.parts()) + in.ReadingFuel(c)
 	}
 	in.stack[0] = uint64(in.frame.ptr)
 	in.calling = c.Point != abi.Describe && c.Point != abi.Configure
@@ -138,7 +138,8 @@ const (
 	paidPod  = 8 << 10
 )
 
-func (in *Instance) readingFuel(c *Call) uint64 {
+// ReadingFuel is what a call gets in addition, for the size of what it is shown.
+func (in *Instance) ReadingFuel(c *Call) uint64 {
 	more := uint64(0)
 	add := func(bytes, paid uint32) { more += uint64(max(bytes, paid) - paid) }
 	for i := range c.Nodes {

@@ -15,7 +15,8 @@ import (
 )
 
 // What all calls of one conversation may use together: StepFuel times the fuel of one call,
-// and this much time, what the host finds out for it included.
+// and this much time, what the host finds out for it included. The fuel that large views bring
+// doesn't count: tenants decide about their size.
 const (
 	StepFuel = 100
 	StepTime = 10 * time.Second
@@ -45,14 +46,13 @@ type Conversation struct {
 // Run asks until there is an answer. When ctx ends there is none.
 func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.Value, intents []guest.Intent, _ *guest.Fault) {
 	call, nodes := &guest.Call{Phase: abi.Begin, Arg: q.Arg}, []fwk.NodeInfo(nil)
-	named := false // the nodes: the policy takes one that is left out for none
 	until := time.Now().Add(StepTime)
 	most, used := StepFuel*uint64(q.Fuel), uint64(0)
 	fault := func(err error) (guest.Verdict, abi.Value, []guest.Intent, *guest.Fault) {
 		return guest.Verdict{}, abi.Value{}, nil, q.Blame(q.Point, err)
 	}
 	for range abi.MaxSteps {
-		r, err := q.step(call, nodes, named, &used)
+		r, err := q.step(call, nodes, &used)
 		switch {
 		case err != nil:
 			return fault(err)
@@ -62,7 +62,6 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 			return fault(&guest.Fault{Cause: guest.Fuel, Err: fmt.Errorf("want at most %d units in all steps, got %d", most, used)})
 		}
 		call = &guest.Call{Phase: abi.Step}
-		_, named = r.Reply.Get("nodes")
 		if nodes, call.Arg, err = q.Answer(ctx, r.Reply, until); err == nil && !time.Now().Before(until) {
 			err = ErrSlow
 		}
@@ -79,18 +78,19 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 }
 
 // step makes one call. Of its result the verdict, the reply and the intents stay.
-func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, all bool, used *uint64) (r guest.Result, _ error) {
+func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, used *uint64) (r guest.Result, _ error) {
 	t := q.talk(q.Point)
 	defer t.end()
 	if f := t.enter(); f != nil {
 		return r, f
 	}
-	refs, err := t.refs(nodes, all)
+	refs, err := t.refs(nodes)
 	if err != nil {
 		return r, err
 	}
 	call.Nodes = refs
+	reading := t.inst.ReadingFuel(&guest.Call{Nodes: refs})
 	err = t.call(call)
-	*used += t.inst.LastFuel()
+	*used += t.inst.LastFuel() - min(t.inst.LastFuel(), reading)
 	return guest.Result{Verdict: t.Result.Verdict, Next: t.Result.Next, Reply: t.Result.Reply, Intents: t.Result.Intents}, err
 }

@@ -168,7 +168,7 @@ func (t *Talk) InPhases(nodes []fwk.NodeInfo, arg []byte, took func(part []fwk.N
 		return err
 	}
 	for len(nodes) > 0 {
-		refs, err := t.refs(nodes, false)
+		refs, err := t.refs(nodes)
 		if err != nil {
 			return err
 		}
@@ -181,8 +181,8 @@ func (t *Talk) InPhases(nodes []fwk.NodeInfo, arg []byte, took func(part []fwk.N
 	return err
 }
 
-// refs are the views of nodes of the snapshot: of all, or of as many as are enough for one call.
-func (t *Talk) refs(nodes []fwk.NodeInfo, all bool) ([]guest.NodeRef, error) {
+// refs are the views of nodes of the snapshot: of as many as are enough for one call.
+func (t *Talk) refs(nodes []fwk.NodeInfo) ([]guest.NodeRef, error) {
 	t.refBuf = t.refBuf[:0]
 	for _, ni := range nodes {
 		slot, ok := t.scene.World.Index.SlotOf(ni)
@@ -193,7 +193,7 @@ func (t *Talk) refs(nodes []fwk.NodeInfo, all bool) ([]guest.NodeRef, error) {
 		if err != nil {
 			return nil, err
 		}
-		if t.refBuf = append(t.refBuf, ref); !all && (len(t.refBuf) == MaxChunk || t.inst.Enough()) {
+		if t.refBuf = append(t.refBuf, ref); len(t.refBuf) == MaxChunk || t.inst.Enough() {
 			break
 		}
 	}

@@ -62,6 +62,25 @@ func testPostFilter(t *testing.T, e Engine) {
 			t.Errorf("want nothing about an unknown node, got %s", describe(s))
 		}
 	})
+	t.Run("large nodes", func(t *testing.T) { // more than one call has room for
+		const nodes, pods, labels = 16, 1200, 64
+		w := e.NewWorld(t, Setting{Fit: true})
+		many := numbered("l", labels)
+		for i := range nodes {
+			n := node(fmt.Sprint("node-", 2*i), "a", 1) // the policy also names those between
+			w.AddNodes(n)
+			for j := range pods {
+				p := pod(fmt.Sprint("p-", i, "-", j)).Namespace("tenant").Node(n.Name).Obj()
+				p.Labels = many
+				w.AddPods(p)
+			}
+		}
+		name := w.Load(room(t, "room", "{how: count}", "limits: {memory: 16Mi, fuel: {base: 1000000}}"))
+		_, _, s := postFiltered(w, pod("p").Req(cpus(1)).Obj(), 0)
+		if want := fmt.Sprintf("%s: %d labels", name, nodes*pods*labels); !strings.Contains(s.Message(), want) {
+			t.Errorf("want %q, got %s", want, describe(s))
+		}
+	})
 	t.Run("the policy's own filter", func(t *testing.T) {
 		// A dry run asks the policy that waits for its answer.
 		w := e.NewWorld(t, Setting{})

@@ -60,6 +60,8 @@ func (p *preemptor) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.
 		return nil, forGood
 	case "report":
 		return nil, report(c, p.node)
+	case "count":
+		return nil, count(c)
 	case "error":
 		return nil, berth.Error("told to fail")
 	}
@@ -133,6 +135,22 @@ func (p *preemptor) all(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nominatio
 		}
 	}
 	return &berth.Nomination{Node: p.node, Victims: victims, ViolatePDBs: p.violate}, nil
+}
+
+// count asks for the nodes node-0 to node-63 at once, and counts the labels of their pods.
+func count(c *berth.PostFilterCycle) *berth.Status {
+	names, labels := make([]string, 64), 0
+	for i := range names {
+		names[i] = "node-" + strconv.Itoa(i)
+	}
+	for n := range c.Nodes(names...) {
+		for pod := range n.Pods().All() {
+			for range pod.Labels().All() {
+				labels++
+			}
+		}
+	}
+	return berth.Unschedulable(strconv.Itoa(labels) + " labels")
 }
 
 // report says what the host says about a node.
