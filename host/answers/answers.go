@@ -9,17 +9,13 @@ import (
 	"sync/atomic"
 )
 
-// Table is what a policy said of nodes for one pod: verdicts and raw scores, by slot.
-// Any goroutine may use it.
-//
-// An answer has a stamp, which is never reused: the version of the node's view in
-// a memo, the cycle elsewhere. And it has the generation that the node had when
-// the answer was last known to be right: the scheduler gives no number twice, so
-// an equal one says that nothing changed.
+// Table is what a policy said of nodes for one pod: verdicts and raw scores, by slot. An answer
+// holds until the node's view has another version. Any goroutine may use it.
 type Table struct {
-	// Take is asked whether another page may be made; nil is always.
-	Take func() bool
+	// Take is asked whether the table may take so many bytes more; nil is always.
+	Take func(bytes int) bool
 
+	views *Versions
 	pages []atomic.Pointer[page] // made when something is put there
 
 	put sync.Mutex // one writer at a time
@@ -29,31 +25,26 @@ type Table struct {
 // thousand nodes were looked at is a few pages.
 const pageCells = 64
 
-type page [pageCells]cell
-
-// cell is a node's answer. A writer clears the tag first and sets it last; a
-// reader believes what it read between two equal tags.
-type cell struct {
-	tag        atomic.Uint64 // stamp, verdict, flags; 0: nothing
-	generation atomic.Int64
-	score      atomic.Int64
+// page has the answers about views up to a version. Versions only grow, so one number says
+// which cells are out of date, and a cell is a single word.
+type page struct {
+	upTo  atomic.Uint64
+	large atomic.Pointer[[pageCells]atomic.Int64] // scores that don't fit a cell
+	cells [pageCells]atomic.Uint32                // a short score, and in verdictBits 1 + the verdict's number
 }
 
 const (
 	// PageBytes is what a page takes.
-	PageBytes = pageCells * 24
+	PageBytes  = 32 + 4*pageCells
+	largeBytes = 8 * pageCells
 
-	hasVerdict   uint64 = 1
-	hasScore     uint64 = 2
-	verdictShift        = 2
-	verdictBits         = 14
-	verdictMask  uint64 = (1<<verdictBits - 1) << verdictShift
-	stampShift          = verdictShift + verdictBits
+	verdictBits = 13
+	verdictMask = 1<<verdictBits - 1
 )
 
 // New makes a table with room for so many slots.
-func New(slots int) *Table {
-	return &Table{pages: make([]atomic.Pointer[page], (slots+pageCells-1)/pageCells)}
+func New(views *Versions, slots int) *Table {
+	return &Table{views: views, pages: make([]atomic.Pointer[page], (slots+pageCells-1)/pageCells)}
 }
 
 // Room says whether there is room for so many slots.
@@ -63,110 +54,123 @@ func (a *Table) Room(slots int) bool { return slots <= len(a.pages)*pageCells }
 func (a *Table) Bytes() int {
 	n := 8 * len(a.pages)
 	for i := range a.pages {
-		if a.pages[i].Load() != nil {
+		if p := a.pages[i].Load(); p != nil && p.large.Load() != nil {
+			n += PageBytes + largeBytes
+		} else if p != nil {
 			n += PageBytes
 		}
 	}
 	return n
 }
 
-func (a *Table) cell(slot uint32) *cell {
-	at := int(slot / pageCells)
-	if at >= len(a.pages) {
-		return nil
+func (a *Table) page(slot uint32) *page {
+	if at := int(slot / pageCells); at < len(a.pages) {
+		return a.pages[at].Load()
 	}
-	p := a.pages[at].Load()
+	return nil
+}
+
+// current is the page of a slot, if its cell is about this generation of the node.
+func (a *Table) current(slot uint32, generation int64) *page {
+	p := a.page(slot)
 	if p == nil {
 		return nil
 	}
-	return &p[slot%pageCells]
+	if version := a.views.Of(slot, generation); version == 0 || version > p.upTo.Load() {
+		return nil
+	}
+	return p
 }
 
-// Verdict finds the number of a node's verdict. A stamp of 0 is any.
-func (a *Table) Verdict(slot uint32, generation int64, stamp uint64) (uint32, bool) {
-	c := a.cell(slot)
-	if c == nil {
+// Verdict finds the number of a node's verdict.
+func (a *Table) Verdict(slot uint32, generation int64) (uint32, bool) {
+	p := a.current(slot, generation)
+	if p == nil {
 		return 0, false
 	}
-	tag := c.tag.Load()
-	if tag&hasVerdict == 0 || stamp != 0 && tag>>stampShift != stamp || c.generation.Load() != generation || c.tag.Load() != tag {
-		return 0, false
-	}
-	return uint32(tag&verdictMask) >> verdictShift, true
+	n := p.cells[slot%pageCells].Load() & verdictMask
+	return max(n, 1) - 1, n != 0
 }
 
-// Score finds a node's raw score. A stamp of 0 is any.
-func (a *Table) Score(slot uint32, generation int64, stamp uint64) (int64, bool) {
-	c := a.cell(slot)
-	if c == nil {
+// Score finds a node's raw score.
+func (a *Table) Score(slot uint32, generation int64) (int64, bool) {
+	p := a.current(slot, generation)
+	if p == nil {
 		return 0, false
 	}
-	tag := c.tag.Load()
-	score := c.score.Load()
-	if tag&hasScore == 0 || stamp != 0 && tag>>stampShift != stamp || c.generation.Load() != generation || c.tag.Load() != tag {
-		return 0, false
+	short := p.cells[slot%pageCells].Load() >> verdictBits
+	if short == isLarge {
+		return p.large.Load()[slot%pageCells].Load(), true
 	}
-	return score, true
+	return int64(max(short, isSmall) - isSmall), short >= isSmall
 }
 
 // Has says whether there is any answer about a node, however old.
 func (a *Table) Has(slot uint32) bool {
-	c := a.cell(slot)
-	return c != nil && c.tag.Load() != 0
+	p := a.page(slot)
+	return p != nil && p.cells[slot%pageCells].Load() != 0
 }
 
-// Renew notes that an answer with this stamp is right for a generation, too. It
-// is false if there is none.
-func (a *Table) Renew(slot uint32, generation int64, stamp uint64) bool {
+// PutVerdict keeps a verdict about a version of a node's view. It is false where there is no room.
+func (a *Table) PutVerdict(slot uint32, version uint64, verdict uint32) bool {
 	a.put.Lock()
 	defer a.put.Unlock()
-	c := a.cell(slot)
-	if c == nil || c.tag.Load()>>stampShift != stamp {
+	p := a.ready(slot, version)
+	if p == nil {
 		return false
 	}
-	c.generation.Store(generation)
+	cell := &p.cells[slot%pageCells]
+	cell.Store(cell.Load()&^verdictMask | (verdict + 1))
 	return true
 }
 
-// PutVerdict keeps a verdict. It is false where there is no room.
-func (a *Table) PutVerdict(slot uint32, generation int64, stamp uint64, verdict uint32) bool {
-	return a.write(slot, generation, stamp, func(_ *cell, tag uint64) uint64 {
-		return tag&^verdictMask | uint64(verdict)<<verdictShift | hasVerdict
-	})
-}
-
-// PutScore keeps a raw score. It is false where there is no room.
-func (a *Table) PutScore(slot uint32, generation int64, stamp uint64, score int64) bool {
-	return a.write(slot, generation, stamp, func(c *cell, tag uint64) uint64 {
-		c.score.Store(score)
-		return tag | hasScore
-	})
-}
-
-// write changes a cell. An answer with another stamp is none any more.
-func (a *Table) write(slot uint32, generation int64, stamp uint64, set func(c *cell, tag uint64) uint64) bool {
+// PutScore is PutVerdict for a raw score.
+func (a *Table) PutScore(slot uint32, version uint64, score int64) bool {
 	a.put.Lock()
 	defer a.put.Unlock()
-	at := int(slot / pageCells)
-	if at >= len(a.pages) {
+	p, short := a.ready(slot, version), shorten(score)
+	if p == nil {
 		return false
 	}
-	p := a.pages[at].Load()
+	if short == isLarge {
+		if p.large.Load() == nil {
+			if !a.take(largeBytes) {
+				return false
+			}
+			p.large.Store(new([pageCells]atomic.Int64))
+		}
+		p.large.Load()[slot%pageCells].Store(score)
+	}
+	cell := &p.cells[slot%pageCells]
+	cell.Store(cell.Load()&verdictMask | short<<verdictBits)
+	return true
+}
+
+func (a *Table) take(bytes int) bool { return a.Take == nil || a.Take(bytes) }
+
+// ready is the page for an answer about a version of a view. It is nil if there is no room, or if the
+// view has changed since.
+func (a *Table) ready(slot uint32, version uint64) *page {
+	newest, views := a.views.Newest(), a.views.page(slot) // in this order: what changes meanwhile is newer
+	if !a.Room(int(slot)+1) || version == 0 || views == nil || views.versions[slot%pageCells].Load() != version {
+		return nil
+	}
+	p := a.page(slot)
 	if p == nil {
-		if a.Take != nil && !a.Take() {
-			return false
+		if !a.take(PageBytes) {
+			return nil
 		}
 		p = new(page)
-		a.pages[at].Store(p)
+		p.upTo.Store(newest)
+		a.pages[slot/pageCells].Store(p)
 	}
-	c := &p[slot%pageCells]
-	tag := c.tag.Load()
-	if tag>>stampShift != stamp {
-		tag = stamp << stampShift
+	if upTo := p.upTo.Load(); version > upTo {
+		for i := range p.cells {
+			if views.versions[i].Load() > upTo {
+				p.cells[i].Store(0)
+			}
+		}
+		p.upTo.Store(newest)
 	}
-	c.tag.Store(0)
-	tag = set(c, tag)
-	c.generation.Store(generation)
-	c.tag.Store(tag)
-	return true
+	return p
 }

@@ -3,78 +3,119 @@
 package answers
 
 import (
+	"math"
+	"math/rand/v2"
 	"sync"
 	"testing"
 )
 
-// Goroutines that look answers up while others replace them find the right one or none.
+// Goroutines that look answers up, while others put answers and renew the views of
+// neighbouring nodes, find the right one or none.
 func TestTableConcurrently(t *testing.T) {
 	const slots, generations = 3 * pageCells, 300
-	a := New(slots)
-	var writers, readers sync.WaitGroup
-	for part := range 2 { // two writers at different nodes
-		writers.Go(func() {
-			for g := int64(1); g <= generations; g++ {
-				for slot := uint32(part); slot < slots; slot += 2 {
-					a.PutVerdict(slot, g, uint64(g), uint32(g)%7)
-					a.PutScore(slot, g, uint64(g), 3*g)
+	var (
+		views Versions
+		show  sync.Mutex
+	)
+	a := New(&views, slots)
+	for g := int64(1); g <= generations; g++ { // nodes change between cycles only
+		verdict, score := uint32(g)%7, g<<(g%2*40)
+		check := func(all bool) {
+			for slot := range uint32(slots) {
+				if v, ok := a.Verdict(slot, g); ok && v != verdict || all && !ok {
+					t.Errorf("slot %d, generation %d: want verdict %d, got %d, %t", slot, g, verdict, v, ok)
+				}
+				if s, ok := a.Score(slot, g); ok && s != score || all && !ok {
+					t.Errorf("slot %d, generation %d: want score %d, got %d, %t", slot, g, score, s, ok)
 				}
 			}
-		})
+		}
+		var wg sync.WaitGroup
+		for part := range uint32(2) {
+			wg.Go(func() { check(false) })
+			wg.Go(func() {
+				for slot := part; slot < slots; slot += 2 {
+					show.Lock()
+					version := views.Show(slot, g, true)
+					show.Unlock()
+					a.PutVerdict(slot, version, verdict)
+					a.PutScore(slot, version, score)
+				}
+			})
+		}
+		wg.Wait()
+		check(true)
 	}
-	done := make(chan struct{})
-	for range 3 {
-		readers.Go(func() {
-			for g := int64(1); ; g = g%generations + 1 {
-				select {
-				case <-done:
-					return
-				default:
-				}
-				for slot := range uint32(slots) {
-					if v, ok := a.Verdict(slot, g, uint64(g)); ok && v != uint32(g)%7 {
-						t.Errorf("slot %d, generation %d: want verdict %d, got %d", slot, g, uint32(g)%7, v)
-					}
-					if s, ok := a.Score(slot, g, 0); ok && s != 3*g {
-						t.Errorf("slot %d, generation %d: want score %d, got %d", slot, g, 3*g, s)
-					}
-				}
+}
+
+// An answer holds exactly as long as the view that it is about, whatever happens to other nodes.
+func TestTable(t *testing.T) {
+	type node struct {
+		generation, score    int64
+		version              uint64
+		verdict              uint32
+		hasVerdict, hasScore bool
+	}
+	var (
+		views Versions
+		nodes [pageCells + 3]node
+	)
+	a, random := New(&views, len(nodes)), rand.New(rand.NewPCG(1, 2))
+	const firstLarge = 1<<(32-verdictBits) - isSmall
+	scores := []int64{0, 1, 100, firstLarge - 1, firstLarge, -1, math.MaxInt64, math.MinInt64}
+	for step := range int64(5000) {
+		slot := random.Uint32N(uint32(len(nodes)))
+		switch n, what := &nodes[slot], random.IntN(4); {
+		case what == 0 || n.version == 0:
+			old := n.version
+			*n = node{generation: step + 1, version: views.Show(slot, step+1, true)}
+			if a.PutVerdict(slot, old, 1) {
+				t.Fatalf("step %d: want no answer taken about an old view", step)
 			}
-		})
-	}
-	writers.Wait()
-	close(done)
-	readers.Wait()
-	for slot := range uint32(slots) {
-		if v, ok := a.Verdict(slot, generations, 0); !ok || v != generations%7 {
-			t.Fatalf("slot %d: want the last verdict, got %d, %t", slot, v, ok)
+		case what == 1:
+			n.generation = step + 1
+			if _, ok := a.Verdict(slot, n.generation); ok {
+				t.Fatalf("step %d: want no answer until it is known that the view is the same", step)
+			}
+			views.Show(slot, n.generation, false)
+		case what == 2:
+			n.verdict, n.hasVerdict = random.Uint32N(3)*(maxVerdicts/2+8), true
+			a.PutVerdict(slot, n.version, n.verdict)
+		default:
+			n.score, n.hasScore = scores[random.IntN(len(scores))], true
+			a.PutScore(slot, n.version, n.score)
+		}
+		for i, want := range nodes {
+			got, slot := want, uint32(i)
+			got.verdict, got.hasVerdict = a.Verdict(slot, want.generation)
+			if got.score, got.hasScore = a.Score(slot, want.generation); got != want {
+				t.Fatalf("step %d, slot %d: want %+v, got %+v", step, slot, want, got)
+			}
+			if want.hasScore && step%2 == 0 {
+				want.generation = Current
+			}
+			var list Scores
+			missing := []bool{false}
+			list.Recall(a, []uint32{slot}, []int64{want.generation}, missing)
+			if score, ok := list.At(0); score != want.score || ok != want.hasScore || missing[0] == ok {
+				t.Fatalf("step %d, slot %d: want %+v recalled, got %d, %t", step, slot, want, score, ok)
+			}
 		}
 	}
 }
 
-// An answer holds for the generation that it was given for, and for those for which it
-// was renewed.
-func TestTableRenew(t *testing.T) {
-	a := New(10)
-	a.PutVerdict(3, 1, 5, 2)
-	if a.Renew(3, 2, 6) {
-		t.Error("want an answer with another stamp not renewed")
-	}
-	if _, ok := a.Verdict(3, 2, 0); ok {
-		t.Error("want no answer for a node that changed")
-	}
-	if !a.Renew(3, 2, 5) {
-		t.Error("want the answer renewed")
-	}
-	if v, ok := a.Verdict(3, 2, 0); !ok || v != 2 {
-		t.Errorf("want verdict 2, got %d, %t", v, ok)
-	}
-	if a.PutVerdict(pageCells, 1, 1, 1) || a.Has(pageCells) {
+func TestTableRoom(t *testing.T) {
+	var views Versions
+	a, room := New(&views, 10), 0
+	if a.PutVerdict(pageCells, views.Show(pageCells, 1, true), 1) || a.Has(pageCells) {
 		t.Error("want no room behind the last page")
 	}
-	a = New(2 * pageCells)
-	a.Take = func() bool { return false }
-	if a.PutScore(0, 1, 1, 1) || a.Has(0) {
+	a.Take = func(bytes int) bool { return bytes <= room }
+	version := views.Show(0, 2, true)
+	if a.PutScore(0, version, 1) || a.Has(0) {
 		t.Error("want nothing kept where no page may be made")
+	}
+	if room = PageBytes; a.PutScore(0, version, -1) || !a.PutScore(0, version, 1) {
+		t.Error("want room for a small score only")
 	}
 }

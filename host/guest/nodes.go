@@ -46,8 +46,7 @@ func (in *Instance) SetNode(slotIndex uint32, version uint64, record []byte) (No
 	s.version = 0
 	if size := uint32(len(record)); size > s.cap && in.opts.HostBytes > 0 && !in.heap.has(size, in.opts.HostBytes/2) {
 		in.DropNode(slotIndex)
-		ptr, err := in.pass(record)
-		return NodeRef{ptr, size, slotIndex, 0, version}, err
+		return in.PassNode(slotIndex, version, record)
 	}
 	if err := in.place(abi.Filter, &s.region, record); err != nil {
 		return NodeRef{}, err
@@ -56,19 +55,38 @@ func (in *Instance) SetNode(slotIndex uint32, version uint64, record []byte) (No
 	return in.Ref(slotIndex), nil
 }
 
+// PassNode is SetNode for the next call only.
+func (in *Instance) PassNode(slotIndex uint32, version uint64, record []byte) (NodeRef, error) {
+	ptr, err := in.pass(record)
+	return NodeRef{ptr, uint32(len(record)), slotIndex, 0, version}, err
+}
+
 // passing is room for the views of one call, in blocks that hold the largest one. Tenants decide how
 // large views are. Dropping some to make room for others would leave gaps that fit none.
 type passing struct {
+	small  region // for views of the usual size, which then need no block
+	taken  uint32 // of it
 	blocks []region
 	block  int    // that is being filled
 	used   uint32 // of it
 }
 
-const blockBytes = 1 << 20
+const (
+	smallBytes = 64 * PaidView
+	blockBytes = 1 << 20
+)
 
 // pass writes a view for the next call.
 func (in *Instance) pass(record []byte) (ptr uint32, _ error) {
 	p, size := &in.passing, uint32(len(record)+7)&^7
+	if p.taken+size <= smallBytes {
+		if err := in.heap.grow(&p.small, smallBytes); err != nil {
+			return 0, in.memoryFault(abi.Filter, err)
+		}
+		ptr = p.small.ptr + p.taken
+		p.taken, in.given = p.taken+size, in.given+uint64(size)
+		return ptr, in.write(abi.Filter, ptr, record)
+	}
 	if p.used+size > blockBytes {
 		p.block, p.used = p.block+1, 0
 	}
@@ -92,7 +110,9 @@ func (in *Instance) pass(record []byte) (ptr uint32, _ error) {
 func (in *Instance) Enough() bool { return in.given > blockBytes }
 
 // endTurn lets go of the views of a call.
-func (in *Instance) endTurn() { in.given, in.passing.block, in.passing.used = 0, 0, 0 }
+func (in *Instance) endTurn() {
+	in.given, in.passing.taken, in.passing.block, in.passing.used = 0, 0, 0, 0
+}
 
 // DropNode frees a slot.
 func (in *Instance) DropNode(slotIndex uint32) {

@@ -56,11 +56,11 @@ func (cp *CyclePolicy) sample(c *world.Scene, slot uint32, ni fwk.NodeInfo) {
 		return
 	}
 	s := sample{pod: []byte(row.key)}
-	if n, ok := row.Verdict(slot, ni.GetGeneration(), 0); ok && cp.filters {
+	if n, ok := row.Verdict(slot, ni.GetGeneration()); ok && cp.filters {
 		v := cp.known.verdicts.At(n)
 		s.verdict = &v
 	}
-	if score, ok := row.Score(slot, ni.GetGeneration(), 0); ok {
+	if score, ok := row.Score(slot, ni.GetGeneration()); ok {
 		s.score = &score
 	}
 	var strings *intern.Table
@@ -80,7 +80,7 @@ func (cp *CyclePolicy) sample(c *world.Scene, slot uint32, ni fwk.NodeInfo) {
 func (x *views) copied(slot uint32, ni fwk.NodeInfo) ([]byte, *intern.Table) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	if int(slot) >= len(r.nodes) || r.nodes[slot].version == 0 || r.nodes[slot].generation != ni.GetGeneration() {
+	if int(slot) >= len(r.nodes) || r.versions.Of(slot, ni.GetGeneration()) == 0 {
 		return nil, nil
 	}
 	return slices.Clone(r.nodes[slot].record), r.strings

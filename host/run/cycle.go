@@ -199,7 +199,7 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 	for _, cp := range policies {
 		if v := cp.Version; v != nil && (v.Points[abi.Filter] || v.Points[abi.Score]) {
 			cp.filters = v.Points[abi.Filter]
-			cp.known = v.memo.open(&c.Scene, &v.views)
+			v.memo.open(&cp.known, &c.Scene, &v.views)
 		}
 	}
 	cs := &CycleState{Cycle: c, states: make([]uint32, len(c.Policies)), owned: make([]bool, len(c.Policies))}
@@ -223,11 +223,14 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 func pin(set *ActiveSet, profile string, pod *v1.Pod, now time.Time) (policies []*CyclePolicy, without []LeftOut, ok bool) {
 	var buf [8]*Entry
 	var unfit error
-	for i, e := range set.Matching(buf[:0], profile, pod) {
+	matching := set.Matching(buf[:0], profile, pod)
+	all := make([]CyclePolicy, len(matching))
+	for i, e := range matching {
 		if i == 0 {
-			unfit = view.Fits(pod)
+			unfit, policies = view.Fits(pod), make([]*CyclePolicy, 0, len(matching))
 		}
-		cp := &CyclePolicy{Entry: e, chunk: 1}
+		cp := &all[i]
+		cp.Entry, cp.chunk = e, 1
 		cp.Version, cp.Blocked = e.AvailableTo(pod.Namespace, now)
 		if unfit != nil && cp.Version != nil {
 			cp.Version.hidden(pod, unfit.Error())

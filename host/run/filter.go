@@ -13,7 +13,6 @@ import (
 	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
-	"github.com/berth-scheduler/berth/host/world"
 )
 
 // MaxChunk is the most nodes of one guest call: a garbage collection of the
@@ -42,7 +41,7 @@ func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
 			continue
 		}
 		if resident && cp.rejected == nil {
-			n, ok := cp.known.verdict(&cs.Scene, slot, generation)
+			n, ok := cp.known.verdict(slot, generation)
 			if ok && audited {
 				cp.sample(&cs.Scene, slot, ni)
 			}
@@ -75,7 +74,7 @@ func (cs *CycleState) Rejects(ni fwk.NodeInfo) bool {
 		if cp.known.row == nil {
 			return false
 		}
-		if n, ok := cp.known.row.Verdict(slot, generation, 0); !ok || n != 0 {
+		if n, ok := cp.known.row.Verdict(slot, generation); !ok || n != 0 {
 			return ok
 		}
 	}
@@ -119,11 +118,11 @@ func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict
 		cp.asked[inFilter].Add(1)
 		return t.filterScratch(slot, ni)
 	}
-	if n, ok := cp.known.verdict(c, slot, ni.GetGeneration()); ok {
+	if n, ok := cp.known.verdict(slot, ni.GetGeneration()); ok {
 		return cp.bounded(cp.known.verdicts.At(n)), nil
 	}
-	if cp.unchanged(slot, ni) {
-		if n, ok := cp.known.verdict(c, slot, ni.GetGeneration()); ok {
+	if cp.refreshed(slot, ni) {
+		if n, ok := cp.known.verdict(slot, ni.GetGeneration()); ok {
 			return cp.bounded(cp.known.verdicts.At(n)), nil
 		}
 	}
@@ -140,7 +139,7 @@ func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict
 	}
 	t := x.with(s, abi.Filter)
 	defer t.end()
-	if n, ok := cp.known.verdict(c, slot, ni.GetGeneration()); ok { // somebody was quicker
+	if n, ok := cp.known.verdict(slot, ni.GetGeneration()); ok { // somebody was quicker
 		return cp.bounded(cp.known.verdicts.At(n)), nil
 	}
 	cp.asked[inFilter].Add(1)
@@ -163,14 +162,14 @@ func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict
 	}
 }
 
-// unchanged says whether a node has changed in nothing that the policy reads
-// since it last answered for it.
-func (cp *CyclePolicy) unchanged(slot uint32, ni fwk.NodeInfo) bool {
+// refreshed brings the view of a node up to date if the memo has an older answer about it, which
+// may then hold again.
+func (cp *CyclePolicy) refreshed(slot uint32, ni fwk.NodeInfo) bool {
 	if cp.known.row == nil || !cp.known.row.Has(slot) {
 		return false
 	}
-	view, err := cp.views.version(slot, ni)
-	return err == nil && cp.known.row.Renew(slot, ni.GetGeneration(), view)
+	cp.views.refresh(slot, ni)
+	return true
 }
 
 // goAlong is how many nodes are looked at, for each that a chunk has room for, to
@@ -191,7 +190,7 @@ func (t *Talk) pick(slot uint32, ni fwk.NodeInfo) {
 		if s == slot {
 			return
 		}
-		if _, ok := cp.known.verdict(c, s, other.GetGeneration()); !ok {
+		if _, ok := cp.known.verdict(s, other.GetGeneration()); !ok {
 			t.pending = append(t.pending, pendingNode{s, other})
 		}
 	}
@@ -236,7 +235,7 @@ func (t *Talk) filterChunk(slot uint32, ni fwk.NodeInfo) (guest.Verdict, error) 
 	}
 	var verdict guest.Verdict
 	for j, n := range t.pending {
-		said := t.Cp.keepVerdict(t.scene, n.slot, n.node.GetGeneration(), t.refBuf[j].Version(), &t.Result, j)
+		said := t.Cp.keepVerdict(n.slot, t.refBuf[j].Version(), &t.Result, j)
 		if j == 0 {
 			verdict = said
 		}
@@ -261,13 +260,10 @@ func (t *Talk) verdicts(nodes []guest.NodeRef) error {
 // keepVerdict keeps what a call said of a node: over cycles, unless the pod is
 // to hear other reasons, the policy failed, or it asked for something that has to
 // be done each time.
-func (cp *CyclePolicy) keepVerdict(c *world.Scene, slot uint32, generation int64, view uint64, r *guest.Result, j int) guest.Verdict {
+func (cp *CyclePolicy) keepVerdict(slot uint32, view uint64, r *guest.Result, j int) guest.Verdict {
 	said, whole := cp.bound(r.Verdicts[j])
 	n, ok := cp.known.verdicts.Number(said, cp.Name)
-	if !ok || !whole || said.Code == abi.Error || len(r.Intents) > 0 {
-		view = 0
-	}
-	cp.known.keepVerdict(c, slot, generation, view, n)
+	cp.known.keepVerdict(slot, view, n, ok && whole && said.Code != abi.Error && len(r.Intents) == 0)
 	return said
 }
 

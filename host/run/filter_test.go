@@ -36,7 +36,7 @@ func answered(t testing.TB, policies, nodes int, verdict guest.Verdict) (*plugin
 		number, _ := cp.known.verdicts.Number(verdict, "")
 		for _, ni := range list {
 			slot, _ := h.world.Index.Slot(ni.Node().Name)
-			cp.known.keepVerdict(&cs.Scene, slot, ni.GetGeneration(), 0, number)
+			cp.known.keepVerdict(slot, cp.known.versions.Show(slot, ni.GetGeneration(), true), number, false)
 		}
 	}
 	return b, state, list
@@ -139,7 +139,7 @@ func TestPick(t *testing.T) {
 				var got []string
 				for _, n := range talk.pending {
 					got = append(got, n.node.Node().Name)
-					cp.known.keepVerdict(&cs.Scene, n.slot, n.node.GetGeneration(), 0, 0)
+					cp.known.keepVerdict(n.slot, cp.known.versions.Show(n.slot, n.node.GetGeneration(), true), 0, false)
 				}
 				talk.end()
 				if fmt.Sprint(got) != c.want[i] {

@@ -5,6 +5,7 @@ package run
 import (
 	"slices"
 
+	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 )
 
@@ -72,5 +73,5 @@ func (s *session) dismiss(all bool) {
 func (x *views) part() *views {
 	r := x.lock()
 	defer x.mu.Unlock()
-	return &views{records: records{meters: r.meters, memory: r.memory, strings: r.strings, encoder: r.encoder}}
+	return &views{records: records{meters: r.meters, memory: r.memory, strings: r.strings, encoder: r.encoder, versions: new(answers.Versions)}}
 }

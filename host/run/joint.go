@@ -23,8 +23,8 @@ import (
 // Any goroutine may use it. A nil one knows nothing.
 type joint struct {
 	parts []jointPart
-	nodes []jointNode // by slot
-	cycle uint64      // that had it last
+	nodes []atomic.Int64 // by slot: the node's generation, and what is known of it
+	cycle uint64         // that had it last
 }
 
 // jointPart is what a joint has of one policy of the cycle.
@@ -33,44 +33,38 @@ type jointPart struct {
 	skip bool              // PreFilter said so
 }
 
-// jointNode is what the policies said of a node.
-type jointNode struct {
-	filtered atomic.Int64 // the node's generation, and in fromBits the first policy to ask
-	scored   atomic.Pointer[said]
-}
+// What is known of a node.
+const (
+	askFrom   = 1<<12 - 1 // 1 + the first policy to ask in Filter
+	allScored = 1 << 12   // each policy's row has a score
+	knownBits = 13
+)
 
-const fromBits = 12
-
-// said are the scores of the policies that give any, in their order. It is never changed.
-type said struct {
-	generation int64
-	scores     []int64
+// known is what is known of this generation of a node.
+func (j *joint) known(slot uint32, generation int64) int64 {
+	if j == nil || int(slot) >= len(j.nodes) {
+		return 0
+	}
+	if n := j.nodes[slot].Load(); n>>knownBits == generation {
+		return n & (1<<knownBits - 1)
+	}
+	return 0
 }
 
 // from is the first policy to ask about a node: those before it accept the node, or are apart.
 func (j *joint) from(slot uint32, generation int64) (_ int, known bool) {
-	if j == nil || int(slot) >= len(j.nodes) {
-		return 0, false
-	}
-	if f := j.nodes[slot].filtered.Load(); f>>fromBits == generation {
-		return int(f & (1<<fromBits - 1)), true
-	}
-	return 0, false
+	n := int(j.known(slot, generation) & askFrom)
+	return max(n, 1) - 1, n != 0
 }
 
-// scores is nil unless all of a node are known.
-func (j *joint) scores(slot uint32, generation int64) *said {
-	if j == nil || int(slot) >= len(j.nodes) {
-		return nil
-	}
-	if s := j.nodes[slot].scored.Load(); s != nil && s.generation == generation {
-		return s
-	}
-	return nil
+// scored says whether the rows' scores are about this generation of a node.
+func (j *joint) scored(slot uint32, generation int64) bool {
+	return j.known(slot, generation)&allScored != 0
 }
 
 const (
-	jointBytes = 8 << 20 // that joints may take
+	jointBytes = 2 << 20 // that joints may take
+	maxJoints  = 256     // each cycle goes through them
 	jointIdle  = 100     // cycles after which one may have to make room
 )
 
@@ -86,7 +80,7 @@ type joints struct {
 // of finds the joint for a cycle after PreFilter, or makes it. It is nil if only one policy has
 // a row, which does as well.
 func (x *joints) of(c *Cycle) *joint {
-	if len(c.Policies) < 2 || len(c.Policies) >= 1<<fromBits {
+	if len(c.Policies) < 2 || len(c.Policies) >= askFrom {
 		return nil
 	}
 	parts, rows := make([]jointPart, len(c.Policies)), 0
@@ -111,15 +105,14 @@ func (x *joints) of(c *Cycle) *joint {
 			return j
 		}
 	}
-	const each = 16 + 32 // bytes of a node, beside its scores
-	if most := max(1, x.limit/(slots*(each+8*rows)+1)); len(x.list) >= most {
+	if most := min(max(1, x.limit/(9*slots+1)), maxJoints); len(x.list) >= most {
 		oldest := slices.MinFunc(x.list, func(a, b *joint) int { return cmp.Compare(a.cycle, b.cycle) })
 		if oldest.cycle+jointIdle > c.ID {
 			return nil
 		}
 		x.list = slices.DeleteFunc(x.list, func(j *joint) bool { return j == oldest })
 	}
-	j := &joint{parts: parts, nodes: make([]jointNode, slots+slots/8), cycle: c.ID}
+	j := &joint{parts: parts, nodes: make([]atomic.Int64, slots+slots/8), cycle: c.ID}
 	x.list = append(x.list, j)
 	return j
 }
@@ -139,7 +132,7 @@ func (c *Cycle) join(slot uint32, generation int64) {
 		if cp.skip || !cp.filters || cp.known.row == nil {
 			continue
 		}
-		n, ok := cp.known.row.Verdict(slot, generation, 0)
+		n, ok := cp.known.row.Verdict(slot, generation)
 		if !ok {
 			return
 		}
@@ -147,50 +140,20 @@ func (c *Cycle) join(slot uint32, generation int64) {
 			break
 		}
 	}
-	c.joint.nodes[slot].filtered.Store(generation<<fromBits | int64(from))
+	c.joint.nodes[slot].Store(generation<<knownBits | int64(from+1))
 }
 
-// recallJoint takes what the joint has, and returns the places of the nodes of which it hasn't
-// all scores; nil without a joint.
-func (set *scoreSet) recallJoint() (rest []int32) {
-	if set.joint == nil {
-		return nil
-	}
-	rest = []int32{}
-	set.known, set.rest = make([]*said, len(set.nodes)), make([]int32, len(set.nodes))
-	for i, slot := range set.slots {
-		if slot != noSlot && !sampled(set.scene, slot) {
-			if s := set.joint.scores(slot, set.nodes[i].GetGeneration()); s != nil {
-				set.known[i] = s
-				continue
-			}
-		}
-		set.rest[i] = int32(len(rest))
-		rest = append(rest, int32(i))
-	}
-	return rest
-}
-
-// joined is a node of which the joint had all scores; else nil.
-func (set *scoreSet) joined(pos int) *said {
-	if set.known == nil {
-		return nil
-	}
-	return set.known[pos]
-}
-
-// join notes what the rows have of a node's scores.
+// join notes that the rows have all scores of a node, if they do.
 func (set *scoreSet) join(pos int) {
 	slot := set.slots[pos]
 	if set.joint == nil || slot == noSlot {
 		return
 	}
-	s := &said{generation: set.nodes[pos].GetGeneration(), scores: make([]int64, len(set.policies))}
-	for k, ps := range set.policies {
-		var ok bool
-		if s.scores[k], ok = ps.known.row.Score(slot, s.generation, 0); !ok {
+	generation := set.nodes[pos].GetGeneration()
+	for _, ps := range set.policies {
+		if _, ok := ps.row.Score(slot, generation); !ok {
 			return
 		}
 	}
-	set.joint.nodes[slot].scored.Store(s)
+	set.joint.nodes[slot].Store(generation<<knownBits | set.joint.known(slot, generation) | allScored)
 }

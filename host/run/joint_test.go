@@ -26,7 +26,7 @@ func (x *cluster) jointOf(kind string) (j *joint, filtered, scored int) {
 		if _, known := j.from(slot, ni.GetGeneration()); known {
 			filtered++
 		}
-		if j.scores(slot, ni.GetGeneration()) != nil {
+		if j.scored(slot, ni.GetGeneration()) {
 			scored++
 		}
 	}

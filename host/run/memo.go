@@ -5,6 +5,7 @@ package run
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	basemetrics "k8s.io/component-base/metrics"
@@ -21,7 +22,7 @@ import (
 //
 // What a pure policy answers follows from its module and its policy.yaml, which
 // are the version's; from the pod's record, which is a row's key; and from the
-// node's record, whose version is an answer's stamp. It can't read anything else:
+// node's record, which has a version. It can't read anything else:
 // a pure module may not import read, and its clock stands still. The records'
 // strings are numbers of one table; with another one all rows are dropped.
 //
@@ -40,10 +41,10 @@ type rowStore struct {
 	off       string // why nothing is kept any more
 	strings   *intern.Table
 	rows      map[string]*row
-	used      list.List         // of *row, the last used first
-	bytes     int               // of rows
-	owners    map[string]int    // the same by namespace
-	own       *answers.Table    // of the cycle
+	used      list.List      // of *row, the last used first
+	bytes     int            // of rows
+	owners    map[string]int // the same by namespace
+	versions  *answers.Versions
 	verdicts  *answers.Verdicts // of cycles without a row
 }
 
@@ -71,30 +72,29 @@ const rowBytes = 1024
 // opened are the answers of a policy in one cycle.
 type opened struct {
 	verdicts *answers.Verdicts
-	own      *answers.Table // stamped with the cycle
-	row      *row           // nil: nothing is kept over cycles
+	own      atomic.Pointer[answers.Table] // what holds for this cycle only; nil until there is any
+	versions *answers.Versions
+	slots    int
+	row      *row // nil: nothing is kept over cycles
 }
 
 // init says how much the memo may keep.
-func (m *memo) init(policy string, limit int) {
+func (m *memo) init(policy string, limit int, versions *answers.Versions) {
 	m.kept = rowStore{
-		memo: m, limit: limit, rows: map[string]*row{}, owners: map[string]int{},
+		memo: m, limit: limit, versions: versions, rows: map[string]*row{}, owners: map[string]int{},
 		held: metrics.MemoBytes.WithLabelValues(policy), evictions: metrics.MemoEvictions.WithLabelValues(policy),
 	}
 }
 
 // open finds the answers for a cycle's pod.
-func (m *memo) open(c *world.Scene, x *views) opened {
+func (m *memo) open(o *opened, c *world.Scene, x *views) {
 	slots := c.World.Index.Slots()
 	k := m.lock()
 	defer m.mu.Unlock()
-	if k.own == nil || !k.own.Room(slots) {
-		k.own = answers.New(slots + slots/8)
-	}
 	if k.verdicts == nil || k.verdicts.Crowded() {
 		k.verdicts = answers.NewVerdicts()
 	}
-	o := opened{verdicts: k.verdicts, own: k.own}
+	o.verdicts, o.versions, o.slots = k.verdicts, k.versions, slots
 	if k.limit > 0 && k.off == "" && c.Group == 0 && c.Pod != nil {
 		shown := x.lock()
 		defer x.mu.Unlock()
@@ -102,7 +102,6 @@ func (m *memo) open(c *world.Scene, x *views) opened {
 			o.verdicts = o.row.verdicts
 		}
 	}
-	return o
 }
 
 // find is the row of a cycle's pod, made if need be.
@@ -124,7 +123,7 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
 		k.used.MoveToFront(r.place)
 		return r
 	}
-	r = &row{Table: *answers.New(slots + slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(record), owner: c.Pod.Namespace}
+	r = &row{Table: *answers.New(k.versions, slots+slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(record), owner: c.Pod.Namespace}
 	size := rowBytes + len(record) + r.Bytes()
 	if !k.makeRoom(size, nil) {
 		return nil
@@ -132,19 +131,19 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
 	r.self = weak.Make(r)
 	k.rows[r.key] = r
 	r.place = k.used.PushFront(r)
-	r.Take, r.verdicts.Grew = r.takePage, r.grew
+	r.Take, r.verdicts.Grew = r.take, r.grew
 	k.grow(r, size)
 	return r
 }
 
-// takePage says whether the row may have another page, and counts it.
-func (r *row) takePage() bool {
+// take says whether the row may have so many bytes more, and counts them.
+func (r *row) take(bytes int) bool {
 	k := r.memo.lock()
 	defer r.memo.mu.Unlock()
-	if r.place == nil || !k.makeRoom(answers.PageBytes, r) {
+	if r.place == nil || !k.makeRoom(bytes, r) {
 		return false
 	}
-	k.grow(r, answers.PageBytes)
+	k.grow(r, bytes)
 	return true
 }
 
@@ -228,7 +227,7 @@ func (m *memo) rest() {
 	k := m.lock()
 	defer m.mu.Unlock()
 	k.clear()
-	k.own, k.verdicts, k.strings = nil, nil, nil
+	k.verdicts, k.strings = nil, nil
 }
 
 // close is rest for good.
@@ -246,21 +245,28 @@ func (m *memo) size() uint64 {
 }
 
 // verdict finds a node's verdict without asking the guest.
-func (o *opened) verdict(c *world.Scene, slot uint32, generation int64) (uint32, bool) {
+func (o *opened) verdict(slot uint32, generation int64) (uint32, bool) {
 	if o.row != nil {
-		if n, ok := o.row.Verdict(slot, generation, 0); ok {
+		if n, ok := o.row.Verdict(slot, generation); ok {
 			return n, true
 		}
 	}
-	return o.own.Verdict(slot, generation, c.ID)
+	if own := o.own.Load(); own != nil {
+		return own.Verdict(slot, generation)
+	}
+	return 0, false
 }
 
-// keepVerdict keeps what the guest said of a node: with a view over cycles, if
+// keepVerdict keeps what the guest said of a view: over cycles if it lasts and
 // there is room, and else for the cycle.
-func (o *opened) keepVerdict(c *world.Scene, slot uint32, generation int64, view uint64, n uint32) {
-	if view == 0 || o.row == nil || !o.row.PutVerdict(slot, generation, view, n) {
-		o.own.PutVerdict(slot, generation, c.ID, n)
+func (o *opened) keepVerdict(slot uint32, view uint64, n uint32, lasts bool) {
+	if lasts && o.row != nil && o.row.PutVerdict(slot, view, n) {
+		return
 	}
+	if o.own.Load() == nil {
+		o.own.CompareAndSwap(nil, answers.New(o.versions, o.slots))
+	}
+	o.own.Load().PutVerdict(slot, view, n)
 }
 
 // memoises says whether a version's answers may be kept over cycles.

@@ -162,6 +162,7 @@ func TestMemoFaults(t *testing.T) {
 func TestMemoBounded(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1000, wasm: purePools, memo: 1})
 	m := &x.versions[0].memo.kept
+	m.limit /= 4
 	for i := range 60 {
 		x.mustSchedule(hosttest.ClusterPod(fmt.Sprint("kind-", i), "p"), 1000, 1)
 		sum := 0
@@ -182,14 +183,14 @@ func TestMemoBounded(t *testing.T) {
 	if x.mustSchedule(hosttest.ClusterPod("kind-0", "p"), 1000, 1); x.fuel() == before {
 		t.Error("want the first kind forgotten")
 	}
-	// One page fits: the rest is kept for the cycle only, and nothing is asked twice.
+	// A few pages fit: the rest is kept for the cycle only, and nothing is asked twice.
 	m.memo.lock()
 	m.clear()
 	m.limit = 4600
 	m.memo.mu.Unlock()
 	x.mustSchedule(hosttest.ClusterPod("large", "p"), 1000, 1)
 	if m.bytes > m.limit || m.bytes < answers.PageBytes {
-		t.Errorf("want one page kept, got %d bytes", m.bytes)
+		t.Errorf("want some pages kept, got %d bytes", m.bytes)
 	}
 	if asked := x.filterTwice("large"); asked > 1000 {
 		t.Errorf("want each node asked for once, got %d", asked)

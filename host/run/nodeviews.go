@@ -12,6 +12,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/view"
@@ -29,11 +30,12 @@ type views struct {
 type records struct {
 	meters *meters
 	memory int64 // of an instance at most
+	rarely bool  // the policy is asked about a node: it has a memo
 
 	strings     *intern.Table
 	encoder     *view.Encoder
-	nodes       []nodeView // by slot
-	serial      uint64     // last version of a node's view given out
+	nodes       []nodeView        // by slot
+	versions    *answers.Versions // of nodes
 	buf         []byte
 	pod         []byte
 	podCycle    uint64 // cycle whose pod is in pod
@@ -48,12 +50,8 @@ func (x *views) lock() *records {
 
 // nodeView is the last record of a node.
 type nodeView struct {
-	name       string
-	object     weak.Pointer[v1.Node]
-	generation int64
-	version    uint64 // 0: none
-	record     []byte
-	misleads   bool // the record lacks what decisions rest on: the node has too much on it
+	object weak.Pointer[v1.Node]
+	record []byte // nil: none
 }
 
 // begin starts an epoch: an empty table of strings, no records. Versions of views
@@ -67,6 +65,15 @@ func (x *views) begin(reads []string) *intern.Table {
 	return r.strings
 }
 
+// rest is begin for a policy that nobody asks: no answer needs the versions of views.
+func (x *views) rest(reads []string) {
+	x.begin(reads)
+	r := x.lock()
+	defer x.mu.Unlock()
+	r.nodes = nil
+	r.versions.Forget()
+}
+
 // newStrings is a table of strings for instances of so much memory: each has a copy of
 // the texts, and 8 bytes for each string.
 func newStrings(memory int64) *intern.Table {
@@ -78,6 +85,7 @@ func (x *views) close() {
 	r := x.lock()
 	defer x.mu.Unlock()
 	r.nodes, r.strings, r.encoder, r.buf, r.pod = nil, nil, nil, nil, nil
+	r.versions.Forget()
 }
 
 // crowded says whether the table of strings is.
@@ -98,51 +106,43 @@ func (x *views) drop(slots []uint32) {
 	}
 }
 
-// node brings the record of a snapshot node up to date. In a pod-group simulation
-// the generation says nothing, so the node is encoded anew, and once more after
+// node brings the record of a snapshot node up to date, and returns it with its version. In a
+// pod-group simulation the generation says nothing, so the node is encoded anew, and once more after
 // it.
-func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) (*nodeView, error) {
+func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) ([]byte, uint64, error) {
 	if grow := int(slot) + 1 - len(r.nodes); grow > 0 {
 		r.nodes = slices.Grow(r.nodes, grow)[:slot+1]
 	}
-	nv := &r.nodes[slot]
-	name := ni.Node().Name
-	if nv.version != 0 && nv.generation == ni.GetGeneration() && nv.name == name && !simulated {
-		return nv, nil
+	nv, generation := &r.nodes[slot], ni.GetGeneration()
+	if simulated {
+		generation = -1
+	} else if version := r.versions.Of(slot, generation); version != 0 && nv.record != nil {
+		return nv.record, version, nil
 	}
-	object, last := weak.Make(ni.Node()), []byte(nil)
-	if nv.version != 0 && nv.object == object { // as mostly: pods came or went
-		last = nv.record
+	last := nv.record // as mostly: pods came or went
+	if nv.object.Value() != ni.Node() {
+		nv.object, last = weak.Make(ni.Node()), nil
 	}
 	record, err := r.encoder.NodeAgain(r.buf[:0], ni, last)
 	if err != nil {
-		*nv = nodeView{record: nv.record}
-		return nil, guest.Unfit(err)
+		*nv = nodeView{}
+		return nil, 0, guest.Unfit(err)
 	}
 	r.buf = record
-	if nv.version == 0 || !bytes.Equal(nv.record, record) {
-		r.serial++
-		nv.version = r.serial
+	changed := !bytes.Equal(nv.record, record)
+	if changed {
 		nv.record = append(nv.record[:0], record...)
 		r.meters.encoded.Inc()
-		nv.misleads = view.Misleads(record)
 	}
-	nv.name, nv.object, nv.generation = name, object, ni.GetGeneration()
-	if simulated {
-		nv.generation = -1
-	}
-	return nv, nil
+	return nv.record, r.versions.Show(slot, generation, changed), nil
 }
 
-// version is that of a snapshot node's view, which stands for the record's bytes.
-func (x *views) version(slot uint32, ni fwk.NodeInfo) (uint64, error) {
+// refresh brings the view of a snapshot node up to date. If the node has changed in nothing that
+// the policy reads, all answers about it hold again.
+func (x *views) refresh(slot uint32, ni fwk.NodeInfo) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	nv, err := r.node(slot, ni, false)
-	if err != nil {
-		return 0, err
-	}
-	return nv.version, nil
+	_, _, _ = r.node(slot, ni, false) // whoever asks the policy gets the error
 }
 
 // resident makes the view of a snapshot node current in an instance, and says whether it
@@ -150,20 +150,24 @@ func (x *views) version(slot uint32, ni fwk.NodeInfo) (uint64, error) {
 func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simulated, anyway bool) (_ guest.NodeRef, misleads bool, _ error) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	nv, err := r.node(slot, ni, simulated)
+	record, version, err := r.node(slot, ni, simulated)
 	if err != nil {
 		return guest.NodeRef{}, false, err
 	}
-	if nv.misleads && !anyway {
+	if misleads = view.Misleads(record); misleads && !anyway {
 		return guest.NodeRef{}, true, nil
 	}
-	if in.Resident(slot, nv.version) {
-		return in.Ref(slot), nv.misleads, nil
+	if in.Resident(slot, version) {
+		return in.Ref(slot), misleads, nil
 	}
-	r.copiedBytes += uint64(len(nv.record))
-	r.meters.bytes.Add(float64(len(nv.record)))
-	ref, err := in.SetNode(slot, nv.version, nv.record)
-	return ref, nv.misleads, err
+	r.copiedBytes += uint64(len(record))
+	r.meters.bytes.Add(float64(len(record)))
+	put := in.SetNode
+	if r.rarely && len(record) <= guest.PaidView { // to copy it again takes less than to look at it
+		put = in.PassNode
+	}
+	ref, err := put(slot, version, record)
+	return ref, misleads, err
 }
 
 // scratch writes a node info as it is, for one call of an instance, and says whether its

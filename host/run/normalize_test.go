@@ -106,7 +106,7 @@ func scored(t *testing.T, b *plugin, nodes []fwk.NodeInfo, scorers []Scorer) (fw
 	scorers = slices.DeleteFunc(slices.Clone(scorers), func(s Scorer) bool { return s.Raw == nil })
 	for i, ps := range set.policies {
 		for j, raw := range scorers[i].Raw {
-			if ps.put(j, raw); raw == notShown {
+			if ps.raw.Put(j, raw); raw == notShown {
 				ps.unseen(j, nodes[j])
 			}
 		}
@@ -224,5 +224,27 @@ func TestScoresOfEarlierCycles(t *testing.T) {
 	swapped, _ := scored(t, b, nodes, scorers([]int64{1, 1, 1}, []int64{1, 1, 1}))
 	if _, s := normalize(swapped, cached[0]); s.Code() != fwk.Error || !strings.Contains(s.Message(), "other policies") {
 		t.Errorf("want scores of another version refused, got %v", s)
+	}
+}
+
+// Scaling by a factor gives what a division gives, also just below and at each whole quotient.
+func TestNormalizeMaxExact(t *testing.T) {
+	const most = 1 << (fractionBits / 2)
+	for _, from := range []int64{1, 1 << 20, most - 1000} {
+		for highest := from; highest < from+2000; highest++ {
+			given := []int64{highest}
+			for q := range int64(abi.MaxScore) {
+				given = append(given, q*highest/abi.MaxScore, q*highest/abi.MaxScore+1)
+			}
+			raw := slices.Clone(given)
+			if err := normalizeMax(raw, nil, false); err != nil {
+				t.Fatal(err)
+			}
+			for i, s := range given {
+				if want := s * abi.MaxScore / highest; raw[i] != want {
+					t.Fatalf("%d of %d: want %d, got %d", s, highest, want, raw[i])
+				}
+			}
+		}
 	}
 }

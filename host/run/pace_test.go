@@ -168,9 +168,8 @@ func BenchmarkLookup(b *testing.B) {
 	})
 }
 
-// BenchmarkMemory is what a policy takes that has answered for all of 5,000 nodes
-// and for more kinds of pods than its memo has room for: the host's heap, and the
-// guest's memory.
+// BenchmarkMemory is what each of ten policies takes that has answered for all of 5,000 nodes
+// and 70 kinds of pods: the host's heap, and the guest's memory.
 func BenchmarkMemory(b *testing.B) {
 	for b.Loop() {
 		heap := func() float64 {
@@ -180,7 +179,7 @@ func BenchmarkMemory(b *testing.B) {
 			runtime.ReadMemStats(&m)
 			return float64(m.HeapAlloc)
 		}
-		const policies = 4
+		const policies = 10
 		one := newCluster(b, settings{nodes: 5000, wasm: purePools, memo: 8})
 		fill(b, one, 70)
 		before := heap()

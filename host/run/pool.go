@@ -197,7 +197,7 @@ func (cp *CyclePolicy) filterBeside(w *worker, c *world.Scene, slot uint32, ni f
 	if c.Order == nil { // else those behind it may not be wanted
 		for i := 1; len(w.pending) < w.chunk && i <= w.chunk*goAlong && i < x.Nodes(); i++ {
 			s, other := x.At(x.After(slot, i))
-			if _, ok := cp.known.verdict(c, s, other.GetGeneration()); !ok {
+			if _, ok := cp.known.verdict(s, other.GetGeneration()); !ok {
 				w.pending = append(w.pending, pendingNode{s, other})
 			}
 		}
@@ -207,7 +207,7 @@ func (cp *CyclePolicy) filterBeside(w *worker, c *world.Scene, slot uint32, ni f
 	}
 	var verdict guest.Verdict
 	for j, n := range w.pending {
-		said := cp.keepVerdict(c, n.slot, n.node.GetGeneration(), w.refs[j].Version(), &w.result, j)
+		said := cp.keepVerdict(n.slot, w.refs[j].Version(), &w.result, j)
 		if j == 0 {
 			verdict = said
 		}
@@ -221,7 +221,7 @@ func (ps *policyScores) scoreBeside(w *worker, set *scoreSet, pos int) bool {
 	w.pending = w.pending[:0]
 	var places [MaxChunk]int
 	for i := pos; i < len(set.nodes) && i <= pos+w.chunk*goAlong && len(w.pending) < w.chunk; i++ {
-		if set.slots[i] == noSlot || i > pos && ps.has(i) {
+		if set.slots[i] == noSlot || i > pos && ps.raw.Has(i) {
 			continue
 		}
 		places[len(w.pending)] = i
@@ -236,7 +236,7 @@ func (ps *policyScores) scoreBeside(w *worker, set *scoreSet, pos int) bool {
 		}
 	}
 	ps.cp.pool.give(w)
-	return ps.has(pos)
+	return ps.raw.Has(pos)
 }
 
 // askBeside makes one call on a worker. If the answer isn't a plain one, it is

@@ -167,7 +167,7 @@ func (v *Version) rest() {
 	s.inst = nil
 	v.Resting.Store(true)
 	s.gen++ // states died with it
-	v.views.begin(v.Desc.Reads)
+	v.views.rest(v.Desc.Reads)
 	v.memo.rest()
 	v.pool.rest()
 	s.Result, s.refBuf, s.argBuf, s.pending, s.places, s.gone = guest.Result{}, nil, nil, nil, nil, nil

@@ -24,13 +24,13 @@ import (
 // part of the weights.
 func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanation) *Mixed {
 	sum := make([]int64, len(scores))
-	known, rest := now.joinedOf(scores)
-	defer matrices.Put(known)
+	room := vectorOf(len(scores))
+	defer vectors.Put(room)
+	raw, whole := *room, now.whole(scores)
 	var weights int64
 	for k, ps := range now.policies {
 		weights += ps.cp.Policy.Weight
-		raw := (*known)[k*len(scores):][:len(scores)]
-		use, unseen, err := now.gather(k, scores, rest, raw)
+		use, unseen, err := now.gather(k, scores, whole, raw)
 		if err != nil {
 			return &Mixed{Status: fwk.AsStatus(err)}
 		}
@@ -56,40 +56,40 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 	return by.mixed(sum, weights, why)
 }
 
-// matrices have room for the raw scores of all policies.
-var matrices = sync.Pool{New: func() any { return new([]int64) }}
+// vectors have room for a number per node.
+var vectors = sync.Pool{New: func() any { return new([]int64) }}
 
-// joinedOf has the raw scores that the joint had, policy after policy, and the places of the other nodes.
-func (now *scoreSet) joinedOf(scores fwk.NodeScoreList) (matrix *[]int64, rest []int32) {
-	matrix = matrices.Get().(*[]int64)
-	n := len(scores) * len(now.policies)
-	raw := slices.Grow((*matrix)[:0], n)[:n]
-	rest = make([]int32, 0, max(len(scores)-len(now.known), 0))
-	for i := range scores {
-		pos := placeIn(scores[i].Score)
-		if scores[i].Score>>tokenBits != now.id || pos >= len(now.known) || now.known[pos] == nil {
-			rest = append(rest, int32(i))
-			continue
-		}
-		for k, score := range now.known[pos].scores {
-			raw[k*len(scores)+i] = score
-		}
-	}
-	*matrix = raw
-	return matrix, rest
+func vectorOf(n int) *[]int64 {
+	v := vectors.Get().(*[]int64)
+	*v = slices.Grow((*v)[:0], n)[:n]
+	return v
 }
 
-// gather collects one policy's raw scores at some places. use is false if the policy dropped
+// whole says whether tokens are those of this set, in its order. In a batch most are of earlier sets.
+func (now *scoreSet) whole(tokens fwk.NodeScoreList) bool {
+	for i := range tokens {
+		if tokens[i].Score != now.id<<tokenBits|int64(i) {
+			return false
+		}
+	}
+	return len(tokens) == len(now.nodes)
+}
+
+// gather collects one policy's raw scores. use is false if the policy dropped
 // out for any of the nodes: then it has no say about the others either. Nodes that it
 // couldn't be shown get the score of another, which changes no scale, and in the end the
 // least.
-func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, places []int32, raw []int64) (use bool, unseen []int, _ error) {
+func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, whole bool, raw []int64) (use bool, unseen []int, _ error) {
 	if now.policies[k].failed.Load() {
 		return false, nil, nil
 	}
-	for _, i := range places {
-		set, pos, ok := now, placeIn(scores[i].Score), true
-		if scores[i].Score>>tokenBits != now.id || pos >= len(now.nodes) {
+	if whole && now.policies[k].raw.Small(raw) {
+		return true, nil, nil
+	}
+	set := now
+	for i := range scores {
+		pos, ok := placeIn(scores[i].Score), true
+		if scores[i].Score>>tokenBits != set.id || pos >= len(set.nodes) {
 			set, pos, ok = now.store.get(scores[i].Score)
 		}
 		if !ok {
@@ -98,14 +98,12 @@ func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, places []int32, raw
 		if k >= len(set.policies) || len(set.policies) != len(now.policies) || set.policies[k].cp.Version != now.policies[k].cp.Version {
 			return false, nil, fmt.Errorf("node %q: the raw scores are of other policies", scores[i].Name)
 		}
-		value, have := set.policies[k].value(pos)
-		switch have {
-		case scoreLacks:
+		if !set.policies[k].said(pos) {
 			return false, nil, nil
-		case scoreUnseen:
-			unseen = append(unseen, int(i))
 		}
-		raw[i] = value
+		if raw[i], ok = set.policies[k].raw.At(pos); !ok {
+			unseen = append(unseen, i)
+		}
 	}
 	seen := 0
 	for seen < len(unseen) && unseen[seen] == seen {
@@ -119,70 +117,79 @@ func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, places []int32, raw
 	return true, unseen, nil
 }
 
-// value is a node's raw score, and what there is of it, if the policy has a say.
-func (ps *policyScores) value(pos int) (score int64, have uint32) {
-	if ps.failed.Load() {
-		return 0, scoreLacks
-	}
-	return ps.look(pos)
-}
+// said says whether the policy has a say about a node.
+func (ps *policyScores) said(pos int) bool { return !ps.failed.Load() && ps.raw.Has(pos) }
 
 // normalize maps raw to 0..100 in place.
 func (ps *policyScores) normalize(c *world.Scene, raw []int64, scores fwk.NodeScoreList) *guest.Fault {
-	cp := ps.cp
-	t := Part{Cp: cp, scene: c, state: &ps.state}.talk(abi.NormalizeScore)
-	defer t.end()
-	var err error
-	switch how := cp.Desc.Normalize; how {
+	x, how := Part{Cp: ps.cp, scene: c, state: &ps.state}, cmp.Or(ps.cp.Desc.Normalize, abi.NormalizeNone)
+	switch how {
 	case abi.NormalizeMax, abi.NormalizeReversed:
-		err = normalizeMax(raw, scores, how == abi.NormalizeReversed)
+		if err := normalizeMax(raw, scores, how == abi.NormalizeReversed); err != nil {
+			return x.Blame(abi.NormalizeScore, guest.Wrong("%w", err))
+		}
+		return nil
 	case abi.NormalizeCustom:
-		if f := t.enter(); f != nil {
+		if f := x.normalize(raw); f != nil {
 			return f
 		}
-		err = t.normalizeCustom(raw)
 	}
-	for i := 0; err == nil && i < len(raw); i++ {
-		if raw[i] < abi.MinScore || raw[i] > abi.MaxScore {
-			err = fmt.Errorf("node %q: %w (normalize: %s)", scores[i].Name, guest.ScoreInRange(raw[i]), cmp.Or(cp.Desc.Normalize, abi.NormalizeNone))
+	for i, score := range raw {
+		if score < abi.MinScore || score > abi.MaxScore {
+			return x.Blame(abi.NormalizeScore, guest.Wrong("node %q: %w (normalize: %s)", scores[i].Name, guest.ScoreInRange(score), how))
 		}
 	}
-	if err == nil {
-		return nil
+	return nil
+}
+
+// normalize has the policy do it.
+func (x Part) normalize(raw []int64) *guest.Fault {
+	t := x.talk(abi.NormalizeScore)
+	defer t.end()
+	if f := t.enter(); f != nil {
+		return f
 	}
-	if _, ok := guest.AsFault(err); !ok {
-		err = guest.Wrong("%w", err)
+	if err := t.normalizeCustom(raw); err != nil {
+		return t.fail(err)
 	}
-	return t.fail(err)
+	return nil
 }
 
 // normalizeMax scales so that the highest becomes 100, as the in-tree plugins
 // do; reversed takes that from 100. All zero stays 0, reversed 100.
 func normalizeMax(raw []int64, scores fwk.NodeScoreList, reversed bool) error {
-	var highest int64
-	for i, s := range raw {
-		if s < 0 {
-			return fmt.Errorf("node %q: raw score: want at least 0 to scale by the highest, got %d", scores[i].Name, s)
-		}
-		highest = max(highest, s)
+	var highest uint64
+	for _, s := range raw {
+		highest = max(highest, uint64(s))
 	}
-	for i, s := range raw {
-		switch {
-		case highest == abi.MaxScore || highest == 0:
-		case highest <= math.MaxUint32/abi.MaxScore: // the division takes a third of the time
-			s = int64(uint32(s) * abi.MaxScore / uint32(highest))
-		default:
+	switch {
+	case highest > math.MaxInt64:
+		i := slices.IndexFunc(raw, func(s int64) bool { return s < 0 })
+		return fmt.Errorf("node %q: raw score: want at least 0 to scale by the highest, got %d", scores[i].Name, raw[i])
+	case highest == abi.MaxScore || highest == 0:
+	case highest < 1<<(fractionBits/2):
+		factor := abi.MaxScore<<fractionBits/highest + 1
+		for i, s := range raw {
+			raw[i] = int64(uint64(s) * factor >> fractionBits)
+		}
+	default:
+		for i, s := range raw {
 			hi, lo := bits.Mul64(uint64(s), abi.MaxScore)
-			q, _ := bits.Div64(hi, lo, uint64(highest))
-			s = int64(q)
+			q, _ := bits.Div64(hi, lo, highest)
+			raw[i] = int64(q)
 		}
-		if reversed {
-			s = abi.MaxScore - s
+	}
+	if reversed {
+		for i, s := range raw {
+			raw[i] = abi.MaxScore - s
 		}
-		raw[i] = s
 	}
 	return nil
 }
+
+// fractionBits is how exact a factor is that stands for a division, which takes four times as long. Its
+// error adds less than 1/highest to a quotient, so the whole part is the same.
+const fractionBits = 56
 
 // unnamed stands for nodes of which a call has only the number.
 var unnamed [MaxChunk]guest.NodeRef

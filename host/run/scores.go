@@ -32,8 +32,6 @@ type scoreSet struct {
 	slots    []uint32 // of nodes; noSlot for one that isn't the snapshot's
 	lacks    []bool   // nodes for which a policy had no score in its memo
 	joint    *joint
-	known    []*said // by node, if the joint has all scores of it; nil: there is no joint
-	rest     []int32 // by node, its place among the others
 	made     time.Time
 	policies []*policyScores
 	scored   answers.Tally // calls of Score
@@ -46,115 +44,65 @@ const noSlot = ^uint32(0)
 // there. version.mu guards what follows failed.
 type policyScores struct {
 	cp     *CyclePolicy
-	set    *scoreSet
-	nth    int         // in set.policies
-	known  opened      // of the cycle's pod, as PreFilter left it
-	raw    []int64     // atomic, as is have; of nodes of which the joint hasn't all
-	have   []uint32    // one of scoreLacks, scoreHave, scoreUnseen
+	row    *row // of the cycle's pod, as PreFilter left it
+	raw    answers.Scores
 	failed atomic.Bool // with Ignore: the policy has no say about any node
 
 	state uint32
 	chunk int
 }
 
-// What there is of a node's score.
-const (
-	scoreLacks = iota
-	scoreHave
-	scoreUnseen // the node's view misleads: it gets the least, whatever the others have
-)
-
 // add has the set keep the scores of one more policy, with what it keeps for the cycle.
 func (set *scoreSet) add(cp *CyclePolicy, state uint32) {
-	set.policies = append(set.policies, &policyScores{cp: cp, set: set, nth: len(set.policies), state: state, chunk: 1})
+	set.policies = append(set.policies, &policyScores{cp: cp, state: state, chunk: 1})
 }
 
 // recall takes the scores that the memos have: those of the cycle's pod, if it is as
 // PreFilter saw it.
 func (set *scoreSet) recall(known bool) {
-	rest := set.recallJoint()
+	room := vectorOf(len(set.nodes))
+	defer vectors.Put(room)
+	generations := *room
+	for i, slot := range set.slots {
+		if generations[i] = set.nodes[i].GetGeneration(); set.joint.scored(slot, generations[i]) {
+			generations[i] = answers.Current
+		}
+	}
 	for _, ps := range set.policies {
-		if known {
-			ps.known = ps.cp.known
+		var table *answers.Table
+		if known && ps.cp.known.row != nil {
+			ps.row, table = ps.cp.known.row, &ps.cp.known.row.Table
 		}
-		ps.recall(rest)
+		ps.raw.Recall(table, set.slots, generations, set.lacks)
 	}
-	if set.joint == nil {
-		return
-	}
-	for _, i := range rest {
-		if !set.lacks[i] {
-			set.join(int(i))
+	for i, slot := range set.slots {
+		if set.joint != nil && generations[i] != answers.Current && !set.lacks[i] {
+			set.join(i)
 		}
-	}
-}
-
-// at is where a node's score is in raw, and have, unless the joint had it.
-func (ps *policyScores) at(pos int) int {
-	if ps.set.rest == nil {
-		return pos
-	}
-	return int(ps.set.rest[pos])
-}
-
-// look finds a node's raw score, and what there is of it.
-func (ps *policyScores) look(pos int) (score int64, have uint32) {
-	if s := ps.set.joined(pos); s != nil {
-		return s.scores[ps.nth], scoreHave
-	}
-	at := ps.at(pos)
-	return atomic.LoadInt64(&ps.raw[at]), atomic.LoadUint32(&ps.have[at])
-}
-
-func (ps *policyScores) has(pos int) bool {
-	_, have := ps.look(pos)
-	return have != scoreLacks
-}
-
-func (ps *policyScores) put(pos int, score int64) {
-	at := ps.at(pos)
-	atomic.StoreInt64(&ps.raw[at], score)
-	atomic.StoreUint32(&ps.have[at], scoreHave)
-}
-
-// unseen notes that a node can't be shown.
-func (ps *policyScores) unseen(pos int, ni fwk.NodeInfo) {
-	ps.cp.Version.hidden(nil, "node "+ni.Node().Name)
-	atomic.StoreUint32(&ps.have[ps.at(pos)], scoreUnseen)
-}
-
-// recall takes the scores that the memo has of the nodes at some places; nil is all.
-func (ps *policyScores) recall(places []int32) {
-	set, row, n := ps.set, ps.known.row, len(places)
-	if places == nil {
-		n = len(set.nodes)
-	}
-	ps.raw, ps.have = make([]int64, n), make([]uint32, n)
-	for i := range n {
-		pos := i
-		if places != nil {
-			pos = int(places[i])
+		if !sampled(set.scene, slot) {
+			continue
 		}
-		if slot := set.slots[pos]; row != nil && slot != noSlot {
-			if score, ok := row.Score(slot, set.nodes[pos].GetGeneration(), 0); ok {
-				ps.raw[i], ps.have[i] = score, scoreHave // nobody else knows of it yet
-				if sampled(set.scene, slot) {
-					ps.cp.sample(set.scene, slot, set.nodes[pos])
-				}
-				continue
+		for _, ps := range set.policies {
+			if ps.raw.Has(i) {
+				ps.cp.sample(set.scene, slot, set.nodes[i])
 			}
 		}
-		set.lacks[pos] = true
 	}
+}
+
+// unseen notes that a node can't be shown: it gets the least, whatever the others have.
+func (ps *policyScores) unseen(pos int, ni fwk.NodeInfo) {
+	ps.cp.Version.hidden(nil, "node "+ni.Node().Name)
+	ps.raw.PutUnseen(pos)
 }
 
 // score makes sure that the policy's raw score of a node is there.
 func (ps *policyScores) score(set *scoreSet, pos int) *fwk.Status {
 	cp, c := ps.cp, set.scene
-	if ps.has(pos) || ps.failed.Load() || ps.unchanged(set, pos) {
+	if ps.raw.Has(pos) || ps.failed.Load() || ps.unchanged(set, pos) {
 		return nil
 	}
-	s, w, f := cp.either(c, ps.known.row == nil || set.slots[pos] == noSlot)
+	s, w, f := cp.either(c, ps.row == nil || set.slots[pos] == noSlot)
 	if f != nil {
 		return ps.drop(cp.OnFault(abi.Score, f))
 	}
@@ -167,7 +115,7 @@ func (ps *policyScores) score(set *scoreSet, pos int) *fwk.Status {
 	}
 	t := Part{Cp: cp, scene: c, state: &ps.state}.with(s, abi.Score)
 	defer t.end()
-	if ps.has(pos) || ps.failed.Load() { // somebody was quicker
+	if ps.raw.Has(pos) || ps.failed.Load() { // somebody was quicker
 		return nil
 	}
 	cp.asked[inScore].Add(1)
@@ -187,7 +135,7 @@ func (ps *policyScores) score(set *scoreSet, pos int) *fwk.Status {
 		}
 		return ps.drop(cp.OnFault(abi.Score, t.fail(err)))
 	}
-	if !ps.has(pos) { // the guest answered Error for this node
+	if !ps.raw.Has(pos) { // the guest answered Error for this node
 		if cp.ForgivesError(abi.Score, t.scoreError) {
 			return ps.drop(nil)
 		}
@@ -199,18 +147,13 @@ func (ps *policyScores) score(set *scoreSet, pos int) *fwk.Status {
 // unchanged takes the score of a node that has changed, but in nothing that the
 // policy reads.
 func (ps *policyScores) unchanged(set *scoreSet, pos int) bool {
-	row, slot := ps.known.row, set.slots[pos]
-	if row == nil || slot == noSlot || !row.Has(slot) {
+	row, slot, ni := ps.row, set.slots[pos], set.nodes[pos]
+	if row == nil || !ps.cp.refreshed(slot, ni) {
 		return false
 	}
-	ni := set.nodes[pos]
-	view, err := ps.cp.views.version(slot, ni)
-	if err != nil || !row.Renew(slot, ni.GetGeneration(), view) {
-		return false
-	}
-	score, ok := row.Score(slot, ni.GetGeneration(), 0)
+	score, ok := row.Score(slot, ni.GetGeneration())
 	if ok {
-		ps.put(pos, score)
+		ps.raw.Put(pos, score)
 	}
 	return ok
 }
@@ -231,7 +174,7 @@ func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) error {
 	if c.Group == 0 {
 		last := min(len(set.nodes), pos+1+ps.chunk*goAlong)
 		for i := pos + 1; i < last && len(t.places) < ps.chunk; i++ {
-			if !ps.has(i) {
+			if !ps.raw.Has(i) {
 				t.places = append(t.places, i)
 			}
 		}
@@ -285,9 +228,9 @@ func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) error {
 // keep takes a score that the guest gave, and keeps it over cycles.
 func (ps *policyScores) keep(set *scoreSet, pos int, view uint64, r *guest.Result, j int) {
 	score := r.Scores[j]
-	ps.put(pos, score)
-	if row := ps.known.row; row != nil && view != 0 && len(r.Intents) == 0 {
-		row.PutScore(set.slots[pos], set.nodes[pos].GetGeneration(), view, score)
+	ps.raw.Put(pos, score)
+	if row := ps.row; row != nil && view != 0 && len(r.Intents) == 0 {
+		row.PutScore(set.slots[pos], view, score)
 	}
 }
 
@@ -395,8 +338,8 @@ func (s *scoreStore) Raw(token int64) map[string]int64 {
 	}
 	scores := map[string]int64{}
 	for _, ps := range set.policies {
-		if v, have := ps.value(pos); have != scoreLacks {
-			scores[ps.cp.Name] = v
+		if ps.said(pos) {
+			scores[ps.cp.Name], _ = ps.raw.At(pos)
 		}
 	}
 	return scores
@@ -405,6 +348,6 @@ func (s *scoreStore) Raw(token int64) map[string]int64 {
 // SetRaw has a policy of the cycle have given these raw scores after PreScore. It is for tests.
 func (cs *CycleState) SetRaw(policy int, scores []int64) {
 	for pos, score := range scores {
-		cs.scores.policies[policy].put(pos, score)
+		cs.scores.policies[policy].raw.Put(pos, score)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/module"
@@ -135,9 +136,10 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.Aside.v, v.Aside.Session.v, v.Aside.Session.Restarts = v, v, newRestarts()
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
 	v.meters = newMeters(v.Name)
-	v.views.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory)}
+	versions := new(answers.Versions)
+	v.views.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), rarely: x.Memo > 0, versions: versions}
 	v.Session = session{Version: v, shown: &v.views, kept: new(int), restarts: newRestarts(), epochs: newEpochs()}
-	v.memo.init(v.Name, x.Memo)
+	v.memo.init(v.Name, x.Memo, versions)
 	v.Refs.Store(1)
 	return v
 }

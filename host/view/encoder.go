@@ -35,8 +35,9 @@ var ErrStringsFull = errors.New("string table is full")
 // declared. It keeps scratch buffers, so it must not be used concurrently;
 // several Encoders may share a Strings.
 type Encoder struct {
-	strings *intern.Table
-	reads   *abi.Declared
+	strings  *intern.Table
+	reads    *abi.Declared
+	usualIDs [usualResources]uint32 // 0 until they are needed
 
 	w     writer
 	owner string // namespace whose share of the strings is used; "" for the cluster's own

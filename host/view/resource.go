@@ -26,8 +26,13 @@ type amount struct {
 type row struct {
 	name   string
 	id     uint32
+	keep   bool
 	values [4]int64
 }
+
+func (r *row) take(a *amount) { r.name, r.values[a.column], r.keep = a.name, a.value, r.keep || a.keep }
+
+func (r *row) shown() bool { return r.keep || r.values != [4]int64{} }
 
 func (e *Encoder) add(column int, name v1.ResourceName, value int64, keep bool) {
 	e.amounts = append(e.amounts, amount{string(name), column, value, keep})
@@ -71,22 +76,77 @@ func countable(name v1.ResourceName, counted fwk.Resource) bool {
 // Rows of zeros are left out, for the scheduler keeps some from pods that are
 // gone. The rows are in scratch memory, good until the next call.
 func (e *Encoder) merge() []row {
-	slices.SortFunc(e.amounts, func(a, b amount) int { return cmp.Compare(a.name, b.name) })
+	var sums [usualResources]row
+	others := e.amounts[:0]
+	for i := range e.amounts {
+		a := &e.amounts[i]
+		if at := usual(a.name); at >= 0 {
+			sums[at].take(a)
+		} else {
+			others = append(others, *a)
+		}
+	}
 	rows := e.rows[:0]
-	for i := 0; i < len(e.amounts); {
-		r, keep := row{name: e.amounts[i].name}, false
-		for ; i < len(e.amounts) && e.amounts[i].name == r.name; i++ {
-			r.values[e.amounts[i].column] = e.amounts[i].value
-			keep = keep || e.amounts[i].keep
+	for i := range sums {
+		if sums[i].shown() {
+			rows = append(rows, sums[i])
 		}
-		if keep || r.values != [4]int64{} {
-			r.id = e.id(r.name)
-			rows = append(rows, r)
-		}
+	}
+	if len(others) > 0 {
+		rows = withOthers(rows, others)
+	}
+	for i := range rows { // new names are interned in their order
+		rows[i].id = e.resourceID(rows[i].name)
 	}
 	e.amounts, e.rows = e.amounts[:0], rows
 	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.id, b.id) })
 	return rows
+}
+
+// withOthers adds the rows of resources that aren't the usual ones, and sorts all by name.
+func withOthers(rows []row, others []amount) []row {
+	slices.SortFunc(others, func(a, b amount) int { return cmp.Compare(a.name, b.name) })
+	for i := 0; i < len(others); {
+		var r row
+		for name := others[i].name; i < len(others) && others[i].name == name; i++ {
+			r.take(&others[i])
+		}
+		if r.shown() {
+			rows = append(rows, r)
+		}
+	}
+	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.name, b.name) })
+	return rows
+}
+
+// usualResources is how many resources all nodes have. To sort their names and look them up took half
+// of the time for a node that got a pod.
+const usualResources = 4
+
+// usual is the place of a resource among them, by name; -1 for any other.
+func usual(name string) int {
+	switch v1.ResourceName(name) {
+	case v1.ResourceCPU:
+		return 0
+	case v1.ResourceEphemeralStorage:
+		return 1
+	case v1.ResourceMemory:
+		return 2
+	case v1.ResourcePods:
+		return 3
+	}
+	return -1
+}
+
+func (e *Encoder) resourceID(name string) uint32 {
+	i := usual(name)
+	if i < 0 {
+		return e.id(name)
+	}
+	if e.usualIDs[i] == 0 {
+		e.usualIDs[i] = e.id(name)
+	}
+	return e.usualIDs[i]
 }
 
 // quantityList writes the amounts' first column as a list of quantities at.
