@@ -77,6 +77,16 @@ func (f frame) score(i uint32, score int64, s *Status) {
 	setU32(p, abi.ScoreCode, uint32(s.Code()))
 }
 
+// normalized answers for all nodes. A call of score for each would take longer than most
+// policies take to normalise.
+func (f frame) normalized(scores []int64) {
+	for i, score := range scores {
+		p := unsafe.Add(f.result, abi.ResultSize+i*abi.ScoreSize)
+		setI64(p, abi.ScoreValue, score)
+		setU32(p, abi.ScoreCode, uint32(abi.Success))
+	}
+}
+
 // state says which cycle state the host shall hand out from now on.
 func (f frame) state(handle uint32) { setU32(f.result, abi.ResultState, handle) }
 

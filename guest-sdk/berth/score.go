@@ -47,10 +47,8 @@ func (g *guest) normalizeScore(f frame, phase abi.Phase) bool {
 		if int(n) > len(g.scores)-g.applied {
 			panic("berth: normalize_score: more nodes in apply than scores in chunks")
 		}
-		for i := range n {
-			f.score(i, g.scores[g.applied], nil)
-			g.applied++
-		}
+		f.normalized(g.scores[g.applied:][:n])
+		g.applied += int(n)
 	default:
 		return false
 	}

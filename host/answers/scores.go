@@ -27,7 +27,7 @@ func shorten(score int64) uint32 {
 type Scores struct {
 	short []uint32
 	once  sync.Once
-	large []atomic.Int64
+	large []int64
 }
 
 // Current in place of a node's generation says that it is the one for which Table.Score has found a score.
@@ -47,29 +47,32 @@ func (s *Scores) Recall(a *Table, slots []uint32, generations []int64, missing [
 			short[i] = p.cells[slot%pageCells].Load() >> verdictBits
 		}
 	}
-	for i := range short { // apart: with calls in it, the first loop takes twice as long
-		if short[i] < isSmall && !s.recall(i, a, slots[i], generations[i]) {
+	for i, slot := range slots { // apart: with calls in it, the first loop takes twice as long
+		if short[i] >= isSmall {
+			continue
+		}
+		if generations[i] != Current && a.current(slot, generations[i]) != nil {
+			short[i] = a.page(slot).cells[slot%pageCells].Load() >> verdictBits
+		}
+		switch short[i] {
+		case isLarge:
+			s.larges()[i] = a.page(slot).large.Load()[slot%pageCells].Load()
+		case isMissing:
 			missing[i] = true
 		}
 	}
 }
 
-func (s *Scores) recall(i int, a *Table, slot uint32, generation int64) bool {
-	if p := a.current(slot, generation); p != nil {
-		s.short[i] = p.cells[slot%pageCells].Load() >> verdictBits
-	}
-	if s.short[i] == isLarge {
-		s.Put(i, a.page(slot).large.Load()[slot%pageCells].Load())
-	}
-	return s.short[i] != isMissing
+func (s *Scores) larges() []int64 {
+	s.once.Do(func() { s.large = make([]int64, len(s.short)) })
+	return s.large
 }
 
 // Put sets the score of the i-th node.
 func (s *Scores) Put(i int, score int64) {
 	short := shorten(score)
 	if short == isLarge {
-		s.once.Do(func() { s.large = make([]atomic.Int64, len(s.short)) })
-		s.large[i].Store(score)
+		atomic.StoreInt64(&s.larges()[i], score)
 	}
 	atomic.StoreUint32(&s.short[i], short)
 }
@@ -84,18 +87,23 @@ func (s *Scores) Has(i int) bool { return atomic.LoadUint32(&s.short[i]) != isMi
 func (s *Scores) At(i int) (int64, bool) {
 	short := atomic.LoadUint32(&s.short[i])
 	if short == isLarge {
-		return s.large[i].Load(), true
+		return atomic.LoadInt64(&s.large[i]), true
 	}
 	return int64(max(short, isSmall) - isSmall), short >= isSmall
 }
 
-// Small copies the scores of all nodes, and says whether each has a small one. Nobody may put any meanwhile.
-func (s *Scores) Small(to []int64) bool {
-	var signs int64
+// All copies the scores of all nodes, and says whether each has one. Nobody may put any meanwhile.
+func (s *Scores) All(to []int64) bool {
 	to = to[:len(s.short)]
 	for i, short := range s.short {
-		score := int64(short) - isSmall
-		to[i], signs = score, signs|score
+		switch {
+		case short >= isSmall:
+			to[i] = int64(short - isSmall)
+		case short == isLarge:
+			to[i] = s.large[i]
+		default:
+			return false
+		}
 	}
-	return signs >= 0
+	return true
 }

@@ -5,6 +5,7 @@ package guest
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -50,7 +51,6 @@ type Result struct {
 	Reply    abi.Value // Payload, checked; null where there is none, and at describe
 	Intents  []Intent  // of Reply
 	items    abi.Item  // what the point has
-	buf      []byte    // copy of the result area
 	_        [0]func() // not comparable
 }
 
@@ -90,7 +90,7 @@ func (in *Instance) Call(c *Call, out *Result) error {
 	if err := in.writeFrame(c, size); err != nil {
 		return err
 	}
-	if err := in.clearResult(c.Point, out, itemSize, len(c.Nodes)); err != nil {
+	if err := in.clearResult(c.Point, itemSize, len(c.Nodes)); err != nil {
 		return err
 	}
 	budget := c.budget
@@ -165,8 +165,16 @@ func (in *Instance) writeRefs(c *Call) error {
 	if len(c.Nodes) == 0 {
 		return nil
 	}
-	b := in.nodeBuf[:0]
-	le := binary.LittleEndian
+	size := uint32(len(c.Nodes)) * abi.NodeRefSize
+	if err := in.heap.grow(&in.refs, size); err != nil {
+		return in.memoryFault(c.Point, err)
+	}
+	b, err := in.own(c.Point, in.refs.ptr, size)
+	if err != nil || c.Point == abi.NormalizeScore { // which has only their number
+		clear(b)
+		return err
+	}
+	b, le := b[:0], binary.LittleEndian
 	for _, n := range c.Nodes {
 		b = le.AppendUint32(b, n.ptr)
 		b = le.AppendUint32(b, n.len)
@@ -174,8 +182,7 @@ func (in *Instance) writeRefs(c *Call) error {
 		b = le.AppendUint32(b, n.flags)
 		b = le.AppendUint64(b, n.version)
 	}
-	in.nodeBuf = b
-	return in.place(c.Point, &in.refs, b)
+	return nil
 }
 
 func (in *Instance) writeFrame(c *Call, resultLen uint32) error {
@@ -215,12 +222,11 @@ func (in *Instance) writeFrame(c *Call, resultLen uint32) error {
 }
 
 // clearResult fills the result area so that what the guest leaves out is seen.
-func (in *Instance) clearResult(p abi.Point, out *Result, itemSize uint32, nodes int) error {
-	n := abi.ResultSize + int(itemSize)*nodes
-	if cap(out.buf) < n {
-		out.buf = make([]byte, n, n*2)
+func (in *Instance) clearResult(p abi.Point, itemSize uint32, nodes int) error {
+	b, err := in.own(p, in.result.ptr, abi.ResultSize+itemSize*uint32(nodes))
+	if err != nil {
+		return err
 	}
-	b := out.buf[:n]
 	clear(b)
 	unset := func(at int) { binary.LittleEndian.PutUint32(b[at:], uint32(abi.Unset)) }
 	unset(abi.ResultCode)
@@ -228,29 +234,23 @@ func (in *Instance) clearResult(p abi.Point, out *Result, itemSize uint32, nodes
 	if itemSize == abi.ScoreSize {
 		code = abi.ScoreCode
 	}
-	for i := range nodes {
-		if itemSize > 0 {
-			unset(abi.ResultSize + i*int(itemSize) + code)
-		}
+	for at := abi.ResultSize; at < len(b); at += int(itemSize) {
+		unset(at + code)
 	}
-	return in.write(p, in.result.ptr, b)
+	return nil
 }
 
-// readResult copies the result area out and checks every field.
+// readResult copies the result out and checks every field. The guest doesn't run meanwhile.
 func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSize uint32) error {
-	n := uint32(abi.ResultSize) + itemSize*uint32(len(c.Nodes))
-	view, ok := in.mem.Read(in.result.ptr, n)
-	if !ok {
-		return in.bad(c, "result", fmt.Errorf("outside memory"))
+	b, err := in.own(c.Point, in.result.ptr, abi.ResultSize+itemSize*uint32(len(c.Nodes)))
+	if err != nil {
+		return err
 	}
-	b := out.buf[:n]
-	copy(b, view)
 	u32 := func(at int) uint32 { return binary.LittleEndian.Uint32(b[at:]) }
 
 	out.State, out.ListSet, out.Payload = u32(abi.ResultState), u32(abi.ResultListSet) == 1, nil
 	out.Next, out.Reply, out.Intents = false, abi.Value{}, nil
 	out.List, out.Verdicts, out.Scores = out.List[:0], out.Verdicts[:0], out.Scores[:0]
-	var err error
 	if out.Verdict, err = in.verdict(info, u32(abi.ResultCode), u32(abi.ResultReasonsLen), u32(abi.ResultReasonsPtr)); err != nil {
 		return in.bad(c, "result", err)
 	}
@@ -281,22 +281,28 @@ func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSi
 	if got := u32(abi.ResultItemsLen); got != uint32(len(c.Nodes)) {
 		return in.bad(c, "items_len", fmt.Errorf("want %d, got %d", len(c.Nodes), got))
 	}
-	for i := range c.Nodes {
-		at := abi.ResultSize + i*int(itemSize)
-		if itemSize == abi.ScoreSize {
-			v, err := in.verdict(info, u32(at+abi.ScoreCode), u32(at+abi.ScoreReasonsLen), u32(at+abi.ScoreReasonsPtr))
-			if err != nil {
+	return in.readItems(c, out, b[abi.ResultSize:], int(itemSize))
+}
+
+// readItems copies out the answer about each node.
+func (in *Instance) readItems(c *Call, out *Result, b []byte, size int) (err error) {
+	n, le := len(c.Nodes), binary.LittleEndian
+	code, reasons, ptr := abi.VerdictCode, abi.VerdictReasonsLen, abi.VerdictReasonsPtr
+	if size == abi.ScoreSize {
+		code, reasons, ptr = abi.ScoreCode, abi.ScoreReasonsLen, abi.ScoreReasonsPtr
+		out.Scores = slices.Grow(out.Scores, n)[:n]
+		for i := range out.Scores {
+			out.Scores[i] = int64(le.Uint64(b[i*size+abi.ScoreValue:]))
+		}
+	}
+	out.Verdicts = append(out.Verdicts, make([]Verdict, n)...)
+	for i := range n {
+		item := b[i*size:]
+		if said := le.Uint32(item[code:]); abi.Code(said) != abi.Success {
+			if out.Verdicts[i], err = in.verdict(&abi.Points[c.Point], said, le.Uint32(item[reasons:]), le.Uint32(item[ptr:])); err != nil {
 				return in.bad(c, fmt.Sprintf("item %d", i), err)
 			}
-			out.Verdicts = append(out.Verdicts, v)
-			out.Scores = append(out.Scores, int64(binary.LittleEndian.Uint64(b[at+abi.ScoreValue:])))
-			continue
 		}
-		v, err := in.verdict(info, u32(at+abi.VerdictCode), u32(at+abi.VerdictReasonsLen), u32(at+abi.VerdictReasonsPtr))
-		if err != nil {
-			return in.bad(c, fmt.Sprintf("item %d", i), err)
-		}
-		out.Verdicts = append(out.Verdicts, v)
 	}
 	return nil
 }

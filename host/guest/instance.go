@@ -91,7 +91,6 @@ type Instance struct {
 	slots   []slot
 	passing passing
 	given   uint64 // bytes of the views that were got ready for the next call
-	nodeBuf []byte
 	// Of Call: what goes through an interface would be allocated each time.
 	frameBuf [abi.FrameSize]byte
 	stack    [1]uint64
@@ -378,6 +377,15 @@ func (in *Instance) write(p abi.Point, ptr uint32, b []byte) error {
 		return in.kill(p, Memory, fmt.Errorf("write %d bytes at %d: outside memory", len(b), ptr))
 	}
 	return nil
+}
+
+// own is guest memory at a place that the host owns, good until the guest runs.
+func (in *Instance) own(p abi.Point, ptr, n uint32) ([]byte, error) {
+	b, ok := in.mem.Read(ptr, n)
+	if !ok {
+		return nil, in.kill(p, Memory, fmt.Errorf("%d bytes at %d: outside memory", n, ptr))
+	}
+	return b, nil
 }
 
 // place makes r hold b and copies it there.

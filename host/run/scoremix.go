@@ -83,7 +83,7 @@ func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, whole bool, raw []i
 	if now.policies[k].failed.Load() {
 		return false, nil, nil
 	}
-	if whole && now.policies[k].raw.Small(raw) {
+	if whole && now.policies[k].raw.All(raw) {
 		return true, nil, nil
 	}
 	set := now
@@ -191,17 +191,21 @@ func normalizeMax(raw []int64, scores fwk.NodeScoreList, reversed bool) error {
 // error adds less than 1/highest to a quotient, so the whole part is the same.
 const fractionBits = 56
 
+// scoresPerCall is how many scores a call hands over: those of a cycle at 5,000 nodes.
+const scoresPerCall = 512
+
 // unnamed stands for nodes of which a call has only the number.
-var unnamed [MaxChunk]guest.NodeRef
+var unnamed [scoresPerCall]guest.NodeRef
 
 // normalizeCustom asks the guest: all raw scores in chunks, then the normalised
 // ones in chunks.
 func (t *Talk) normalizeCustom(raw []int64) error {
 	ask := func(phase abi.Phase, part []int64) error {
-		t.argBuf = t.argBuf[:0]
+		arg := t.argBuf[:0]
 		for _, score := range part {
-			t.argBuf = binary.LittleEndian.AppendUint64(t.argBuf, uint64(score))
+			arg = binary.LittleEndian.AppendUint64(arg, uint64(score))
 		}
+		t.argBuf = arg
 		if err := t.call(&guest.Call{Phase: phase, Arg: t.argBuf, Nodes: unnamed[:len(part)]}); err != nil {
 			return err
 		}
@@ -213,7 +217,7 @@ func (t *Talk) normalizeCustom(raw []int64) error {
 	if err := ask(abi.Begin, nil); err != nil {
 		return err
 	}
-	for part := range slices.Chunk(raw, MaxChunk) {
+	for part := range slices.Chunk(raw, scoresPerCall) {
 		if err := ask(abi.Chunk, part); err != nil {
 			return err
 		}
@@ -221,7 +225,7 @@ func (t *Talk) normalizeCustom(raw []int64) error {
 	if err := ask(abi.End, nil); err != nil {
 		return err
 	}
-	for part := range slices.Chunk(raw, MaxChunk) {
+	for part := range slices.Chunk(raw, scoresPerCall) {
 		if err := ask(abi.Apply, part); err != nil {
 			return err
 		}

@@ -172,9 +172,8 @@ func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) error {
 	c := set.scene
 	t.places = append(t.places[:0], pos)
 	if c.Group == 0 {
-		last := min(len(set.nodes), pos+1+ps.chunk*goAlong)
-		for i := pos + 1; i < last && len(t.places) < ps.chunk; i++ {
-			if !ps.raw.Has(i) {
+		for i := pos + 1; i < len(set.nodes) && len(t.places) < ps.chunk; i++ {
+			if set.lacks[i] && !ps.raw.Has(i) && !ps.unchanged(set, i) {
 				t.places = append(t.places, i)
 			}
 		}
