@@ -265,7 +265,7 @@ func (h *Host) forgetRates(policy string) {
 	for _, r := range []*pace.Rates{&h.world.Events, &h.desk.Early, &h.ungated.events} {
 		r.Forget(policy)
 	}
-	h.desk.Hearings.Forget(policy)
+	h.desk.Forget(policy)
 }
 
 // namespaceChanged tries the pods again for which the labels of their namespace, new or

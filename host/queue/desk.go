@@ -30,6 +30,7 @@ type Desk struct {
 	Questions  questions
 	asking     locked.Value[pace.Budget] // seconds of calls under the queue's lock
 	backlog    backlog
+	floors     floors
 	Waker      *waker
 	Early      pace.Rates // pods tried again before their back-off is over
 }
@@ -41,6 +42,11 @@ func (d *Desk) Open(w *world.World, c *run.Cycles) {
 	d.Hearings.ask = d.helps
 	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[types.UID]int{}
 	d.Waker = newWaker(d)
+}
+
+// Forget drops what is known of a policy that is gone.
+func (d *Desk) Forget(policy string) {
+	d.floors.forget(policy)
 }
 
 // Activate moves pods to the active queue. It must not be called under the

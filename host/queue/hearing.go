@@ -3,7 +3,6 @@
 package queue
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/locked"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -25,11 +23,8 @@ import (
 const (
 	// hearingDelay is how long a hearing waits for more events.
 	hearingDelay = 10 * time.Millisecond
-	// hearingShare is the part of a processor that a policy may use for what happens to the
-	// objects of one namespace.
-	hearingShare = 0.125
-	// HearingMost is how long a hearing may take. What it means to pods that weren't asked
-	// about by then isn't known.
+	// HearingMost is how long a hearing may take, its waits for the floor included. What it means
+	// to pods that weren't asked about by then isn't known.
 	HearingMost = 5 * time.Second
 	// hearingSlice is how much of a hearing the pods of one namespace may take. The rest of them get
 	// a hearing of their own, so that a tenant with many pods doesn't delay those of others.
@@ -63,24 +58,12 @@ type sender struct {
 	apart             string // the namespace whose pods have the hearing to themselves
 }
 
-// account is whose time a hearing takes: the sender's, or if it is held apart, that of the pods'
-// namespace. That has one for events of other tenants, and one for all other events.
-type account struct {
-	pool
-	namespace string
-}
-
-// pool is accounts that share some time.
-type pool struct {
-	policy         string
-	apart, foreign bool
-}
-
-func (s sender) account() account {
+// about is the party whose pods a hearing is about.
+func (s sender) about() party {
 	if s.apart == "" {
-		return account{pool{policy: s.policy}, s.namespace}
+		return party{attended, s.namespace}
 	}
-	return account{pool{s.policy, true, s.namespace != "" && s.namespace != s.apart}, s.apart}
+	return party{waits, s.apart}
 }
 
 // hearings are those that wait, or are over since a moment ago. It is safe for concurrent
@@ -93,10 +76,8 @@ type hearings struct {
 
 // docket is what the hearings have.
 type docket struct {
-	by     map[sender]*hearing
-	shares map[pool]*pace.Shares // of the time that a policy takes
-	held   map[account]bool      // one of its hearings is
-	event  event                 // that came last, once for each pod
+	by    map[sender]*hearing
+	event event // that came last, once for each pod
 }
 
 // event is one of which the queue asks.
@@ -132,13 +113,6 @@ func (x *event) listener(e *run.Entry, interests func(*run.Version) bool) *liste
 	}
 	x.listeners = append(x.listeners, listener{entry: e, interested: e.Version != nil && interests(e.Version)})
 	return &x.listeners[len(x.listeners)-1]
-}
-
-// Forget drops what is known of a policy that is gone.
-func (h *hearings) Forget(policy string) {
-	x := h.docket.Lock()
-	defer h.docket.Unlock()
-	maps.DeleteFunc(x.shares, func(p pool, _ *pace.Shares) bool { return p.policy == policy })
 }
 
 // Hear has the policies that turned a pod down asked soon whether an event helps it, if
@@ -274,63 +248,42 @@ func (d *Desk) holdHearing(of sender) {
 	}
 	d.world.Closing.Add(1)
 	defer d.world.Closing.Done()
-	r, wait := d.Hearings.next(of)
-	if r != nil {
-		begun := time.Now()
-		helped, unsure := d.helped(of, r)
-		d.Hearings.took(of, time.Since(begun))
-		d.TryAgain(of.policy, helped)
-		d.Waker.wakeInTurn(unsure)
-		wait = hearingDelay
+	if d.Hearings.dismiss(of) {
+		return
 	}
-	if wait > 0 {
-		time.AfterFunc(wait, func() { d.holdHearing(of) })
-	}
+	s := d.floors.speaker(of.policy, party{sends, of.namespace}, of.about(), time.Now().Add(HearingMost))
+	s.await() // to list the pods takes time, too
+	helped, unsure := d.helped(of, d.Hearings.next(of), s)
+	s.leave()
+	d.TryAgain(of.policy, helped)
+	d.Waker.wakeInTurn(unsure)
+	time.AfterFunc(hearingDelay, func() { d.holdHearing(of) })
 }
 
-// next takes what a policy has to hear. Without it there is nothing, or wait says when there
-// is time for it.
-func (h *hearings) next(of sender) (r *hearing, wait time.Duration) {
+// dismiss forgets a sender of which there is nothing to hear, and says whether it did.
+func (h *hearings) dismiss(of sender) bool {
 	x := h.docket.Lock()
 	defer h.docket.Unlock()
-	if r = x.by[of]; len(r.list) == 0 {
-		delete(x.by, of)
-		return nil, 0
+	if len(x.by[of].list) > 0 {
+		return false
 	}
-	a := of.account()
-	if x.held[a] { // they would wait for the same instance, and each pay for that
-		return nil, hearingSlice
-	}
-	s := x.shares[a.pool]
-	if s == nil {
-		if x.shares == nil {
-			x.shares, x.held = map[pool]*pace.Shares{}, map[account]bool{}
-		}
-		s = &pace.Shares{Most: HearingMost, Share: hearingShare}
-		x.shares[a.pool] = s
-	}
-	if wait = s.Wait(a.namespace, time.Now()); wait > 0 {
-		return nil, wait
-	}
-	x.by[of], x.held[a] = &hearing{}, true
+	delete(x.by, of)
+	return true
+}
+
+// next takes what a policy has to hear.
+func (h *hearings) next(of sender) *hearing {
+	x := h.docket.Lock()
+	defer h.docket.Unlock()
+	r := x.by[of]
+	x.by[of] = &hearing{}
 	x.event.listeners, x.event.audience, x.event.by = x.event.listeners[:0], &audience{}, nil // from now on for the next one
-	return r, 0
-}
-
-// took notes how long a hearing took.
-func (h *hearings) took(of sender, d time.Duration) {
-	x := h.docket.Lock()
-	defer h.docket.Unlock()
-	a := of.account()
-	delete(x.held, a)
-	if s := x.shares[a.pool]; s != nil { // the policy isn't gone
-		s.Took(a.namespace, d)
-	}
+	return r
 }
 
 // helped are the pods that what happened helps, and those of which nobody knows. No wake-up
 // is lost: where the policy can't be asked, all are helped.
-func (d *Desk) helped(of sender, r *hearing) (helped, unsure []*v1.Pod) {
+func (d *Desk) helped(of sender, r *hearing, s *speaker) (helped, unsure []*v1.Pod) {
 	name := of.policy
 	var pods []turnedDown
 	if r.all {
@@ -353,25 +306,29 @@ func (d *Desk) helped(of sender, r *hearing) (helped, unsure []*v1.Pod) {
 	if canAsk {
 		defer v.Release()
 	}
-	until := time.Now().Add(HearingMost)
 	took, later := map[sender]time.Duration{}, map[sender][]*v1.Pod{}
 	for _, p := range pods {
 		if d.world.Closed.Load() {
 			return nil, nil
 		}
-		says, own, begun := helps, sender{name, of.namespace, p.pod.Namespace}, time.Now()
+		says, own, begun := helps, sender{name, of.namespace, p.pod.Namespace}, s.spoke()
 		switch {
 		case !canAsk || v.OutFor(p.pod, d.world.Clock()):
-		case begun.After(until):
+		case !s.await():
 			says = mayHelp
 		case own != of && (later[own] != nil || took[own] > hearingSlice || took[own] == 0 && d.Hearings.waits(own)):
 			later[own] = append(later[own], p.pod)
 			continue
 		default:
 			says = best(r.list, func(x *happening) help {
-				return x.helps(p.at, func(x *happening) help { return d.Hearings.ask(v, p.pod, x) })
+				return x.helps(p.at, func(x *happening) help {
+					if !s.await() {
+						return mayHelp
+					}
+					return d.Hearings.ask(v, p.pod, x)
+				})
 			})
-			took[own] += time.Since(begun)
+			took[own] += s.spoke() - begun
 		}
 		switch {
 		case says == helps:

@@ -72,11 +72,12 @@ func TestHearing(t *testing.T) {
 			event(h, "y", "y")
 		}, []string{"2.02s [y]"}},
 		"longer than it may": {func(h *host, _ *run.Version) {
-			update(h, "storm", "endless", "x", "y")
+			for range 4 {
+				update(h, "storm", "slow", "x")
+			}
 			time.Sleep(hearingDelay + time.Second)
-			update(h, "storm", "x", "x")
-			update(h, "honest", "x", "x")
-		}, []string{"1.02s [x]", "10.06s [y]", "41.01s [x]"}},
+			update(h, "honest", "y", "y")
+		}, []string{"2.01s [y]", "6.06s [x]"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -89,11 +90,8 @@ func TestHearing(t *testing.T) {
 					if x.event == abi.EventResource && len(v.Desc.Events) > 0 {
 						return helps
 					}
-					switch metaOf(x.after).GetName() {
-					case "slow":
+					if metaOf(x.after).GetName() == "slow" {
 						time.Sleep(2 * time.Second)
-					case "endless":
-						time.Sleep(2 * HearingMost)
 					}
 					if metaOf(x.after).GetName() == pod.Name {
 						return helps

@@ -76,14 +76,22 @@ type questions struct {
 	book book
 }
 
-// book has the questions by pod and by version.
+// book has the questions by pod and by asker.
 type book struct {
 	pods map[types.UID]*Question
-	open map[*run.Version]*line[*Question] // as long as somebody answers
+	open map[asker][]*Question // as long as somebody answers
 }
 
+// asker is a namespace that has questions to a version.
+type asker struct {
+	v         *run.Version
+	namespace string
+}
+
+func (q *Question) asker() asker { return asker{q.V, world.NamespaceOf(q.pod)} }
+
 // AskQueued asks a version for the queue, whose lock is held. It is false if the
-// answer comes late, as it does for all who come while others wait for theirs.
+// answer comes late, as it does for all who come while others of their namespace wait for theirs.
 func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool) {
 	a, standing := d.Questions.find(v, p, pod)
 	switch standing {
@@ -121,20 +129,23 @@ func (d *Desk) AskLate(q Question) {
 	}
 	d.world.Closing.Go(func() {
 		defer q.V.Release()
-		d.answerLate(q.V)
+		d.answerLate(q.asker())
 	})
 }
 
-// answerLate answers the questions to a version until there are none. As long as that is
-// quick, ever more pods come back to the queue together. Groups come back with the last answer for
-// their namespace, since all of their pods pass the gate each time.
-func (d *Desk) answerLate(v *run.Version) {
-	n, grouped := 1, map[string][]*v1.Pod{}
-	for list := d.Questions.next(v, n); len(list) > 0; list = d.Questions.next(v, n) {
+// answerLate answers the questions of an asker until there are none. As long as that is
+// quick, ever more pods come back to the queue together. Groups come back with the last answer,
+// since all of their pods pass the gate each time.
+func (d *Desk) answerLate(of asker) {
+	s := d.floors.speaker(of.v.Name, party{sends, of.namespace}, party{waits, of.namespace}, time.Time{})
+	defer s.leave()
+	var grouped []*v1.Pod
+	n := 1
+	for list := d.Questions.next(of, n); len(list) > 0; list = d.Questions.next(of, n) {
 		begun := time.Now()
 		replies := make([]*lateAnswer, len(list))
 		for i, q := range list {
-			if d.world.Closed.Load() {
+			if s.await(); d.world.Closed.Load() {
 				return
 			}
 			replies[i] = d.answerQuestion(q)
@@ -142,26 +153,19 @@ func (d *Desk) answerLate(v *run.Version) {
 		var back []*v1.Pod
 		for _, pod := range d.Questions.answer(list, replies) {
 			if inGroup(pod) {
-				grouped[pod.Namespace] = append(grouped[pod.Namespace], pod)
+				grouped = append(grouped, pod)
 			} else {
 				back = append(back, pod)
 			}
 		}
-		for namespace, pods := range grouped {
-			if !d.Questions.asks(v, namespace) {
-				d.Questions.renew(pods)
-				back = append(back, pods...)
-				delete(grouped, namespace)
-			}
-		}
-		d.bringBack(v.Name, back)
+		d.bringBack(of.v.Name, back)
 		if n = min(2*n, lateBatch); time.Since(begun) > lateWait/2 {
 			n = max(len(list)/2, 1)
 		}
 	}
-	for _, pods := range grouped { // nobody waited for the last questions
-		d.bringBack(v.Name, pods)
-	}
+	s.leave() // many groups take long
+	d.Questions.renew(grouped)
+	d.bringBack(of.v.Name, grouped)
 }
 
 // answerQuestion asks the policy, unless it is out: the queue itself sees to that.
@@ -201,7 +205,7 @@ const (
 // find looks for the answer about the pod as it is. One that lets the pod pass is kept;
 // any other is given once, since the pod comes again when it may have changed. But a pod of a group
 // also comes with each answer about another of its pods: its own stays until doubt. If others
-// wait for answers of the version, it is asked about this pod after them.
+// of its namespace wait for answers of the version, it is asked about this pod after them.
 func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, standing) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -222,8 +226,8 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 		}
 		return a, isKnown
 	}
-	if open := x.book.open[v]; open != nil {
-		x.book.put(open, Question{V: v, point: p, pod: pod})
+	if _, busy := x.book.open[asker{v, pod.Namespace}]; busy {
+		x.book.put(Question{V: v, point: p, pod: pod})
 		return Answer{}, isAsked
 	}
 	return Answer{}, notAsked
@@ -257,37 +261,25 @@ func (x *questions) renew(pods []*v1.Pod) {
 	}
 }
 
-// asks says whether a version, which somebody asks, has questions about pods of a namespace left.
-func (x *questions) asks(v *run.Version, namespace string) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.book.open[v].waiting[namespace] != nil
-}
-
-// add notes a question. It says whether somebody answers those of the version already.
+// add notes a question. It says whether somebody answers those of its asker already.
 func (x *questions) add(q Question) (busy bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.book.open == nil {
-		x.book.open, x.book.pods = map[*run.Version]*line[*Question]{}, map[types.UID]*Question{}
+		x.book.open, x.book.pods = map[asker][]*Question{}, map[types.UID]*Question{}
 	}
-	open := x.book.open[q.V]
-	busy = open != nil
-	if !busy {
-		open = &line[*Question]{}
-		x.book.open[q.V] = open
-	}
+	_, busy = x.book.open[q.asker()]
 	if q.pod != nil || !busy {
-		x.book.put(open, q)
+		x.book.put(q)
 	}
 	return busy
 }
 
-// put adds a question to the open ones of its version, in place of an earlier one about
+// put adds a question to the open ones of its asker, in place of an earlier one about
 // the same pod.
-func (b *book) put(open *line[*Question], asked Question) {
+func (b *book) put(asked Question) {
 	q := &asked
-	open.put(world.NamespaceOf(q.pod), q)
+	b.open[q.asker()] = append(b.open[q.asker()], q)
 	if q.pod == nil {
 		return
 	}
@@ -320,23 +312,23 @@ func (b *book) drop(q *Question) {
 	q.void = true
 }
 
-// next takes the next questions to a version that somebody waits for, at most n. If there
+// next takes the next questions of an asker that somebody waits for, at most n. If there
 // are none, nobody answers any more from now on.
-func (x *questions) next(v *run.Version, n int) (list []*Question) {
+func (x *questions) next(of asker, n int) (list []*Question) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	open := x.book.open[v]
-	for open != nil && len(list) < n {
-		q, ok := open.take()
-		if !ok {
-			break
-		}
+	open := x.book.open[of]
+	for len(open) > 0 && len(list) < n {
+		q := open[0]
+		open[0], open = nil, open[1:]
 		if q.doubted = false; !q.void {
 			list = append(list, q)
 		}
 	}
 	if len(list) == 0 {
-		delete(x.book.open, v)
+		delete(x.book.open, of)
+	} else {
+		x.book.open[of] = open
 	}
 	return list
 }

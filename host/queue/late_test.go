@@ -22,12 +22,7 @@ func TestQuestions(t *testing.T) {
 	v, other, pod := runtest.Version(t, "p", ""), runtest.Version(t, "q", ""), hosttest.Pod("p")
 	now := time.Now()
 	passes := Answer{Said: guest.Verdict{Code: abi.Success}}
-	open := func(x *questions) (n int) {
-		for _, own := range x.book.open[v].waiting {
-			n += len(own)
-		}
-		return n
-	}
+	open := func(x *questions) int { return len(x.book.open[asker{v, "default"}]) }
 	for name, c := range map[string]struct {
 		reply       *lateAnswer
 		first, then standing
@@ -43,7 +38,7 @@ func TestQuestions(t *testing.T) {
 			_, got := x.find(v, abi.PreEnqueue, pod)
 			return got
 		}
-		if x.add(Question{V: v, point: abi.PreEnqueue, pod: pod}) || !x.add(Question{V: v}) {
+		if x.add(Question{V: v, point: abi.PreEnqueue, pod: pod}) {
 			t.Error("want the first question to start the answers")
 		}
 		if got := find(v, pod); got != isAsked || open(&x) != 1 {
@@ -52,7 +47,7 @@ func TestQuestions(t *testing.T) {
 		if got := find(v, hosttest.Pod("p2")); got != isAsked || open(&x) != 2 {
 			t.Errorf("%s: want another pod asked about next, got %d, %d questions", name, got, open(&x))
 		}
-		if pods := x.answer(x.next(v, lateBatch)[:1], []*lateAnswer{c.reply}); len(pods) != 1 || pods[0] != pod || x.next(v, lateBatch) != nil || len(x.book.open) != 0 {
+		if pods := x.answer(x.next(asker{v, "default"}, lateBatch)[:1], []*lateAnswer{c.reply}); len(pods) != 1 || pods[0] != pod || x.next(asker{v, "default"}, lateBatch) != nil || len(x.book.open) != 0 {
 			t.Errorf("%s: want the pod back and no more questions, got %v", name, pods)
 		}
 		if got := find(other, pod); got != notAsked {
@@ -76,22 +71,6 @@ func TestQuestions(t *testing.T) {
 	}
 }
 
-// Questions about a tenant's pods don't make those of others wait till all are answered.
-func TestQuestionsInTurn(t *testing.T) {
-	v := runtest.Version(t, "p", "")
-	var x questions
-	for i := range 1000 {
-		pod := hosttest.Pod(fmt.Sprint("evil-", i))
-		pod.Namespace = "evil"
-		x.add(Question{V: v, point: abi.PreEnqueue, pod: pod})
-	}
-	victim := hosttest.Pod("victim")
-	x.add(Question{V: v, point: abi.PreEnqueue, pod: victim})
-	if list := x.next(v, 2); len(list) != 2 || list[1].pod != victim {
-		t.Error("want another namespace's pod asked about second of 1001")
-	}
-}
-
 // Of several questions about a pod each is answered; one in place of another isn't asked
 // twice, and a pod that is tried meanwhile doesn't come back.
 func TestQuestionsOfAPod(t *testing.T) {
@@ -105,14 +84,14 @@ func TestQuestionsOfAPod(t *testing.T) {
 	for i := range lateBatch {
 		x.add(Question{V: newer, point: abi.PreEnqueue, pod: hosttest.Pod(fmt.Sprint("p", i))})
 	}
-	if x.next(v, lateBatch) != nil {
+	if x.next(asker{v, "default"}, lateBatch) != nil {
 		t.Error("want the version before not asked")
 	}
 	all := make([]*lateAnswer, lateBatch)
 	for i := range all {
 		all[i] = &lateAnswer{at: time.Now()}
 	}
-	first := x.next(newer, lateBatch)
+	first := x.next(asker{newer, "default"}, lateBatch)
 	if len(first) != lateBatch {
 		t.Errorf("want %d questions at once, got %d", lateBatch, len(first))
 	}
@@ -120,8 +99,8 @@ func TestQuestionsOfAPod(t *testing.T) {
 	if pods := x.answer(first, all); len(pods) != lateBatch-1 {
 		t.Errorf("want all back but for a pod that was tried, got %d", len(pods))
 	}
-	x.answer(x.next(newer, lateBatch), all[:2])
-	x.answer(x.next(other, lateBatch), all[:2])
+	x.answer(x.next(asker{newer, "default"}, lateBatch), all[:2])
+	x.answer(x.next(asker{other, "default"}, lateBatch), all[:2])
 	for _, v := range []*run.Version{other, newer} {
 		for _, p := range []abi.Point{abi.QueueKey, abi.PreEnqueue} {
 			if _, got := x.find(v, p, pod); got != isKnown {
@@ -129,7 +108,7 @@ func TestQuestionsOfAPod(t *testing.T) {
 			}
 		}
 	}
-	if x.next(newer, lateBatch) != nil || x.next(other, lateBatch) != nil || len(x.book.open) != 0 {
+	if x.next(asker{newer, "default"}, lateBatch) != nil || x.next(asker{other, "default"}, lateBatch) != nil || len(x.book.open) != 0 {
 		t.Errorf("want no questions left, got %v", x.book.open)
 	}
 	for uid := range x.book.pods {
@@ -146,7 +125,7 @@ func TestWakeUpDuringQuestion(t *testing.T) {
 	h, _ := testHost(runtest.Entry(v))
 	x := &h.desk.Questions
 	x.add(Question{V: v, point: abi.PreEnqueue, pod: pod})
-	asked := x.next(v, 1)
+	asked := x.next(asker{v, "default"}, 1)
 	h.desk.TryAgain("p", []*v1.Pod{pod})
 	back := x.answer(asked, []*lateAnswer{{Answer{Said: guest.Verdict{Code: abi.Unschedulable}}, time.Now()}})
 	if _, got := x.find(v, abi.PreEnqueue, pod); len(back) != 1 || got != isAsked {

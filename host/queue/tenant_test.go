@@ -132,3 +132,23 @@ func TestOnePerGroup(t *testing.T) {
 		t.Errorf("want a pod of each of two groups, got %d", len(handle.Activated()))
 	}
 }
+
+// A hearing that doesn't get the floor in time has its pods tried, and the next one is held.
+func TestHearingGivesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, pod := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint)), hosttest.Pod("p")
+		h, handle := testHost(e)
+		h.desk.Hearings.ask = func(*run.Version, *v1.Pod, *happening) help { return helpsNot }
+		h.desk.Rejections.Gate(pod, e)
+		go h.desk.Waker.Run(t.Context())
+		other := h.desk.floors.speaker("p", party{}, party{}, time.Time{})
+		other.await()
+		for range 2 {
+			h.hear(pod, "node/add", nil, &v1.Node{})
+			if time.Sleep(HearingMost + time.Second); len(handle.Activated()) != 1 {
+				t.Errorf("want the pod tried once, got %v", handle.Activated())
+			}
+			other.leave()
+		}
+	})
+}

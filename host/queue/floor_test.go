@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
+)
+
+// A tenant's events don't use up the time in which a second tenant's pods hear of a third one's,
+// nor more than a part of a processor.
+func TestEventsOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const call, seconds = time.Millisecond, 70
+		e := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint))
+		h, handle := testHost(e)
+		var calls atomic.Int64
+		h.desk.Hearings.ask = func(_ *run.Version, _ *v1.Pod, x *happening) help {
+			calls.Add(1)
+			if time.Sleep(call); metaOf(x.after).GetNamespace() == "third" {
+				return helps
+			}
+			return helpsNot
+		}
+		pods := podsOf("victim", 50)
+		event := func(namespace string, i int) {
+			object := hosttest.PodOn("n", namespace, fmt.Sprint(i), nil)
+			for _, p := range pods {
+				h.desk.Rejections.Gate(p, e)
+				h.hear(p, "add", nil, object)
+			}
+		}
+		for i := range 20 * seconds {
+			event("evil", i)
+			time.Sleep(time.Second / 20)
+		}
+		if got, most := time.Duration(calls.Load())*call, HearingMost+seconds*time.Second/3; got > most {
+			t.Errorf("want calls for at most %v, got %v", most, got)
+		}
+		event("third", 0)
+		if time.Sleep(time.Second); len(handle.Activated()) != len(pods) {
+			t.Errorf("want %d pods woken, got %d", len(pods), len(handle.Activated()))
+		}
+		time.Sleep(time.Hour) // until all hearings are over
+	})
+}
+
+// dearHandle takes its time for each pod of one tenant.
+type dearHandle struct{ *hosttest.Handle }
+
+func (h dearHandle) Activate(l klog.Logger, pods map[string]*v1.Pod) {
+	for _, p := range pods {
+		if p.Namespace == "evil" {
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+	h.Handle.Activate(l, pods)
+}
+
+// Namespaces get equal time for their questions, not equal numbers of answers.
+func TestQuestionsInTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := runtest.Version(t, "p", "", abi.PreEnqueue)
+		for range run.QuarantineAfter { // so it needs no instance
+			v.Health.FaultAt(abi.PreEnqueue, hosttest.Now)
+		}
+		h, handle := testHost(runtest.Entry(v))
+		h.world.Handle = dearHandle{handle}
+		for _, pod := range append(podsOf("evil", 300), podsOf("victim", 300)...) {
+			h.desk.AskLate(Question{V: v, point: abi.PreEnqueue, pod: pod})
+		}
+		if time.Sleep(time.Second); !slices.Contains(handle.Activated(), "victim/299") {
+			t.Error("want the last of the other tenant's pods back")
+		}
+		if h.world.Closing.Wait(); len(handle.Activated()) != 600 {
+			t.Errorf("want all 600 pods back, got %d", len(handle.Activated()))
+		}
+	})
+}
