@@ -31,6 +31,7 @@ type Desk struct {
 	asking     locked.Value[pace.Budget] // seconds of calls under the queue's lock
 	backlog    backlog
 	floors     floors
+	suspects   suspects
 	Waker      *waker
 	Early      pace.Rates // pods tried again before their back-off is over
 }
@@ -47,6 +48,7 @@ func (d *Desk) Open(w *world.World, c *run.Cycles) {
 // Forget drops what is known of a policy that is gone.
 func (d *Desk) Forget(policy string) {
 	d.floors.forget(policy)
+	d.suspects.forget(policy)
 }
 
 // Activate moves pods to the active queue. It must not be called under the

@@ -33,7 +33,6 @@ type happening struct {
 	event         string
 	before, after any
 	arg           []byte // once it is encoded
-	failed        bool   // the policy did, when it was asked about it
 
 	// Of several updates of one object: a pod that was turned down between them knows
 	// the object as it was then, which it may be no more though nothing has changed in all.
@@ -117,6 +116,16 @@ func (x *happening) join(y *happening) bool {
 func older(a, b metav1.Object) bool {
 	order, err := resourceversion.CompareResourceVersion(a.GetResourceVersion(), b.GetResourceVersion())
 	return err == nil && order < 0
+}
+
+// namespaceOf is that of an event's object, "" if it has none.
+func namespaceOf(before, after any) string {
+	for _, obj := range []any{after, before} {
+		if m := metaOf(obj); m != nil {
+			return m.GetNamespace()
+		}
+	}
+	return ""
 }
 
 // metaOf is an object's metadata, nil if there is none.

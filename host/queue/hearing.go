@@ -179,13 +179,7 @@ func (d *Desk) ResourceChanged(policyName string, before, after any) {
 
 // summon is the hearing in which a policy hears of an event.
 func (x *docket) summon(d *Desk, policy, event string, before, after any) *hearing {
-	of := sender{policy: policy}
-	for _, obj := range []any{before, after} {
-		if m := metaOf(obj); m != nil {
-			of.namespace = m.GetNamespace()
-		}
-	}
-	r := x.hearing(d, of)
+	r := x.hearing(d, sender{policy: policy, namespace: namespaceOf(before, after)})
 	r.note(event, before, after, d.Rejections.moment.Add(1))
 	return r
 }
@@ -343,11 +337,11 @@ func (d *Desk) helped(of sender, r *hearing, s *speaker) (helped, unsure []*v1.P
 	return helped, unsure
 }
 
-// helps asks a policy whether an event helps a pod. If it fails, nobody knows, nor for other
-// pods: the policy isn't asked about the event again, nor about any while it has had to be
-// started too often for that. Its instance also serves the gate.
+// helps asks a policy whether an event helps a pod. If it fails, nobody knows. It isn't asked about
+// suspects, nor at all while it has had to be started too often: its instance also serves the gate.
 func (d *Desk) helps(v *run.Version, pod *v1.Pod, x *happening) help {
-	if x.failed || run.Heavy(pod) || v.Aside.Worn() {
+	call := suspect{v, namespaceOf(x.before, x.after), pod.Namespace, d.world.Clock()}
+	if d.suspects.include(call) || run.Heavy(pod) || v.Aside.Worn() {
 		return mayHelp
 	}
 	if x.event == abi.EventResource && len(v.Desc.Events) > 0 && !slices.Contains(v.Desc.Events, x.event) {
@@ -364,8 +358,11 @@ func (d *Desk) helps(v *run.Version, pod *v1.Pod, x *happening) help {
 			says = helpsNot
 		}
 	})
-	if f != nil {
-		x.failed, says = !guest.IsUnfit(f), mayHelp
+	if f == nil {
+		return says
 	}
-	return says
+	if !guest.IsUnfit(f) {
+		d.suspects.add(call)
+	}
+	return mayHelp
 }

@@ -122,7 +122,8 @@ func TestHearing(t *testing.T) {
 // started too often for that. It keeps its say about pods.
 func TestFailingHint(t *testing.T) {
 	h, _ := testHost()
-	h.world.Clock = time.Now
+	now := hosttest.Now
+	h.world.Clock = func() time.Time { return now }
 	v := runningVersion(t, &h.world) // it has no queueing_hint, which is a fault
 	ask := func(event *happening) {
 		t.Helper()
@@ -130,7 +131,10 @@ func TestFailingHint(t *testing.T) {
 			t.Error("want it unknown whether the event helps")
 		}
 	}
-	event := func() *happening { return &happening{event: "node/add", after: &v1.Node{}} }
+	event := func() *happening {
+		now = now.Add(suspectFor)
+		return &happening{event: "node/add", after: &v1.Node{}}
+	}
 	first := event()
 	ask(first)
 	inst := v.Aside.Session.Inst

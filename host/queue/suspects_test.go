@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"testing"
+	"time"
+
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/pace"
+)
+
+// Faults for one tenant's pods or events cost few instances, and the policy is still asked for others.
+func TestHintFaultsOfOthers(t *testing.T) {
+	h, _ := testHost()
+	v := runningVersion(t, &h.world) // each hint is a fault, so each call has a new instance
+	v.Aside.Session.Restarts.Shares = pace.Shares{Most: time.Hour}
+	events := map[string]*happening{}
+	for _, c := range []struct {
+		sends, waits string
+		asked        bool
+	}{
+		{"a", "evil", true}, {"a", "evil", false}, {"a", "victim", true},
+		{"b", "evil", true}, {"c", "evil", true}, {"d", "evil", false},
+		{"evil", "a", true}, {"evil", "b", true}, {"evil", "c", true}, {"evil", "d", false},
+		{"b", "c", true},
+	} {
+		if events[c.sends] == nil {
+			events[c.sends] = &happening{event: "assigned_pod/add", after: hosttest.PodOn("n", c.sends, "p", nil)}
+		}
+		before := v.Aside.Session.Inst
+		h.desk.helps(v, hosttest.PodOn("", c.waits, "p", nil), events[c.sends])
+		if got := v.Aside.Session.Inst != before; got != c.asked {
+			t.Errorf("event of %s, pod of %s: want asked %t, got %t", c.sends, c.waits, c.asked, got)
+		}
+	}
+}
