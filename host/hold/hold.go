@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
@@ -36,8 +36,11 @@ type Holds struct {
 	cycles    *run.Cycles
 	scheduler Scheduler
 	events    pace.Rates // by namespace
+	table     locked.Value[table]
+}
 
-	mu     sync.Mutex
+// table has the pods that wait. Its methods end their holds.
+type table struct {
 	pods   map[types.UID]*Waiting
 	named  map[holdName]map[*Waiting]struct{}
 	closed bool
@@ -62,7 +65,7 @@ func (h *Holds) Open(plugin string, w *world.World, c *run.Cycles, s Scheduler) 
 // gang of a thousand pods asks a thousand times.
 type holdName struct{ policy, name string }
 
-// Waiting is a pod from Permit's begin to its cycle's end. Holds.mu guards what
+// Waiting is a pod from Permit's begin to its cycle's end. The table's lock guards what
 // follows since.
 type Waiting struct {
 	cycle  *run.Cycle
@@ -83,7 +86,7 @@ type hold struct {
 	timeout time.Duration
 	reason  string
 	timer   *time.Timer // runs from Permit's end
-	leave   func()      // takes it out of holds.named
+	name    holdName
 }
 
 // Decision ends a hold.
@@ -98,50 +101,45 @@ type Decision struct {
 // Begin notes that Permit begins for a pod.
 func (h *Holds) Begin(c *run.Cycle, handle fwk.Handle, node string) *Waiting {
 	w := &Waiting{cycle: c, handle: handle, node: node, since: h.world.Clock(), by: map[string]*hold{}, early: map[string]Decision{}}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.pods == nil {
-		h.pods = map[types.UID]*Waiting{}
+	t := h.table.Lock()
+	defer h.table.Unlock()
+	if t.pods == nil {
+		t.pods = map[types.UID]*Waiting{}
 	}
-	if old := h.pods[c.Pod.UID]; old != nil {
-		old.stop()
+	if old := t.pods[c.Pod.UID]; old != nil {
+		t.stop(old)
 	}
-	h.pods[c.Pod.UID] = w
+	t.pods[c.Pod.UID] = w
 	return w
 }
 
 // Add makes a hold of a policy, for a reason.
 func (h *Holds) Add(w *Waiting, e *run.Entry, timeout time.Duration, name, reason string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	t := h.table.Lock()
+	defer h.table.Unlock()
 	key := holdName{e.Name, name}
-	x := &hold{entry: e, timeout: timeout, reason: reason, leave: func() {
-		if delete(h.named[key], w); len(h.named[key]) == 0 {
-			delete(h.named, key)
-		}
-	}}
-	w.by[e.Name] = x
-	if h.named == nil {
-		h.named = map[holdName]map[*Waiting]struct{}{}
+	w.by[e.Name] = &hold{entry: e, timeout: timeout, reason: reason, name: key}
+	if t.named == nil {
+		t.named = map[holdName]map[*Waiting]struct{}{}
 	}
-	if h.named[key] == nil {
-		h.named[key] = map[*Waiting]struct{}{}
+	if t.named[key] == nil {
+		t.named[key] = map[*Waiting]struct{}{}
 	}
-	h.named[key][w] = struct{}{}
+	t.named[key][w] = struct{}{}
 }
 
 // Count is how many pods a policy holds under a name.
 func (h *Holds) Count(policy, name string) int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.named[holdName{policy, name}])
+	t := h.table.Lock()
+	defer h.table.Unlock()
+	return len(t.named[holdName{policy, name}])
 }
 
 // List is the pods that a policy holds under a name.
 func (h *Holds) List(policy, name string) []world.HeldPod {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	named := h.named[holdName{policy, name}]
+	t := h.table.Lock()
+	defer h.table.Unlock()
+	named := t.named[holdName{policy, name}]
 	list := make([]world.HeldPod, 0, len(named))
 	for w := range named {
 		list = append(list, world.HeldPod{Pod: w.cycle.Pod, Node: w.node, Since: w.since})
@@ -154,26 +152,32 @@ func (h *Holds) Drop(c *run.Cycle) {
 	if c.Pod == nil {
 		return
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if w := h.pods[c.Pod.UID]; w != nil && w.cycle == c {
-		w.stop()
-		delete(h.pods, c.Pod.UID)
+	t := h.table.Lock()
+	defer h.table.Unlock()
+	if w := t.pods[c.Pod.UID]; w != nil && w.cycle == c {
+		t.stop(w)
+		delete(t.pods, c.Pod.UID)
 	}
 }
 
-func (w *Waiting) stop() {
+func (t *table) stop(w *Waiting) {
 	for _, x := range w.by {
-		x.stop()
+		t.stopHold(w, x)
 	}
 	if w.notice != nil {
 		w.notice.Stop()
 	}
 }
 
-// stop ends a hold. The caller holds holds.mu.
-func (x *hold) stop() {
-	x.leave()
+// unlist has a hold no longer count under its name.
+func (t *table) unlist(w *Waiting, x *hold) {
+	if delete(t.named[x.name], w); len(t.named[x.name]) == 0 {
+		delete(t.named, x.name)
+	}
+}
+
+func (t *table) stopHold(w *Waiting, x *hold) {
+	t.unlist(w, x)
 	if x.timer != nil {
 		x.timer.Stop()
 		x.timer = nil
@@ -182,32 +186,32 @@ func (x *hold) stop() {
 
 // end applies a decision to a policy's hold, and says whether the pod is settled
 // by it.
-func (w *Waiting) end(name string, d Decision) bool {
+func (t *table) end(w *Waiting, name string, d Decision) bool {
 	x := w.by[name]
 	if x == nil || w.settled != nil {
 		return false
 	}
-	x.stop()
+	t.stopHold(w, x)
 	delete(w.by, name)
 	if !d.Allow || len(w.by) == 0 {
 		w.settled = &d
-		w.stop()
+		t.stop(w)
 	}
 	return w.settled != nil
 }
 
 // review ends the holds of policies that have no say any more, and says whether
 // the pod is settled by it.
-func (w *Waiting) review(set *run.ActiveSet, now time.Time) bool {
+func (t *table) review(w *Waiting, set *run.ActiveSet, now time.Time) bool {
 	for name, x := range w.by {
 		if d, over := overrules(set, name, w.cycle, now); over {
 			if d.ignored != "" {
 				w.cycle.Leave(name, d.ignored)
 			}
-			if w.end(name, d) {
+			if t.end(w, name, d) {
 				return true
 			}
-			x.stop()
+			t.stopHold(w, x)
 		}
 	}
 	return false
@@ -245,18 +249,18 @@ func (h *Holds) Wait(w *Waiting) (rejected *Decision, wait bool) {
 }
 
 func (h *Holds) wait(w *Waiting) (rejected *Decision, wait bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	t := h.table.Lock()
+	defer h.table.Unlock()
 	for name, d := range w.early {
-		w.end(name, d)
+		t.end(w, name, d)
 	}
-	if h.closed {
+	if t.closed {
 		return &Decision{Reason: run.ErrClosed.Error()}, false
 	}
-	w.review(h.cycles.Active.Load(), h.world.Clock()) // a swap may not have seen this pod
+	t.review(w, h.cycles.Active.Load(), h.world.Clock()) // a swap may not have seen this pod
 	if len(w.by) == 0 || w.settled != nil {
-		if h.pods[w.cycle.Pod.UID] == w {
-			delete(h.pods, w.cycle.Pod.UID)
+		if t.pods[w.cycle.Pod.UID] == w {
+			delete(t.pods, w.cycle.Pod.UID)
 		}
 		if w.settled != nil && !w.settled.Allow {
 			return w.settled, false
@@ -278,19 +282,19 @@ func (h *Holds) Decide(pod types.UID, d Decision) { h.decide(pod, nil, d) }
 
 // decide is Decide for one wait, if it is given.
 func (h *Holds) decide(uid types.UID, of *Waiting, d Decision) {
-	h.mu.Lock()
-	w := h.pods[uid]
-	if w == nil || of != nil && w != of || h.closed {
-		h.mu.Unlock()
+	t := h.table.Lock()
+	w := t.pods[uid]
+	if w == nil || of != nil && w != of || t.closed {
+		h.table.Unlock()
 		return
 	}
 	if !w.asked {
-		w.decideEarly(d)
-		h.mu.Unlock()
+		t.decideEarly(w, d)
+		h.table.Unlock()
 		return
 	}
-	settled := w.end(d.Policy, d)
-	h.mu.Unlock()
+	settled := t.end(w, d.Policy, d)
+	h.table.Unlock()
 	if settled {
 		h.settle(w)
 	}
@@ -298,27 +302,27 @@ func (h *Holds) decide(uid types.UID, of *Waiting, d Decision) {
 
 // decideEarly keeps a decision that comes while Permit runs. The hold, if there is
 // one already, counts no more.
-func (w *Waiting) decideEarly(d Decision) {
+func (t *table) decideEarly(w *Waiting, d Decision) {
 	w.early[d.Policy] = d
 	if x := w.by[d.Policy]; x != nil {
-		x.leave()
+		t.unlist(w, x)
 	}
 }
 
 // DecideAll ends the holds that a policy has under a name.
 func (h *Holds) DecideAll(name string, d Decision) {
 	var settled []*Waiting
-	h.mu.Lock()
-	for w := range h.named[holdName{d.Policy, name}] {
+	t := h.table.Lock()
+	for w := range t.named[holdName{d.Policy, name}] {
 		switch {
-		case h.closed:
+		case t.closed:
 		case !w.asked:
-			w.decideEarly(d)
-		case w.end(d.Policy, d):
+			t.decideEarly(w, d)
+		case t.end(w, d.Policy, d):
 			settled = append(settled, w)
 		}
 	}
-	h.mu.Unlock()
+	h.table.Unlock()
 	for _, w := range settled {
 		h.settle(w)
 	}
@@ -329,13 +333,13 @@ func (h *Holds) DecideAll(name string, d Decision) {
 func (h *Holds) Review() {
 	set, now := h.cycles.Active.Load(), h.world.Clock()
 	var settled []*Waiting
-	h.mu.Lock()
-	for _, w := range h.pods {
-		if w.asked && !h.closed && w.review(set, now) {
+	t := h.table.Lock()
+	for _, w := range t.pods {
+		if w.asked && !t.closed && t.review(w, set, now) {
 			settled = append(settled, w)
 		}
 	}
-	h.mu.Unlock()
+	h.table.Unlock()
 	for _, w := range settled {
 		h.settle(w)
 	}
@@ -363,9 +367,9 @@ func (h *Holds) tell(w *Waiting, retry time.Duration) {
 	wp := w.handle.GetWaitingPod(w.cycle.Pod.UID)
 	if wp == nil {
 		time.AfterFunc(retry, func() {
-			h.mu.Lock()
-			live := h.pods[w.cycle.Pod.UID] == w
-			h.mu.Unlock()
+			t := h.table.Lock()
+			live := t.pods[w.cycle.Pod.UID] == w
+			h.table.Unlock()
 			if live {
 				h.tell(w, min(2*retry, lastRetry))
 			}
@@ -382,16 +386,16 @@ func (h *Holds) tell(w *Waiting, retry time.Duration) {
 // Close rejects all pods that wait: the scheduler has stopped, and nobody
 // decides any more.
 func (h *Holds) Close() {
-	h.mu.Lock()
-	h.closed = true
-	all := slices.Collect(maps.Values(h.pods))
+	t := h.table.Lock()
+	t.closed = true
+	all := slices.Collect(maps.Values(t.pods))
 	for _, w := range all {
-		w.stop()
+		t.stop(w)
 		if w.settled == nil {
 			w.settled = &Decision{Reason: run.ErrClosed.Error()}
 		}
 	}
-	h.mu.Unlock()
+	h.table.Unlock()
 	for _, w := range all {
 		if wp := w.handle.GetWaitingPod(w.cycle.Pod.UID); wp != nil && !w.settled.Allow {
 			wp.Reject(h.plugin, w.settled.Reason)

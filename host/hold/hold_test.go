@@ -104,7 +104,7 @@ func TestHolds(t *testing.T) {
 		"its own time":         {func(h *host, p *v1.Pod) { h.allow(p, "a"); time.Sleep(time.Minute) }, []string{"rejected by Berth: b: timed out after 30s waiting for approval"}, []string{"b"}},
 		"no time once allowed": {func(h *host, p *v1.Pod) { h.allow(p, "a"); h.allow(p, "b"); time.Sleep(time.Minute) }, []string{"allowed by Berth"}, nil},
 		"nothing after the end": {func(h *host, p *v1.Pod) {
-			h.holds.pods[p.UID].cycle.End()
+			h.holds.peek().pods[p.UID].cycle.End()
 			h.rejectFor(p, "a")
 			time.Sleep(time.Minute)
 		}, nil, nil},
@@ -175,7 +175,7 @@ func TestEarlyDecisions(t *testing.T) {
 			h, pod := setup(t)
 			permitted(h, pod, nil, hold)
 			h.allow(pod, "a")
-			h.holds.pods[pod.UID].cycle.End()
+			h.holds.peek().pods[pod.UID].cycle.End()
 			listed := h.handle.List(pod) // of another attempt
 			time.Sleep(time.Minute)
 			if len(listed.Heard()) != 0 {
@@ -188,7 +188,7 @@ func TestEarlyDecisions(t *testing.T) {
 		if d, wait := permitted(h, pod, func() { h.allow(pod, "a") }, hold); d != nil || wait {
 			t.Errorf("want no wait, got %v, %t", d, wait)
 		}
-		if len(h.holds.pods) != 0 {
+		if len(h.holds.peek().pods) != 0 {
 			t.Error("want nothing kept")
 		}
 	})
@@ -292,8 +292,8 @@ func TestNamedHolds(t *testing.T) {
 	hold("i", "a", "x", func() { h.holds.DecideAll("ax", Decision{Policy: "a", Allow: true}) }) // not held yet
 	want("x", "i")
 	h.holds.Close()
-	if len(h.holds.named) != 0 {
-		t.Errorf("want no name kept, got %v", h.holds.named)
+	if len(h.holds.peek().named) != 0 {
+		t.Errorf("want no name kept, got %v", h.holds.peek().named)
 	}
 	got := map[string]string{}
 	for name, w := range listed {
@@ -303,4 +303,10 @@ func TestNamedHolds(t *testing.T) {
 	if diff := cmp.Diff(map[string]string{"z": "[allowed by Berth]", "k": "[rejected by Berth: a: no rejected by Berth: a: no]", "m": ends, "l": ends, "i": ends}, got); diff != "" {
 		t.Errorf("what the framework is told: -want +got\n%s", diff)
 	}
+}
+
+// peek is the table while nobody changes it.
+func (h *Holds) peek() table {
+	defer h.table.Unlock()
+	return *h.table.Lock()
 }

@@ -46,9 +46,9 @@ func (h *Holds) tellWaiting(w *Waiting) {
 
 // reasons are why a pod still waits, by policy, and after which time it waits no longer.
 func (h *Holds) reasons(w *Waiting) (list []string, latest time.Duration) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.closed || w.settled != nil || h.pods[w.cycle.Pod.UID] != w {
+	t := h.table.Lock()
+	defer h.table.Unlock()
+	if t.closed || w.settled != nil || t.pods[w.cycle.Pod.UID] != w {
 		return nil, 0
 	}
 	for _, policy := range slices.Sorted(maps.Keys(w.by)) {

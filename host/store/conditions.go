@@ -33,8 +33,8 @@ func (st *Status) reported() reported {
 }
 
 // conditionsChanged has the status of a policy's custom resource written soon, if it is
-// one. The caller holds s.mu.
-func (s *Store) conditionsChanged(name string) {
+// one.
+func (s lockedStore) conditionsChanged(name string) {
 	st := s.status[name].status
 	if s.leading && s.options.Resources != nil && st.Ref != nil && st.Ref.Kind == policy.Kind && s.reported[name] != st.reported() {
 		s.queue.AddAfter(task{writeConditions, name}, statusInterval)

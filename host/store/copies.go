@@ -160,7 +160,7 @@ func (s *Store) Delete(key string) {
 // It is called once the sources are listed: what was deleted while no scheduler
 // ran stays deleted. Later calls of Save and Delete keep live up to date.
 func (s *Store) Prune(live map[string]types.UID) {
-	s.mu.Lock()
+	l := s.lock()
 	defer s.mu.Unlock()
 	s.live = maps.Clone(live)
 	if s.live == nil {
@@ -169,7 +169,7 @@ func (s *Store) Prune(live map[string]types.UID) {
 	if s.leading {
 		s.queue.Add(task{kind: pruneCopies})
 	}
-	s.statusChanged()
+	l.statusChanged()
 }
 
 func (s *Store) want(key string, change func(*pendingCopy)) {

@@ -29,8 +29,8 @@ func said(st Status) string {
 func eventReason(st Status) string { return "Policy" + st.Reason }
 
 // announce writes the Event of a policy's status, unless it was written before,
-// by this process or the leader before it. The caller holds s.mu.
-func (s *Store) announce(name string) {
+// by this process or the leader before it.
+func (s lockedStore) announce(name string) {
 	entry := s.status[name]
 	if !s.leading || !s.statusKnown || s.announced[name] == entry.said {
 		return
@@ -43,7 +43,7 @@ func (s *Store) announce(name string) {
 // announceAll writes the Events that are due once it is known what the document
 // said before; nil if it can't be read.
 func (s *Store) announceAll(before map[string]Status) {
-	s.mu.Lock()
+	l := s.lock()
 	defer s.mu.Unlock()
 	if s.statusKnown || !s.leading {
 		return
@@ -54,7 +54,7 @@ func (s *Store) announceAll(before map[string]Status) {
 		s.announced[name] = said(st)
 	}
 	for _, name := range s.sortedNames() {
-		s.announce(name)
+		l.announce(name)
 	}
 }
 

@@ -131,29 +131,29 @@ func (s *Store) SetStatus(st Status) {
 	}
 	st.Message = line(st.Message, maxMessage)
 	st.Since = st.Since.UTC().Truncate(time.Second)
-	s.mu.Lock()
+	l := s.lock()
 	defer s.mu.Unlock()
 	s.status[st.Name] = statusEntry{st, said(st)}
 	delete(s.deleted, st.Name)
-	s.announce(st.Name)
-	s.statusChanged()
-	s.conditionsChanged(st.Name)
+	l.announce(st.Name)
+	l.statusChanged()
+	l.conditionsChanged(st.Name)
 }
 
 // DeleteStatus removes the entry of a policy that is gone.
 func (s *Store) DeleteStatus(name string) {
-	s.mu.Lock()
+	l := s.lock()
 	defer s.mu.Unlock()
 	delete(s.status, name)
 	delete(s.announced, name)
 	delete(s.reported, name)
 	s.deleted[name] = true
-	s.statusChanged()
+	l.statusChanged()
 }
 
 // statusChanged has the document written soon. Changes until then are written
 // with it.
-func (s *Store) statusChanged() {
+func (s lockedStore) statusChanged() {
 	if s.leading {
 		s.queue.AddAfter(task{kind: writeStatus}, time.Until(s.writtenAt.Add(statusInterval)))
 	}

@@ -93,6 +93,14 @@ type Store struct {
 	writtenAt time.Time
 }
 
+// lockedStore is a Store from lock until its mu is unlocked.
+type lockedStore struct{ *Store }
+
+func (s *Store) lock() lockedStore {
+	s.mu.Lock()
+	return lockedStore{s}
+}
+
 // task is something to write. Equal tasks are coalesced.
 type task struct {
 	kind taskKind
@@ -156,16 +164,16 @@ func (s *Store) Run(ctx context.Context) {
 // resync reads the status document again and writes it if it isn't what it
 // should be.
 func (s *Store) resync() {
-	s.mu.Lock()
+	l := s.lock()
 	defer s.mu.Unlock()
 	s.written = nil
-	s.statusChanged()
+	l.statusChanged()
 }
 
 // SetLeading says whether this process is the one that writes. On becoming it,
 // everything that differs from what is wanted here is written again.
 func (s *Store) SetLeading(leading bool) {
-	s.mu.Lock()
+	l := s.lock()
 	defer s.mu.Unlock()
 	if s.leading == leading {
 		return
@@ -184,7 +192,7 @@ func (s *Store) SetLeading(leading bool) {
 	}
 	clear(s.reported)
 	for name := range s.status {
-		s.conditionsChanged(name)
+		l.conditionsChanged(name)
 	}
 }
 
