@@ -216,6 +216,7 @@ func (h *Host) podChanged(before, after any) {
 	if old != nil && pod != nil && old.Spec.NodeName == "" && pod.Spec.NodeName != "" {
 		h.keys.forget(pod.UID)
 		h.desk.Retries.Forget(pod.UID)
+		h.desk.Rejections.Ungate(pod.UID) // if somebody else bound it, it gates its group no more
 	}
 }
 

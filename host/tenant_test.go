@@ -13,6 +13,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	schedulingv1alpha3 "k8s.io/api/scheduling/v1alpha3"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -23,6 +24,7 @@ import (
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
+	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	kq "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/queuesort"
@@ -30,6 +32,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -96,9 +99,12 @@ func TestLargeNodes(t *testing.T) {
 type realQueue struct {
 	fwk.Handle
 	queue *kq.PriorityQueue
+	cache internalcache.Cache
 	berth *Berth
 	calls atomic.Int64
 }
+
+func (q *realQueue) PodGroupManager() fwk.PodGroupManager { return q.cache }
 
 func (q *realQueue) Name() string { return Name }
 
@@ -119,28 +125,44 @@ func (q *realQueue) Activate(l klog.Logger, pods map[string]*v1.Pod) {
 // Each late answer has all pods of a group pass the gate. That comes to an end, and a wake-up has the
 // policy asked anew.
 func TestGatedGroupRests(t *testing.T) {
-	for _, enabled := range []bool{true, false} {
-		t.Run(fmt.Sprint("GenericWorkload=", enabled), func(t *testing.T) { testGatedGroup(t, enabled) })
-	}
+	t.Run("no groups", func(t *testing.T) { testGatedGroup(t, false, false) })
+	t.Run("a group", func(t *testing.T) { testGatedGroup(t, true, false) })
+	t.Run("a composite group", func(t *testing.T) { testGatedGroup(t, true, true) })
 }
 
-func testGatedGroup(t *testing.T, enabled bool) {
-	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, enabled)
+func testGatedGroup(t *testing.T, enabled, composite bool) {
+	featuretesting.SetFeatureGatesDuringTest(t, utilfeature.DefaultFeatureGate, featuretesting.FeatureOverrides{
+		features.GenericWorkload: enabled, features.CompositePodGroup: composite, features.TopologyAwareWorkloadScheduling: composite,
+	})
 	kmetrics.Register()
 	x := newCluster(t, settings{wasm: queueingGuest, fields: "config: {gate: true}\n"})
 	x.versions[0].Aside.Session.Slow = time.Now().Add(time.Hour)
-	q := &realQueue{berth: x.plugin}
+	q := &realQueue{berth: x.plugin, cache: internalcache.New(t.Context(), nil, enabled, composite)}
 	q.queue = kq.NewPriorityQueue((&queuesort.PrioritySort{}).Less, informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0),
 		kq.WithMetricsRecorder(kmetrics.NewMetricsAsyncRecorder(10, time.Second, t.Context().Done())),
 		kq.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {Name: q}}))
 	x.host.world.Handle = q
 	x.host.gate.release()
-	q.queue.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}})
+	group := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}}
+	if composite {
+		root := &schedulingv1alpha3.CompositePodGroup{ObjectMeta: group.ObjectMeta}
+		group.Spec.ParentCompositePodGroupName = &root.Name
+		q.cache.AddCompositePodGroup(klog.Logger{}, root)
+		q.queue.AddCompositePodGroup(klog.Logger{}, root)
+	} else {
+		q.queue.AddPodGroup(klog.Logger{}, group)
+	}
 	const pods = 200
 	labels := map[string]string{"gated": ""}
 	for i := range pods {
 		p := hosttest.Pod(fmt.Sprint("p", i))
-		p.Labels, p.Spec.SchedulingGroup = labels, &v1.PodSchedulingGroup{PodGroupName: new("g")}
+		if composite {
+			group = group.DeepCopy()
+			group.Name = p.Name
+			q.cache.AddPodGroup(group)
+			q.queue.AddPodGroup(klog.Logger{}, group)
+		}
+		p.Labels, p.Spec.SchedulingGroup = labels, &v1.PodSchedulingGroup{PodGroupName: &group.Name}
 		q.queue.Add(t.Context(), p)
 	}
 	for _, want := range []int{0, pods} {
@@ -151,8 +173,29 @@ func testGatedGroup(t *testing.T, enabled bool) {
 		q.calls.Store(0)
 		around{x.host}.TryAgain("pools-0", "")
 		x.host.world.Closing.Wait()
-		if got := len(q.queue.PodsInActiveQ()); got != want || q.calls.Load() > 5*pods {
+		if got := len(q.queue.PodsInActiveQ()); got != want || q.calls.Load() > pods*pods/4 {
 			t.Fatalf("want %d pods queued, got %d after %d calls", want, got, q.calls.Load())
+		}
+	}
+}
+
+// A pod that has passed the gate doesn't move its group with each event while another one is gated.
+func TestHintOfGroupMember(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	e := runtest.Entry(runtest.Version(t, "p", "", abi.PreEnqueue))
+	h, b, _ := testHost(e)
+	gated, passed := hosttest.Pod("gated"), hosttest.Pod("passed")
+	gated.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
+	passed.Spec.SchedulingGroup = gated.Spec.SchedulingGroup
+	r, hint := &h.desk.Rejections, b.hint(eventTable[0])
+	for i, end := range []func(types.UID){r.Ungate, func(types.UID) { r.Clear(gated) }, r.Forget, r.Drop} {
+		r.Gate(gated, e)
+		r.Gate(gated, e)
+		for _, want := range []fwk.QueueingHint{fwk.QueueSkip, fwk.Queue} {
+			if got, _ := hint(klog.Logger{}, passed, nil, nil); got != want {
+				t.Errorf("end %d: want %s, got %s", i, want, got)
+			}
+			end(gated.UID)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	corev1 "k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -36,7 +35,7 @@ type backlog struct {
 	pods    []*v1.Pod              // some of them more than once
 	spare   []*v1.Pod              // for pods: who allocates under the queue's lock may have to help the garbage collector
 	worked  bool                   // somebody brings them back
-	coming  map[types.UID]int      // on their way back: they aren't put off again
+	coming  map[fwk.EntityKey]int  // on their way back: they aren't put off again
 }
 
 // Served counts the policies that matched a pod of which one was to be asked under the queue's lock.
@@ -51,15 +50,15 @@ func (d *Desk) Served(pod *v1.Pod, policies int) {
 }
 
 // PutOff is the status of a pod that must come again, which the desk sees to; nil if it is served
-// now. Pods of a group always are, since all of them must pass at once.
+// now. A group comes again as a whole, since all of its pods must pass at once.
 func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
-	if d.cycles.Active.Load().Asides == 0 || inGroup(pod) {
+	if d.cycles.Active.Load().Asides == 0 {
 		return nil
 	}
 	b, priority := &d.backlog, corev1.PodPriority(pod)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.coming[pod.UID] > 0 {
+	if len(b.coming) > 0 && b.coming[d.entity(pod)] > 0 {
 		return nil
 	}
 	if !b.worked || priority > b.highest {
@@ -81,8 +80,8 @@ var putOff = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, run.NotAskedYet)
 // workOff brings the pods back until there are none. Each priority of each namespace has its
 // turn, the highest and the oldest first. A strict order would let one tenant keep all others out.
 func (d *Desk) workOff() {
-	var waiting line[*v1.Pod]
-	inLine := map[types.UID]bool{}
+	var waiting line[fwk.EntityKey]
+	inLine := map[fwk.EntityKey]*v1.Pod{}
 	for !d.world.Closed.Load() {
 		pods := d.backlog.take(len(inLine) > 0)
 		if len(pods)+len(inLine) == 0 {
@@ -92,16 +91,17 @@ func (d *Desk) workOff() {
 			return cmp.Or(cmp.Compare(corev1.PodPriority(b), corev1.PodPriority(a)), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
 		})
 		for _, pod := range pods {
-			if !inLine[pod.UID] {
-				inLine[pod.UID] = true
-				waiting.put(fmt.Sprint(pod.Namespace, "/", corev1.PodPriority(pod)), pod)
+			if e := d.entity(pod); inLine[e] == nil {
+				inLine[e] = pod
+				waiting.put(fmt.Sprint(pod.Namespace, "/", corev1.PodPriority(pod)), e)
 			}
 		}
 		clear(pods)
 		batch := make([]*v1.Pod, min(len(inLine), lateBatch))
 		for i := range batch {
-			batch[i], _ = waiting.take()
-			delete(inLine, batch[i].UID)
+			e, _ := waiting.take()
+			batch[i] = inLine[e]
+			delete(inLine, e)
 		}
 		d.bringBack("", batch)
 		time.Sleep(time.Millisecond) // the queue is for others, too
@@ -118,13 +118,24 @@ func (b *backlog) take(left bool) []*v1.Pod {
 	return b.spare
 }
 
-// letIn notes that pods are on their way back to the queue, or with -1 that they have been there.
-func (b *backlog) letIn(pods []*v1.Pod, by int) {
+// letIn activates pods, which aren't put off this time, nor are the others of their groups.
+func (d *Desk) letIn(pods ...*v1.Pod) {
+	entities := make([]fwk.EntityKey, len(pods))
+	for i, pod := range pods {
+		entities[i] = d.entity(pod)
+	}
+	d.backlog.expect(entities, 1)
+	d.activate(pods)
+	d.backlog.expect(entities, -1)
+}
+
+// expect notes that entities are on their way back to the queue, or with -1 that they have been there.
+func (b *backlog) expect(entities []fwk.EntityKey, by int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, pod := range pods {
-		if b.coming[pod.UID] += by; b.coming[pod.UID] == 0 {
-			delete(b.coming, pod.UID)
+	for _, e := range entities {
+		if b.coming[e] += by; b.coming[e] == 0 {
+			delete(b.coming, e)
 		}
 	}
 }

@@ -50,17 +50,13 @@ func (q *gatingQueue) move(pods []*v1.Pod) (passed int) {
 // Of very many pods that move at once few are served under the lock. All others come back once, and
 // those of another namespace don't wait for them.
 func TestBacklog(t *testing.T) {
-	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
 	const many = 5000
-	group := &v1.PodSchedulingGroup{PodGroupName: new("group")}
 	for name, c := range map[string]struct {
 		point  abi.Point
-		group  *v1.PodSchedulingGroup
 		atOnce int
 	}{
-		"a gate":       {abi.PreEnqueue, nil, ServedAtOnce + 1},
-		"no gate":      {abi.Filter, nil, many},
-		"of one group": {abi.PreEnqueue, group, many},
+		"a gate":  {abi.PreEnqueue, ServedAtOnce + 1},
+		"no gate": {abi.Filter, many},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", c.point)))
@@ -69,7 +65,6 @@ func TestBacklog(t *testing.T) {
 			pods := make([]*v1.Pod, many)
 			for i := range pods {
 				pods[i] = hosttest.Pod(fmt.Sprint("p-", i))
-				pods[i].Spec.SchedulingGroup = c.group
 			}
 			pods[many-2].Spec.Priority = new(int32(1)) // which is served at once
 			last := pods[many-1]
@@ -86,4 +81,44 @@ func TestBacklog(t *testing.T) {
 			}
 		})
 	}
+}
+
+// groupQueue has all pods of a group pass the desk when one is activated.
+type groupQueue struct {
+	gatingQueue
+	groups map[string][]*v1.Pod
+	turns  []int // how many passed
+}
+
+func (q *groupQueue) Activate(_ klog.Logger, pods map[string]*v1.Pod) {
+	var all []*v1.Pod
+	for _, p := range pods {
+		all = append(all, q.groups[*p.Spec.SchedulingGroup.PodGroupName]...)
+	}
+	q.turns = append(q.turns, q.move(all))
+}
+
+// Groups are put off as single pods are. Each comes back whole, and has the lock to itself.
+func TestBacklogOfGroups(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	synctest.Test(t, func(t *testing.T) {
+		const groups, size = 5, 1000
+		h, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", abi.PreEnqueue)))
+		q := &groupQueue{gatingQueue: gatingQueue{desk: &h.desk, lock: make(chan struct{}, 1)}, groups: map[string][]*v1.Pod{}}
+		h.world.Handle = q
+		pods := podsOf("evil", groups*size)
+		for i, p := range pods {
+			name := fmt.Sprint(i / size)
+			p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: &name}
+			q.groups[name] = append(q.groups[name], p)
+		}
+		h.desk.backlog.worked = true // nobody comes back during the event
+		if got := q.move(pods); got != 0 {
+			t.Errorf("want all pods put off, got %d served", got)
+		}
+		h.desk.workOff()
+		if want := slices.Repeat([]int{size}, groups); !slices.Equal(q.turns, want) {
+			t.Errorf("want pods served in turns of %v, got %v", want, q.turns)
+		}
+	})
 }

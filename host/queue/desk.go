@@ -8,9 +8,7 @@ package queue
 import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
-	utilfeature "k8s.io/apiserver/pkg/util/feature"
-	"k8s.io/kubernetes/pkg/features"
+	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
@@ -41,7 +39,8 @@ func (d *Desk) Open(w *world.World, c *run.Cycles) {
 	d.world, d.cycles = w, c
 	d.Early = pace.Rates{PerSecond: EarlySecond, Burst: EarlyBurst}
 	d.Hearings.ask = d.helps
-	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[types.UID]int{}
+	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[fwk.EntityKey]int{}
+	d.Rejections.entity = d.entity
 	d.Waker = newWaker(d)
 }
 
@@ -52,34 +51,13 @@ func (d *Desk) Forget(policy string) {
 }
 
 // Activate moves pods to the active queue. It must not be called under the
-// queue's lock. Activate skips back-off, so it is called once for all pods of
+// queue's lock. Activate skips back-off, so it is called once for all single pods of
 // one cause.
 func (d *Desk) Activate(pods []*v1.Pod) {
 	d.Questions.doubt(pods...)
-	d.activate(d.onePerGroup(pods))
-}
-
-// inGroup says whether the queue holds a pod together with the others of its group.
-func inGroup(pod *v1.Pod) bool {
-	g := pod.Spec.SchedulingGroup
-	return g != nil && g.PodGroupName != nil && utilfeature.DefaultFeatureGate.Enabled(features.GenericWorkload)
-}
-
-// onePerGroup leaves one of the pods of each group that were turned down: for each, the queue has all
-// pass PreEnqueue. Others may have come during the group's attempt, and then don't stand for it.
-func (d *Desk) onePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
-	seen := map[types.NamespacedName]bool{}
-	for _, p := range pods {
-		if inGroup(p) && d.Rejections.waiting(p.UID) != nil {
-			group := types.NamespacedName{Namespace: p.Namespace, Name: *p.Spec.SchedulingGroup.PodGroupName}
-			if seen[group] {
-				continue
-			}
-			seen[group] = true
-		}
-		list = append(list, p)
-	}
-	return list
+	single, grouped := splitGrouped(d.onePerGroup(pods))
+	d.activate(single)
+	d.activateGroups(grouped)
 }
 
 func (d *Desk) activate(pods []*v1.Pod) {

@@ -398,9 +398,9 @@ func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
 // activateInTurns is activate for many pods, whoever they are: others get at the
 // queue in between.
 func (d *Desk) activateInTurns(pods []*v1.Pod) {
-	for turn := range slices.Chunk(pods, lateBatch) {
-		d.backlog.letIn(turn, 1)
-		d.activate(turn)
-		d.backlog.letIn(turn, -1)
+	single, grouped := splitGrouped(pods)
+	for turn := range slices.Chunk(single, lateBatch) {
+		d.letIn(turn...)
 	}
+	d.activateGroups(grouped)
 }

@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/run"
@@ -24,6 +25,7 @@ const maxGone = 1024
 // concurrent use.
 type rejections struct {
 	moment  atomic.Uint64 // moves on with each event that a policy hears of later
+	entity  func(*v1.Pod) fwk.EntityKey
 	records locked.Value[records]
 }
 
@@ -33,15 +35,18 @@ type records struct {
 	gone map[types.UID]struct{} // the last deleted pods
 	ring [maxGone]types.UID     // the same, by time
 	next int
+
+	groups map[fwk.EntityKey]int // how many pods of each are gated
 }
 
 // rejection is a pod's record.
 type rejection struct {
 	pod   *v1.Pod
-	by    []*run.Entry // of the active set of that attempt; only ever appended to
-	at    uint64       // the moment in which a policy last turned it down
-	gated bool         // by holds the pod back from the queue
-	tries int          // attempts that are known of
+	by    []*run.Entry   // of the active set of that attempt; only ever appended to
+	at    uint64         // the moment in which a policy last turned it down
+	gated bool           // by holds the pod back from the queue
+	group *fwk.EntityKey // in which it counts as gated
+	tries int            // attempts that are known of
 	tried time.Time
 }
 
@@ -62,6 +67,7 @@ func (r *rejections) Clear(pod *v1.Pod) {
 		if now.Sub(rec.tried) >= backoffBase { // a group's attempt may begin often
 			rec.tries++
 		}
+		x.count(rec, nil)
 		rec.pod, rec.by, rec.gated, rec.tried = pod, nil, false, now
 	}
 }
@@ -82,7 +88,7 @@ func (x *records) of(pod *v1.Pod) *rejection {
 		return nil
 	}
 	if x.pods == nil {
-		x.pods = map[types.UID]*rejection{}
+		x.pods, x.groups = map[types.UID]*rejection{}, map[fwk.EntityKey]int{}
 	}
 	rec := &rejection{pod: pod, tries: 1, tried: time.Now()}
 	x.pods[pod.UID] = rec
@@ -106,20 +112,50 @@ func (r *rejections) backoffs(pods []*v1.Pod, now time.Time) []time.Duration {
 // Gate notes that a policy holds the pod back from the queue. Nothing else
 // matters for the pod until it passes.
 func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
+	var group *fwk.EntityKey
+	if inGroup(pod) {
+		group = new(r.entity(pod))
+	}
 	x := r.records.Lock()
 	defer r.records.Unlock()
 	rec := x.pods[pod.UID]
-	switch {
-	case rec == nil:
+	if rec == nil {
 		if rec = x.of(pod); rec == nil {
 			return
 		}
 		rec.tries = 0
-	case rec.gated && len(rec.by) == 1 && rec.by[0] == e:
-		rec.pod, rec.at = pod, r.moment.Load()
+	}
+	if len(rec.by) != 1 || rec.by[0] != e {
+		rec.by = []*run.Entry{e}
+	}
+	rec.pod, rec.at, rec.gated = pod, r.moment.Load(), true
+	x.count(rec, group)
+}
+
+// count has a record, if there is one, count as gated in a group, or with nil in none.
+func (x *records) count(rec *rejection, group *fwk.EntityKey) {
+	if rec == nil {
 		return
 	}
-	rec.pod, rec.by, rec.at, rec.gated = pod, []*run.Entry{e}, r.moment.Load(), true
+	if old := rec.group; old != nil {
+		if x.groups[*old]--; x.groups[*old] == 0 {
+			delete(x.groups, *old)
+		}
+	}
+	if rec.group = group; group != nil {
+		x.groups[*group]++
+	}
+}
+
+// GatesGroupOf says whether a policy gates any pod of the pod's group, and thereby all.
+func (r *rejections) GatesGroupOf(pod *v1.Pod) bool {
+	if !inGroup(pod) {
+		return false
+	}
+	group := r.entity(pod)
+	x := r.records.RLock()
+	defer r.records.RUnlock()
+	return x.groups[group] > 0
 }
 
 func (r *rejections) gated(uid types.UID) bool {
@@ -149,6 +185,7 @@ func (r *rejections) Ungate(uid types.UID) {
 	if rec == nil || !rec.gated {
 		return
 	}
+	x.count(rec, nil)
 	if rec.by, rec.gated = nil, false; rec.tries == 0 {
 		delete(x.pods, uid)
 	}
@@ -183,6 +220,7 @@ func (rec *rejection) has(e *run.Entry) bool { return slices.Contains(rec.by, e)
 func (r *rejections) Forget(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
+	x.count(x.pods[uid], nil)
 	delete(x.pods, uid)
 }
 
@@ -190,6 +228,7 @@ func (r *rejections) Forget(uid types.UID) {
 func (r *rejections) Drop(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
+	x.count(x.pods[uid], nil)
 	delete(x.pods, uid)
 	if _, known := x.gone[uid]; known {
 		return
