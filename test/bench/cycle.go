@@ -32,8 +32,8 @@ func init() {
 			Gotest: &Gotest{Package: hostPackage, Bench: []string{"Lookup"}, Value: lookups},
 		},
 		Row{
-			ID: "memory_per_policy_mib_5000", Unit: "MiB", Target: AtMost(24),
-			What: "memory of a policy in a cluster of 5,000 nodes, with a full answer cache",
+			ID: "memory_per_policy_mib_5000", Unit: "MiB", Target: AtMost(8),
+			What: "memory of each of ten policies in a cluster of 5,000 nodes, with the answers for 70 pod specs",
 			Gotest: &Gotest{
 				Package: hostPackage, Bench: []string{"Memory"},
 				Value: Metric("Memory", "MiB/policy", 1, "host-MiB", "guest-MiB", "memo-MiB"),

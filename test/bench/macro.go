@@ -44,7 +44,7 @@ func init() {
 			Run:  macro("throughput_idle_vs_stock_busy", 5000, 160),
 		},
 		Row{
-			ID: "policies_10_vs_1", Unit: "ratio", Target: AtLeast(0.85),
+			ID: "policies_10_vs_1", Unit: "ratio", Target: AtLeast(0.95),
 			What: "pods per second of processor time at 5,000 nodes: ten policies, divided by one policy",
 			Run:  macro("policies_10_vs_1", 5000, 600),
 		},
