@@ -5,6 +5,8 @@ package host
 import (
 	"cmp"
 
+	"k8s.io/klog/v2"
+
 	"github.com/berth-scheduler/berth/host/codecache"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/metrics"
@@ -12,27 +14,27 @@ import (
 
 // compiler returns the engine, and says in the log where a policy can harm the
 // scheduler while it is compiled.
-func (h *Host) compiler() (engine.Engine, error) {
+func (o *Options) compiler(logger klog.Logger) (engine.Engine, error) {
 	const unbounded = "Policies are compiled in the scheduler's process, without limits on time and memory"
-	if h.options.UseEngine != nil {
-		return h.options.UseEngine, nil
+	if o.UseEngine != nil {
+		return o.UseEngine, nil
 	}
-	chosen, err := engine.New(cmp.Or(h.options.Engine, engine.Names[0]))
+	chosen, err := engine.New(cmp.Or(o.Engine, engine.Names[0]))
 	if err != nil {
 		return nil, err
 	}
 	cache, err := codecache.Open(codecache.Options{
 		Engine: chosen,
-		Dir:    h.options.CacheDir, MaxBytes: h.options.CacheBytes,
-		Time: h.options.CompileTime, MemoryBytes: h.options.CompileBytes,
-		InProcess: h.options.CompileInProcess,
+		Dir:    o.CacheDir, MaxBytes: o.CacheBytes,
+		Time: o.CompileTime, MemoryBytes: o.CompileBytes,
+		InProcess: o.CompileInProcess,
 		Observe:   observeCompile,
 	})
 	switch {
 	case err == nil && cache.InProcess():
-		h.world.Logger.Info(unbounded)
-	case err != nil && h.options.CacheDir == "":
-		h.world.Logger.Error(err, unbounded) // a file system without a place for temporary files
+		logger.Info(unbounded)
+	case err != nil && o.CacheDir == "":
+		logger.Error(err, unbounded) // a file system without a place for temporary files
 		return chosen, nil
 	case err != nil:
 		return nil, err

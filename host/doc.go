@@ -11,9 +11,15 @@
 //	    shadow  what policies that decide nothing would have changed
 //	    run     a cycle asks its policies: which, on which instance, what a fault means
 //	      world what policies read beside the pod and its nodes, and what they may do
-//	        pace, policy, module, guest, view, ...
+//	        answers  what a policy has said of nodes    view    pods and nodes as bytes
+//	        guest    one call of an instance            module  a compiled .wasm
+//	        policy   policy.yaml, with its limits       pace    rates and shares of time
 //
-// Above it, record keeps what happened in each attempt, and simulator asks the same plugins again.
+// Above it, record keeps who rejected which node in each attempt, simulator asks the same plugins
+// again, and why words both for berth explain.
+//
+// Every call of a policy goes through run: Version.invoke, and what a failure means is in
+// run/faults.go. A pod group is a cycle, too: run/group.go.
 //
 // The life of a pod, and the function to open for each step:
 //
@@ -21,11 +27,11 @@
 //  2. PreFilter begins a cycle, which pins the matching policies' versions. run: Cycles.Begin
 //  3. A policy that has pre_filter is asked, and may narrow the nodes. run: Cycles.PreFilter
 //  4. Filter asks node by node. What is known is looked up. run: CycleState.Filter
-//  5. What isn't is asked for a chunk of nodes in one call. run: Talk.filterChunk
+//  5. What isn't is asked for a chunk of nodes in one call. run: Part.byNode
 //  6. Score keeps each policy's scores; NormalizeScore mixes them. run: Cycles.Mix
 //  7. Reserve, Permit, PreBind and PostBind ask each policy once. run: CycleState.Ask
-//  8. A fault or a rejection ends the attempt by the failure policy. run: CyclePolicy.OnFault
-//  9. Who turned the pod down is noted. queue: Desk.TurnedDown
+//  8. If no node fits, a policy may make room. Berth.PostFilter
+//  9. Who rejected a node or the pod is noted. run: Cycle.Refuse; queue: Desk.TurnedDown
 //  10. An event that may help brings it back. Berth.hint; queue: Desk.Hear
 //
 // The life of a policy's ConfigMap:

@@ -28,8 +28,8 @@ type gate struct {
 	done chan struct{} // closed when it opens; nil if nobody waits
 }
 
-// hold says whether a pod must wait, and remembers it.
-func (g *gate) hold(pod *v1.Pod) bool {
+// stops says whether a pod must wait, and remembers it.
+func (g *gate) stops(pod *v1.Pod) bool {
 	if g.open.Load() {
 		return false
 	}

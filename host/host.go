@@ -168,7 +168,7 @@ func (h *Host) newPlugin(ctx context.Context, obj runtime.Object, handle fwk.Han
 			return nil, fmt.Errorf("client for declared resources: %w", err)
 		}
 	}
-	if o.Engine, err = h.compiler(); err != nil {
+	if o.Engine, err = h.options.compiler(h.world.Logger); err != nil {
 		return nil, err
 	}
 	if h.manager, err = fleet.StartManager(ctx, o); err != nil {

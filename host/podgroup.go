@@ -18,7 +18,6 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/guest"
-	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -85,7 +84,7 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 			b.host.desk.TurnedDownGroup(cs.Cycle, cp)
 			return nil, run.Status(verdict)
 		default:
-			if cp.Policy.OnFailure(abi.PodGroupPostFilter) != policy.Ignore {
+			if !cp.ForgivesError(abi.PodGroupPostFilter, verdict) {
 				return nil, run.Status(verdict)
 			}
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/guest"
-	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -116,7 +115,7 @@ func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
 			// before is of no use any more.
 			return framework.NewPostFilterResultWithNominatedNode(""), q.cs.Refuse(cp, run.Status(verdict))
 		case abi.Error:
-			if cp.Policy.OnFailure(abi.PostFilter) != policy.Ignore {
+			if !cp.ForgivesError(abi.PostFilter, verdict) {
 				return nil, run.Status(verdict)
 			}
 		default:

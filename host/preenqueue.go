@@ -6,14 +6,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/guest"
-	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -23,7 +20,7 @@ import (
 // and its swap bring the pod here again. It runs under the queue's lock.
 func (b *Berth) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	h := b.host
-	if h.gate.hold(pod) {
+	if h.gate.stops(pod) {
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, gateReason)
 	}
 	if later := h.desk.PutOff(pod); later != nil {
@@ -43,7 +40,7 @@ func (b *Berth) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 			h.desk.Passed(&h.desk.Retries, pod.UID)
 			return nil
 		default:
-			h.holdBack(set, g, pod)
+			h.noteGate(set, g, pod)
 			return g.status
 		}
 	}
@@ -105,33 +102,26 @@ func (b *Berth) askPreEnqueue(v *run.Version, pod *v1.Pod) *fwk.Status {
 		return v.Aside.Wait
 	case a.Fault == nil && a.Said.Code != abi.Error:
 		return run.Status(a.Said)
-	case v.Policy.OnFailure(abi.PreEnqueue) == policy.Ignore:
-		why := strings.TrimPrefix(failReason(v.Name, abi.PreEnqueue, a.Said, a.Fault), v.Name+": ")
-		b.host.ungated.note(pod.UID, run.LeftOut{Policy: v.Name, Why: why})
-		return nil
 	}
-	return b.host.holdForFault(&b.host.desk.Retries, v, abi.PreEnqueue, pod, a.Said, a.Fault)
+	why, ignored := v.Failure(abi.PreEnqueue, a.Said, a.Fault)
+	if !ignored {
+		return b.host.gateForFault(&b.host.desk.Retries, v, pod, why)
+	}
+	b.host.ungated.note(pod.UID, run.LeftOut{Policy: v.Name, Why: why})
+	return nil
 }
 
-// holdForFault gates a pod because a policy failed, or answered error, and has
+// gateForFault gates a pod because a policy failed, or answered error, and has
 // it tried again with growing back-off: nothing else might.
-func (h *Host) holdForFault(r *queue.Retries, v *run.Version, p abi.Point, pod *v1.Pod, said guest.Verdict, f *guest.Fault) *fwk.Status {
+func (h *Host) gateForFault(r *queue.Retries, v *run.Version, pod *v1.Pod, why string) *fwk.Status {
 	h.desk.WakeAfter(r.Next(pod.UID), pod)
-	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, failReason(v.Name, p, said, f))
+	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+why)
 }
 
-// failReason is one line about a fault, or without one about the verdict error.
-func failReason(name string, p abi.Point, said guest.Verdict, f *guest.Fault) string {
-	if f != nil {
-		return run.FaultReason(name, p, f)
-	}
-	return run.ErrorReason(name, p, said)
-}
-
-// holdBack records who gates a pod. If the policy is another one by now, or no
+// noteGate records who gates a pod. If the policy is another one by now, or no
 // longer in quarantine, whoever changed it has looked for its pods before this
 // one was recorded.
-func (h *Host) holdBack(set *run.ActiveSet, g gating, pod *v1.Pod) {
+func (h *Host) noteGate(set *run.ActiveSet, g gating, pod *v1.Pod) {
 	h.desk.Rejections.Gate(pod, g.by)
 	current := h.cycles.Active.Load()
 	if current != set && !current.Has(g.by) || g.quarantined && !g.by.Version.OutFor(pod, h.world.Clock()) {

@@ -58,7 +58,7 @@ func TestGateOfQuarantine(t *testing.T) {
 			if c.during != nil {
 				c.during(h, v)
 			}
-			h.holdBack(set, g, pod)
+			h.noteGate(set, g, pod)
 			if _, woken := h.desk.Waker.Agenda.Pods[pod.UID]; woken != c.woken {
 				t.Errorf("want woken %t, got %t", c.woken, woken)
 			}

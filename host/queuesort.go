@@ -15,7 +15,6 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/locked"
-	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -84,7 +83,7 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 		h.desk.Served(pod, 1)
 		v, blocked := e.AvailableTo(pod.Namespace, h.world.Clock())
 		if blocked != nil {
-			h.holdBack(set, gating{e, true, blocked}, pod)
+			h.noteGate(set, gating{e, true, blocked}, pod)
 			return blocked
 		}
 		if v == nil {
@@ -97,7 +96,7 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 		key, status := q.ask(v, pod)
 		v.GiveBack()
 		if status != nil {
-			h.holdBack(set, gating{by: e, status: status}, pod)
+			h.noteGate(set, gating{by: e, status: status}, pod)
 			return status
 		}
 		h.keys.set(pod, key, time.Now())
@@ -121,10 +120,11 @@ func (q *QueueSort) ask(v *run.Version, pod *v1.Pod) (int64, *fwk.Status) {
 		return 0, v.Aside.Wait
 	case a.Fault == nil && a.Said.Code == abi.Success:
 		return a.Key, nil
-	case v.Policy.OnFailure(abi.QueueKey) == policy.Ignore:
-		return 0, nil
 	}
-	return 0, q.host.holdForFault(&q.host.keys.retries, v, abi.QueueKey, pod, a.Said, a.Fault)
+	if why, ignored := v.Failure(abi.QueueKey, a.Said, a.Fault); !ignored {
+		return 0, q.host.gateForFault(&q.host.keys.retries, v, pod, why)
+	}
+	return 0, nil
 }
 
 // keyLinger is how long the key of a pod that is gone is kept: the queue may hear

@@ -95,7 +95,8 @@ func (b *Berth) askSignPod(v *run.Version, pod *v1.Pod) (key string, status *fwk
 		b.host.desk.AskLate(queue.Question{V: v})
 		return "", fwk.NewStatus(fwk.Unschedulable, v.Name+": sign_pod can't be asked at once")
 	case f != nil:
-		return "", fwk.NewStatus(fwk.Unschedulable, run.FaultReason(v.Name, abi.SignPod, f))
+		why, _ := v.Failure(abi.SignPod, guest.Verdict{}, f) // an unsigned pod is scheduled all the same
+		return "", fwk.NewStatus(fwk.Unschedulable, v.Name+": "+why)
 	case said.Code != abi.Success:
 		return "", fwk.NewStatus(fwk.Unschedulable, said.Reasons...)
 	}

@@ -29,6 +29,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 const (
@@ -175,7 +176,7 @@ func (e *Evictor) run(r *record) {
 	failed, none := r.failed != "", len(r.left) == 0
 	wait := min(longest+margin, e.hold)
 	if failed {
-		wait = min(e.retry<<min(e.failures[r.UID], 10), lastRetry)
+		wait = pace.Backoff(e.retry, lastRetry, e.failures[r.UID])
 		e.failures[r.UID]++
 	} else {
 		delete(e.failures, r.UID)

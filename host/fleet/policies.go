@@ -75,14 +75,14 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 func (p *policies) add(d *source.Document) *standing {
 	s := &standing{key: d.Key, outcome: Report{message: "still loading"}, shown: store.Status{State: stateLoading}}
 	s.heed(d)
-	s.take(d, p.holder(d.Name, d.Key))
+	s.take(d, p.namesake(d.Name, d.Key))
 	p.known[d.Key] = s
 	return s
 }
 
-// holder is the key of another policy that has a name; "" if there is none. Of two policies
+// namesake is the key of another policy that has a name; "" if there is none. Of two policies
 // without a version the one whose key comes first has it.
-func (p *policies) holder(name, key string) string {
+func (p *policies) namesake(name, key string) string {
 	for other, o := range p.known {
 		if other != key && o.name == name && (o.current != nil || other < key) {
 			return other
@@ -91,8 +91,8 @@ func (p *policies) holder(name, key string) string {
 	return ""
 }
 
-func taken(name, holder string) error {
-	return fmt.Errorf("name: want one that no other policy has, got %q, which is %s", name, holder)
+func taken(name, namesake string) error {
+	return fmt.Errorf("name: want one that no other policy has, got %q, which is %s", name, namesake)
 }
 
 // newest are the documents as the sources told of them last; nil where one is gone.
@@ -172,8 +172,8 @@ func (p *policies) plan(d *source.Document) (before standing, build bool, err er
 	if d.Err != nil || s.current != nil && !s.lost && s.current.Module.Digest == d.ModuleDigest && s.current.Policy.Equal(d.Policy) {
 		return *s, false, d.Err
 	}
-	if holder := p.holder(d.Name, d.Key); holder != "" {
-		return *s, false, taken(d.Name, holder)
+	if namesake := p.namesake(d.Name, d.Key); namesake != "" {
+		return *s, false, taken(d.Name, namesake)
 	}
 	return *s, true, nil
 }
@@ -184,8 +184,8 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	s := p.known[d.Key]
 	e := effects{standing: s, retry: s.retryIn(err), report: true}
 	if next != nil {
-		if holder := p.holder(next.Name, s.key); holder != "" { // another loader was quicker
-			err = taken(next.Name, holder)
+		if namesake := p.namesake(next.Name, s.key); namesake != "" { // another loader was quicker
+			err = taken(next.Name, namesake)
 			next = nil
 		}
 	}
@@ -211,7 +211,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	}
 	s.bind()
 	told, outcome := !s.doc.Seen.Equal(d.Seen), s.outcome
-	s.take(d, p.holder(d.Name, s.key))
+	s.take(d, p.namesake(d.Name, s.key))
 	s.outcome, s.config = s.outcomeOf(err, p.off), errors.As(err, new(module.ConfigError))
 	if told || next != nil || s.outcome != outcome { // else a retry changed nothing
 		e.next, e.err = next, err

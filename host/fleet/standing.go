@@ -10,6 +10,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
@@ -36,14 +37,14 @@ type standing struct {
 
 // take notes what the source says. While policy.yaml can't be read the policy
 // keeps the name that it had, and while it can't be used that of the version
-// that decides. holder is the policy that has the name already, "" for none.
-func (s *standing) take(d *source.Document, holder string) {
+// that decides. namesake is the policy that has the name already, "" for none.
+func (s *standing) take(d *source.Document, namesake string) {
 	s.doc = d
 	switch {
 	case s.current != nil:
 		s.name = s.current.Name
 	case s.name != "" && d.Policy == nil:
-	case holder != "":
+	case namesake != "":
 		s.name = refusedName(d)
 	default:
 		s.name = d.Name
@@ -92,5 +93,5 @@ func (s *standing) retryIn(err error) time.Duration {
 		return 0
 	}
 	s.tries++
-	return min(firstReload<<min(s.tries-1, 10), lastReload)
+	return pace.Backoff(firstReload, lastReload, s.tries-1)
 }

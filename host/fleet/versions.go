@@ -29,7 +29,7 @@ func (m *Manager) Build(ctx context.Context, key string, wasm []byte, digest str
 	var v *run.Version
 	err = module.Admit(shared.Desc, p, func(config []byte) (*guest.Instance, []byte, error) {
 		v = m.newVersion(key, shared, p, config)
-		if err := v.World.Hold(ctx, &v.Client, func() { m.Report(v) }); err != nil {
+		if err := v.World.Provide(ctx, &v.Client, func() { m.Report(v) }); err != nil {
 			if errors.As(err, new(*data.Unready)) {
 				m.Mods.linger(shared)
 			}

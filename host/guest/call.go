@@ -242,15 +242,16 @@ func (in *Instance) clearResult(p abi.Point, itemSize uint32, nodes int) error {
 
 // readResult copies the result out and checks every field. The guest doesn't run meanwhile.
 func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSize uint32) error {
-	b, err := in.own(c.Point, in.result.ptr, abi.ResultSize+itemSize*uint32(len(c.Nodes)))
-	if err != nil {
-		return err
+	b, ok := in.mem.Read(in.result.ptr, abi.ResultSize+itemSize*uint32(len(c.Nodes)))
+	if !ok {
+		return in.bad(c, "result", fmt.Errorf("outside memory"))
 	}
 	u32 := func(at int) uint32 { return binary.LittleEndian.Uint32(b[at:]) }
 
 	out.State, out.ListSet, out.Payload = u32(abi.ResultState), u32(abi.ResultListSet) == 1, nil
 	out.Next, out.Reply, out.Intents = false, abi.Value{}, nil
 	out.List, out.Verdicts, out.Scores = out.List[:0], out.Verdicts[:0], out.Scores[:0]
+	var err error
 	if out.Verdict, err = in.verdict(info, u32(abi.ResultCode), u32(abi.ResultReasonsLen), u32(abi.ResultReasonsPtr)); err != nil {
 		return in.bad(c, "result", err)
 	}

@@ -203,6 +203,9 @@ func (in *Instance) Close() error {
 // WASI is the instance's side of the WASI shim, for its host functions.
 func (in *Instance) WASI() *wasi.State { return in.wasi }
 
+// Shares says whether the instance has this table of strings.
+func (in *Instance) Shares(table Strings) bool { return in.opts.Strings == table }
+
 // Dead says whether a fault ended the instance.
 func (in *Instance) Dead() bool { return in.dead }
 

@@ -5,9 +5,6 @@ package hosttest
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"sync"
@@ -23,22 +20,7 @@ import (
 
 // BuildGuest compiles a package main to a reactor, as berth build does.
 func BuildGuest(pkg, flags string) ([]byte, error) {
-	dir, err := os.MkdirTemp("", "berth-guest-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	out := filepath.Join(dir, "guest.wasm")
-	tags, err := buildtags.For(context.Background(), ".", pkg, "")
-	if err != nil {
-		return nil, err
-	}
-	cmd := exec.Command("go", "build", "-trimpath", "-tags", tags, "-ldflags=-s -w "+flags, "-buildmode=c-shared", "-o", out, pkg)
-	cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0", "GOFLAGS=")
-	if text, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build %s: %w\n%s", pkg, err, text)
-	}
-	return os.ReadFile(out)
+	return buildtags.Build(context.Background(), ".", pkg, flags)
 }
 
 // ClusterNodes are nodes as a cloud makes them: labels, of ten nodes one with a

@@ -118,7 +118,7 @@ func TestHearing(t *testing.T) {
 	}
 }
 
-// A policy that fails at an event isn't asked about it again, nor about others once it was
+// A policy that fails at an event isn't asked about it for a while, nor about others once it was
 // started too often for that. It keeps its say about pods.
 func TestFailingHint(t *testing.T) {
 	h, _ := testHost()

@@ -142,7 +142,7 @@ func (d *Desk) answerLate(of asker) {
 	var grouped []*v1.Pod
 	n := 1
 	for list := d.Questions.next(of, n); len(list) > 0; list = d.Questions.next(of, n) {
-		begun := time.Now()
+		begun := s.spoke()
 		replies := make([]*lateAnswer, len(list))
 		for i, q := range list {
 			if s.await(); d.world.Closed.Load() {
@@ -159,7 +159,7 @@ func (d *Desk) answerLate(of asker) {
 			}
 		}
 		d.bringBack(of.v.Name, back)
-		if n = min(2*n, lateBatch); time.Since(begun) > lateWait/2 {
+		if n = min(2*n, lateBatch); s.spoke()-begun > lateWait/2 {
 			n = max(len(list)/2, 1)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -103,7 +104,7 @@ func (r *rejections) backoffs(pods []*v1.Pod, now time.Time) []time.Duration {
 	defer r.records.RUnlock()
 	for i, pod := range pods {
 		if rec := x.pods[pod.UID]; rec != nil && rec.tries > 0 {
-			waits[i] = max(0, min(backoffBase<<min(rec.tries-1, 10), backoffMax)-now.Sub(rec.tried))
+			waits[i] = max(0, pace.Backoff(backoffBase, backoffMax, rec.tries-1)-now.Sub(rec.tried))
 		}
 	}
 	return waits

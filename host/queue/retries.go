@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // A pod that a fault gates is tried again after retryBase, then after twice as
@@ -32,7 +34,7 @@ func (r *Retries) Next(uid types.UID) time.Duration {
 	}
 	n := r.Rows[uid]
 	r.Rows[uid] = n + 1
-	return min(retryBase<<min(n, 10), retryMax)
+	return pace.Backoff(retryBase, retryMax, n)
 }
 
 // Forget begins anew. It says whether there was anything to forget.

@@ -191,14 +191,7 @@ func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 	if !s.v.Desc.Pure {
 		call.Now = s.v.World.Clock().UnixNano()
 	}
-	start := time.Now()
-	err = s.Inst.Call(&call, &s.result)
-	s.v.meters.called(p, start, s.Inst.LastFuel())
-	if err != nil {
-		return err
-	}
-	asks := world.Asking{World: s.v.World, Client: &s.v.Client, Point: p, Pod: pod}
-	if err := asks.CarryOut(&s.result); err != nil {
+	if err := s.v.invoke(s.Inst, pod, &call, &s.result); err != nil {
 		return err
 	}
 	use(&s.result)
@@ -225,7 +218,7 @@ func (v *Version) Beside(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest
 	return v.answered(p, pod, err)
 }
 
-// AtOnce is beside under the queue's lock. It is false if the policy wasn't asked,
+// AtOnce is Beside under the queue's lock. It is false if the policy wasn't asked,
 // because that could have held up the queue: that is no fault of anybody's. policies is how
 // many the queue asks.
 func (v *Version) AtOnce(policies int, p abi.Point, pod *v1.Pod, use func(r *guest.Result)) (*guest.Fault, bool) {
@@ -252,17 +245,10 @@ func (v *Version) answered(p abi.Point, pod *v1.Pod, err error) *guest.Fault {
 		v.worked(p)
 		return nil
 	}
-	f, ok := guest.AsFault(err)
-	if !ok {
-		f = &guest.Fault{Cause: guest.Trap, Err: err}
+	f, own := v.fault(p, pod, err)
+	if own {
+		v.FaultedAt(p, f, pod)
 	}
-	f.Point = p
-	if guest.IsUnfit(f) {
-		v.hidden(pod, f.Err.Error())
-		return f
-	}
-	metrics.Faults.WithLabelValues(v.Name, metrics.ExtensionPoint(p), string(f.Cause)).Inc()
-	v.FaultedAt(p, f, pod)
 	return f
 }
 

@@ -230,7 +230,7 @@ func pin(set *ActiveSet, profile string, pod *v1.Pod, now time.Time) (policies [
 			unfit, policies = view.Fits(pod), make([]*CyclePolicy, 0, len(matching))
 		}
 		cp := &all[i]
-		cp.Entry, cp.chunk = e, 1
+		cp.Entry = e
 		cp.Version, cp.Blocked = e.AvailableTo(pod.Namespace, now)
 		if unfit != nil && cp.Version != nil {
 			cp.Version.hidden(pod, unfit.Error())
@@ -382,7 +382,7 @@ func (c *Cycle) lookedUp(cp *CyclePolicy, filtered *uint64) (known uint64) {
 		cp.meters.lookedUp(p, hits)
 	}
 	if cp.filters && !cp.skip {
-		account(abi.Filter, *filtered, cp.asked[inFilter].Load())
+		account(abi.Filter, *filtered, cp.askedAt(abi.Filter).Load())
 		*filtered -= min(*filtered, uint64(cp.ended.Load())) // the others come to the next policy
 	}
 	var scored uint64
@@ -394,7 +394,7 @@ func (c *Cycle) lookedUp(cp *CyclePolicy, filtered *uint64) (known uint64) {
 		}
 	}
 	if scored > 0 {
-		account(abi.Score, scored, cp.asked[inScore].Load())
+		account(abi.Score, scored, cp.askedAt(abi.Score).Load())
 	}
 	return known
 }

@@ -107,11 +107,11 @@ func newGoGuest(tb testing.TB, v *Version, memory []byte) *goGuest {
 	b.Life = math.MaxInt32
 	in, err := guest.New(tb.Context(), g, guest.Options{
 		Strings: intern.New(intern.MaxBytes, intern.MaxCount), Budgets: b, ReasonPrefix: v.Name + ": ",
-		Log: v.logFor(new(string)), LogBytes: int(v.Policy.Limits.Log), Read: v.Session.reading.Read,
+		Log: v.logFor(new(string)), LogBytes: int(v.Policy.Limits.Log), Read: v.own.reading.Read,
 	})
 	if err != nil {
 		tb.Fatal(err)
 	}
-	v.Session.inst = in
+	v.own.inst = in
 	return g
 }

@@ -11,6 +11,9 @@ import (
 )
 
 const (
+	// minEpoch is how many cycles a table of strings serves at least: a cluster that fills it by
+	// itself would start anew in each.
+	minEpoch = 16
 	// epochEvery is how often a crowded table of strings is left, whoever crowds it. A namespace
 	// whose pods the policy only sees on nodes has no cycle in which to ask for room.
 	epochEvery = time.Minute
@@ -20,8 +23,8 @@ const (
 )
 
 // epochs say when a version begins a new table of strings. All known answers go with the old one,
-// and one tenant's pods can crowd each new one. A limit for all namespaces together would let this
-// tenant use up the new tables that others need.
+// and one tenant's pods can crowd each new one. Each namespace therefore has a share, so that this
+// tenant can't use up the new tables that others need.
 type epochs struct {
 	last   time.Time
 	shares pace.Shares // an epoch counts as epochEvery

@@ -31,7 +31,7 @@ func TestEpochs(t *testing.T) {
 		{"the cluster needs room", 0, "", "evil", 2, 2},
 	} {
 		now = now.Add(c.later)
-		pod, before := hosttest.ClusterPod("a", "a"), v.Session.gen
+		pod, before := hosttest.ClusterPod("a", "a"), v.own.gen
 		pod.Namespace = c.schedules
 		for range c.rounds {
 			table := v.views.table()
@@ -42,7 +42,7 @@ func TestEpochs(t *testing.T) {
 				x.mustSchedule(pod, 1, 1)
 			}
 		}
-		if got := int(v.Session.gen - before); got != c.want {
+		if got := int(v.own.gen - before); got != c.want {
 			t.Errorf("%s: want %d new tables, got %d", c.name, c.want, got)
 		}
 	}

@@ -15,15 +15,15 @@ import (
 	"github.com/berth-scheduler/berth/host/metrics"
 )
 
-// MaxChunk is the most nodes of one guest call: a garbage collection of the
+// MaxChunk is the most nodes that one guest call looks at: a garbage collection of the
 // scheduler may have to wait for the call.
 const MaxChunk = 64
 
 // Filter answers for one node. Most answers are known, which takes one look-up and no lock
 // and, where the node is accepted, allocates nothing.
 func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
-	slot, resident := cs.World.Index.SlotOf(ni)
-	resident = resident && !cs.changed && cs.Group == 0
+	slot, resident := cs.SlotOf(ni)
+	resident = resident && !cs.changed
 	generation := ni.GetGeneration()
 	cs.filtered.Add(slot)
 	audited := resident && sampled(&cs.Scene, slot)
@@ -107,59 +107,31 @@ func (cs *CycleState) filterBy(i int, ni fwk.NodeInfo, slot uint32, resident boo
 // filter is one policy's verdict for one node. What isn't resident, a modified
 // copy or a node in a state that AddPod or RemovePod changed, is asked anew.
 func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict, *guest.Fault) {
-	c, cp := x.scene, x.Cp
+	cp := x.Cp
 	if cp.rejected != nil {
-		cp.asked[inFilter].Add(1)
+		cp.askedAt(abi.Filter).Add(1)
 		return *cp.rejected, nil
 	}
 	if !resident {
 		t := x.talk(abi.Filter)
 		defer t.end()
-		cp.asked[inFilter].Add(1)
+		cp.askedAt(abi.Filter).Add(1)
 		return t.filterScratch(slot, ni)
 	}
-	if n, ok := cp.known.verdict(slot, ni.GetGeneration()); ok {
-		return cp.bounded(cp.known.verdicts.At(n)), nil
+	var verdict guest.Verdict
+	known := func() bool {
+		n, ok := cp.known.verdict(slot, ni.GetGeneration())
+		verdict = cp.bounded(cp.known.verdicts.At(n))
+		return ok
 	}
-	if cp.refreshed(slot, ni) {
-		if n, ok := cp.known.verdict(slot, ni.GetGeneration()); ok {
-			return cp.bounded(cp.known.verdicts.At(n)), nil
-		}
+	if known() || cp.refreshed(slot, ni) && known() {
+		return verdict, nil
 	}
-	s, w, f := cp.either(c, false)
-	if f != nil {
-		return guest.Verdict{}, f
-	}
-	if w != nil {
-		if verdict, ok := cp.filterBeside(w, c, slot, ni); ok {
-			cp.asked[inFilter].Add(1)
-			return verdict, nil
-		}
-		s = cp.lock()
-	}
-	t := x.with(s, abi.Filter)
-	defer t.end()
-	if n, ok := cp.known.verdict(slot, ni.GetGeneration()); ok { // somebody was quicker
-		return cp.bounded(cp.known.verdicts.At(n)), nil
-	}
-	cp.asked[inFilter].Add(1)
-	for {
-		if f := t.enter(); f != nil {
-			return guest.Verdict{}, f
-		}
-		verdict, err := t.filterChunk(slot, ni)
-		if err == nil {
-			return verdict, nil
-		}
-		if len(t.pending) > 1 {
-			// One of the neighbours may be to blame: from now on each node that is
-			// asked for is asked alone.
-			cp.askAlone()
-			t.note(err)
-			continue
-		}
-		return guest.Verdict{}, t.charge(err)
-	}
+	f := x.byNode(abi.Filter, cp.known.row != nil, known, func(t *Talk) (err error) {
+		verdict, err = t.filterChunk(slot, ni)
+		return err
+	})
+	return verdict, f
 }
 
 // refreshed brings the view of a node up to date if the memo has an older answer about it, which
@@ -180,25 +152,23 @@ const goAlong = 4
 // be asked for next, being behind it in the list, or left by PreFilter.
 func (t *Talk) pick(slot uint32, ni fwk.NodeInfo) {
 	c, cp, x := t.scene, t.Cp, &t.scene.World.Index
-	t.pending = append(t.pending[:0], pendingNode{slot, ni})
-	want := cp.chunk
-	if cp.alone {
-		want = 1
-	}
+	t.pending = append(t.pending[:0], pendingNode{slot: slot, node: ni})
+	want := cp.chunk.of(cp)
 	take := func(place int32) {
 		s, other := x.At(place)
 		if s == slot {
 			return
 		}
 		if _, ok := cp.known.verdict(s, other.GetGeneration()); !ok {
-			t.pending = append(t.pending, pendingNode{s, other})
+			t.pending = append(t.pending, pendingNode{slot: s, node: other})
 		}
 	}
 	look := (want - 1) * goAlong
 	if c.Order != nil {
-		for ; len(t.pending) < want && look > 0 && cp.next < len(c.Order); cp.next++ {
-			take(c.Order[cp.next])
-			look--
+		for ; len(t.pending) < want && look > 0; look-- {
+			if next := int(cp.next.Add(1)); next <= len(c.Order) {
+				take(c.Order[next-1])
+			}
 		}
 		return
 	}
@@ -211,39 +181,56 @@ func (t *Talk) pick(slot uint32, ni fwk.NodeInfo) {
 // verdict.
 func (t *Talk) filterChunk(slot uint32, ni fwk.NodeInfo) (guest.Verdict, error) {
 	t.pick(slot, ni)
-	t.refBuf = t.refBuf[:0]
-	seen := t.pending[:0]
-	for j, n := range t.pending {
-		ref, misleads, err := t.views.resident(t.inst, n.slot, n.node, false, false)
-		if err != nil {
-			return guest.Verdict{}, err
+	var verdict guest.Verdict
+	err := t.askPending(func(n pendingNode) {
+		if n.node == ni { // of the others it is said when they are asked for
+			verdict = t.Cp.unseen(ni)
 		}
-		if misleads {
-			if j == 0 {
-				return t.Cp.unseen(ni), nil
-			}
-			continue // said when it is asked for
-		}
-		seen, t.refBuf = append(seen, n), append(t.refBuf, ref)
-		if t.inst.Enough() {
-			break
-		}
-	}
-	t.pending = seen
-	if err := t.verdicts(t.refBuf); err != nil {
+	})
+	if err != nil {
 		return guest.Verdict{}, err
 	}
-	var verdict guest.Verdict
 	for j, n := range t.pending {
-		said := t.Cp.keepVerdict(n.slot, t.refBuf[j].Version(), &t.Result, j)
-		if j == 0 {
+		if said := t.Cp.keepVerdict(n.slot, t.refBuf[j].Version(), &t.Result, j); n.node == ni {
 			verdict = said
 		}
 	}
-	if t.Cp.chunk < MaxChunk {
-		t.Cp.chunk *= 2
-	}
+	t.Cp.chunk.grow(2)
 	return verdict, nil
+}
+
+// askPending asks about as many pending nodes as one call has room for. These stay pending. A
+// node whose view misleads is handed to unseen instead; if that is the first, none is asked about.
+func (t *Talk) askPending(unseen func(pendingNode)) error {
+	t.refBuf = t.refBuf[:0]
+	seen := t.pending[:0]
+	for j, n := range t.pending {
+		ref, misleads, err := t.show(n)
+		if err != nil {
+			return err
+		}
+		if misleads {
+			unseen(n)
+		} else {
+			seen, t.refBuf = append(seen, n), append(t.refBuf, ref)
+		}
+		if misleads && j == 0 || t.inst.Enough() {
+			break
+		}
+	}
+	if t.pending = seen; len(seen) == 0 {
+		return nil
+	}
+	return t.verdicts(t.refBuf)
+}
+
+// show puts the view of a node into the instance.
+func (t *Talk) show(n pendingNode) (_ guest.NodeRef, misleads bool, _ error) {
+	if n.slot != noSlot {
+		return t.views.resident(t.inst, n.slot, n.node, false, false)
+	}
+	slot, _ := t.scene.World.Index.Slot(n.node.Node().Name)
+	return t.views.scratch(t.inst, slot, n.node)
 }
 
 // verdicts asks for answers about nodes, one for each.
@@ -296,7 +283,7 @@ const unseenReason = "the node's data exceeds the policy's limit of 1 MiB"
 // it may run. An error would end the attempt of every pod.
 func (cp *CyclePolicy) unseen(ni fwk.NodeInfo) guest.Verdict {
 	cp.Version.hidden(nil, "node "+ni.Node().Name)
-	if cp.forgives(abi.Filter, func() string { return abi.Filter.String() + ": " + unseenReason }) {
+	if cp.ForgivesError(abi.Filter, guest.Verdict{Code: abi.Error, Reasons: []string{abi.Filter.String() + ": " + unseenReason}}) {
 		return guest.Verdict{}
 	}
 	return cp.bounded(guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + unseenReason}})

@@ -85,7 +85,7 @@ func TestFilterAnswerIsOfThisNode(t *testing.T) {
 	if again := b.Filter(context.Background(), state, cs.Pod, list[0]); again.Message() != "p0: cached" {
 		t.Errorf("want statuses that nobody else writes to, got %v", again)
 	}
-	cs.Policies[0].failed = &guest.Fault{Cause: guest.Trap, Err: fmt.Errorf("asked anew")}
+	cs.Policies[0].giveUp(&guest.Fault{Cause: guest.Trap, Err: fmt.Errorf("asked anew")})
 	for name, ni := range map[string]fwk.NodeInfo{"a copy": list[0].Snapshot(), "a changed one": list[1]} {
 		if name == "a changed one" {
 			info, err := framework.NewPodInfo(hosttest.Pod("other"))
@@ -128,7 +128,8 @@ func TestPick(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cs := h.cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("p"), list)
 			cp := cs.Policies[0]
-			cp.chunk, cp.alone = c.chunk, c.alone
+			cp.chunk.Store(int32(c.chunk))
+			cp.alone.Store(c.alone)
 			if c.allowed != nil {
 				cs.Order = h.world.Index.Places(sets.New(c.allowed...))
 			}

@@ -62,7 +62,7 @@ func (s *stage) groupOf(state fwk.PodGroupCycleState, profile string, pod *v1.Po
 		root.Write(groupKey, &groupRef{g})
 		return g
 	}
-	g := s.hold(profile)
+	g := s.pinGroup(profile)
 	ref := &groupRef{g}
 	root.Write(groupKey, ref)
 	runtime.AddCleanup(ref, func(g *groupCycle) {
@@ -81,8 +81,8 @@ func (g *groupCycle) number() uint64 {
 	return g.id
 }
 
-// hold begins a group's cycle on the active set.
-func (s *stage) hold(profile string) *groupCycle {
+// pinGroup begins a group's cycle on the active set.
+func (s *stage) pinGroup(profile string) *groupCycle {
 	for {
 		s.groups++
 		g := &groupCycle{id: s.groups, set: s.Active.Load()}

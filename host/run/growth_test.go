@@ -56,10 +56,10 @@ func workOf(t *testing.T, s settings, look, changes int) work {
 		hosttest.AddPod(t, x.nodes[i*look/changes], fmt.Sprint("new-", i), "1")
 	}
 	v := x.versions[0]
-	before := work{Views: v.views.records.versions.Newest(), Bytes: v.views.records.copiedBytes, Fuel: v.Session.inst.SpentFuel(), Calls: v.Session.inst.Calls()}
+	before := work{Views: v.views.records.versions.Newest(), Bytes: v.views.records.copiedBytes, Fuel: v.own.inst.SpentFuel(), Calls: v.own.inst.Calls()}
 	count, x.start = 0, 0
 	x.mustSchedule(pod, look, 1)
-	return work{count, v.views.records.versions.Newest() - before.Views, v.views.records.copiedBytes - before.Bytes, v.Session.inst.Calls() - before.Calls, v.Session.inst.SpentFuel() - before.Fuel}
+	return work{count, v.views.records.versions.Newest() - before.Views, v.views.records.copiedBytes - before.Bytes, v.own.inst.Calls() - before.Calls, v.own.inst.SpentFuel() - before.Fuel}
 }
 
 // What a cycle takes grows with what changed and with the nodes that are looked

@@ -16,6 +16,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -144,7 +145,7 @@ func (h *Health) quarantinedFor(namespace string, now time.Time) (out, alone boo
 
 // quarantineFor is how long a quarantine lasts after so many in a row.
 func quarantineFor(rounds int) time.Duration {
-	return min(QuarantineBase<<min(rounds, 10), QuarantineMax)
+	return pace.Backoff(QuarantineBase, QuarantineMax, rounds)
 }
 
 // FaultAt notes a cycle that had a fault, or a call beside the cycles at one of their

@@ -26,7 +26,7 @@ func (e *Entry) WhyOut() string {
 func (c *Cycle) Leave(name, why string) {
 	for _, cp := range c.Policies {
 		if cp.Entry.Name == name {
-			cp.leave(func() string { return why })
+			cp.leave(why)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // joint is what several policies said of nodes for one kind of pod, so that a node of which
 // all is known takes one look-up, however many policies there are.
 //
-// It repeats what the rows of the policies' memos have, and belongs to exactly these rows.
+// It sums up what the rows of the policies' memos have, and belongs to exactly these rows.
 // An update, another table of strings, an audit that ends a memo: each leads to another row
 // or to none, and with it to another joint or to none. An answer holds for one generation of
 // a node, as in a row. What isn't in a row is in no joint: faults, answers that hold for a

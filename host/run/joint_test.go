@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -95,7 +96,7 @@ func TestJointApart(t *testing.T) {
 			}
 		}
 		for _, cp := range x.host.cycles.last.pair.Load().is.Policies {
-			if asked, apart := cp.asked[inFilter].Load() > 0, cp.known.row == nil; asked != apart {
+			if asked, apart := cp.askedAt(abi.Filter).Load() > 0, cp.known.row == nil; asked != apart {
 				t.Errorf("round %d: want %s asked: %t, got %t", round, cp.Name, apart, asked)
 			}
 		}

@@ -95,7 +95,7 @@ func (m *memo) open(o *opened, c *world.Scene, x *views) {
 		k.verdicts = answers.NewVerdicts()
 	}
 	o.verdicts, o.versions, o.slots = k.verdicts, k.versions, slots
-	if k.limit > 0 && k.off == "" && c.Group == 0 && c.Pod != nil {
+	if k.limit > 0 && k.off == "" && !c.Simulated() && c.Pod != nil {
 		shown := x.lock()
 		defer x.mu.Unlock()
 		if o.row = k.find(c, shown, slots); o.row != nil {

@@ -34,7 +34,7 @@ func twins(t *testing.T, s settings) (with, without *cluster) {
 // fuel is what the instances of cycles have spent.
 func (x *cluster) fuel() (sum uint64) {
 	for _, v := range x.versions {
-		sum += v.Session.inst.SpentFuel()
+		sum += v.own.inst.SpentFuel()
 	}
 	return sum
 }
@@ -242,7 +242,7 @@ func (x *cluster) filterTwice(kind string) uint32 {
 			x.plugin.Filter(x.tb.Context(), state, pod, ni)
 		}
 	}
-	return StateOf(state).Policies[0].asked[inFilter].Load()
+	return StateOf(state).Policies[0].askedAt(abi.Filter).Load()
 }
 
 // A policy that keeps its promise is asked more and more rarely.

@@ -4,6 +4,7 @@ package run
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"sync"
 	"weak"
@@ -28,9 +29,9 @@ type views struct {
 
 // records are what views keep. Who has them got them from lock.
 type records struct {
-	meters *meters
-	memory int64 // of an instance at most
-	rarely bool  // the policy is asked about a node: it has a memo
+	meters   *meters
+	memory   int64 // of an instance at most
+	memoised bool  // answers are kept, so a view is seldom needed twice
 
 	strings     *intern.Table
 	encoder     *view.Encoder
@@ -70,7 +71,7 @@ func (x *views) rest(reads []string) {
 	x.begin(reads)
 	r := x.lock()
 	defer x.mu.Unlock()
-	r.nodes = nil
+	r.nodes = nil // a record that was made meanwhile would have no version
 	r.versions.Forget()
 }
 
@@ -86,6 +87,13 @@ func (x *views) close() {
 	defer x.mu.Unlock()
 	r.nodes, r.strings, r.encoder, r.buf, r.pod = nil, nil, nil, nil, nil
 	r.versions.Forget()
+}
+
+// table is the table of strings of this epoch.
+func (x *views) table() *intern.Table {
+	r := x.lock()
+	defer x.mu.Unlock()
+	return r.strings
 }
 
 // crowded says whether the table of strings is.
@@ -150,6 +158,9 @@ func (x *views) refresh(slot uint32, ni fwk.NodeInfo) {
 func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simulated, anyway bool) (_ guest.NodeRef, misleads bool, _ error) {
 	r := x.lock()
 	defer x.mu.Unlock()
+	if !in.Shares(r.strings) { // a worker, while the version's own instance was replaced
+		return guest.NodeRef{}, false, errors.New("the instance has an old table of strings")
+	}
 	record, version, err := r.node(slot, ni, simulated)
 	if err != nil {
 		return guest.NodeRef{}, false, err
@@ -163,7 +174,7 @@ func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simul
 	r.copiedBytes += uint64(len(record))
 	r.meters.bytes.Add(float64(len(record)))
 	put := in.SetNode
-	if r.rarely && len(record) <= guest.PaidView { // to copy it again takes less than to look at it
+	if r.memoised && len(record) <= guest.PaidView { // to copy it again takes less than to look at it
 		put = in.PassNode
 	}
 	ref, err := put(slot, version, record)

@@ -189,7 +189,7 @@ func BenchmarkMemory(b *testing.B) {
 		host := (heap() - before) / policies
 		var guests float64
 		for _, v := range x.versions {
-			guests += float64(v.Session.inst.MemoryBytes()) / policies
+			guests += float64(v.own.inst.MemoryBytes()) / policies
 		}
 		b.ReportMetric((host+guests)/(1<<20), "MiB/policy")
 		b.ReportMetric(host/(1<<20), "host-MiB")

@@ -120,19 +120,19 @@ func TestPoolFaults(t *testing.T) {
 	v.pool.start(v)
 	x.host.world.Closing.Wait()
 	lost := -1
+	cp.alone.Store(true)
 	for i := 0; lost < 0 && i < len(x.nodes); i++ {
 		slot, _ := x.host.world.Index.SlotOf(x.nodes[i])
-		w := v.pool.take(v, &cs.Scene)
-		if w == nil {
-			t.Fatal("want a worker")
+		ask := func(t *Talk) error {
+			_, err := t.filterChunk(slot, x.nodes[i])
+			return err
 		}
-		w.chunk = 1
-		if _, ok := cp.filterBeside(w, &cs.Scene, slot, x.nodes[i]); !ok {
+		if !cs.Part(0).onWorker(abi.Filter, ask) {
 			lost = i
 		}
 	}
-	if lost != 100 || v.pool.made != 0 || cp.faults != 0 || v.Health.faults.rows[InCycles] != 0 {
-		t.Fatalf("want the worker lost at its 101st node and no fault charged, got node %d, %d workers, %d faults", lost, v.pool.made, cp.faults)
+	if lost != 100 || v.pool.made != 0 || cp.inSession.faults != 0 || v.Health.faults.rows[InCycles] != 0 {
+		t.Fatalf("want the worker lost at its 101st node and no fault charged, got node %d, %d workers, %d faults", lost, v.pool.made, cp.inSession.faults)
 	}
 	if s := x.plugin.Filter(t.Context(), state, pod, x.nodes[lost]); s.Code() == fwk.Error {
 		t.Errorf("want the own instance asked, which isn't tired yet, got %v", s)
@@ -153,13 +153,13 @@ func TestPoolFailed(t *testing.T) {
 
 	v.mu.Lock() // busy, as while another goroutine asks
 	defer v.mu.Unlock()
-	cp.askAlone()
+	cp.alone.Store(true)
 	for i := range 3 {
 		if s := x.plugin.Filter(t.Context(), state, pod, x.nodes[i]); s.Code() == fwk.Error {
 			t.Fatal(s)
 		}
 	}
-	if n := cp.asked[inFilter].Load(); n != 3 {
+	if n := cp.askedAt(abi.Filter).Load(); n != 3 {
 		t.Errorf("want each of 3 nodes asked for itself, got %d calls", n)
 	}
 	cp.giveUp(&guest.Fault{Cause: guest.Trap, Point: abi.Filter, Err: errors.New("the third fault")})
@@ -168,5 +168,22 @@ func TestPoolFailed(t *testing.T) {
 	}
 	if _, s := x.plugin.Score(t.Context(), state, pod, x.nodes[10]); s.Code() != fwk.Error {
 		t.Errorf("score: want the fault, got %v", s)
+	}
+}
+
+// A worker isn't shown views whose strings have the numbers of a newer table than its own.
+func TestPoolOldStrings(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, memo: 8, most: 2})
+	v, state := x.versions[0], framework.NewCycleState()
+	x.plugin.PreFilter(t.Context(), state, hosttest.ClusterPod("a", "a"), x.nodes)
+	v.pool.start(v)
+	x.host.world.Closing.Wait()
+	answered := StateOf(state).Part(0).onWorker(abi.Filter, func(t *Talk) error {
+		v.views.begin(v.Desc.Reads) // as after a fault of the version's own instance
+		_, err := t.filterChunk(0, x.nodes[0])
+		return err
+	})
+	if answered || v.pool.made != 0 {
+		t.Errorf("want no answer and the worker gone, got %t and %d workers", answered, v.pool.made)
 	}
 }

@@ -170,8 +170,8 @@ func (v *Version) rest() {
 	v.views.rest(v.Desc.Reads)
 	v.memo.rest()
 	v.pool.rest()
-	s.Result, s.refBuf, s.argBuf, s.pending, s.places, s.gone = guest.Result{}, nil, nil, nil, nil, nil
-	s.reading, s.scoreError = world.Reading{}, guest.Verdict{}
+	s.Result, s.refBuf, s.argBuf, s.pending, s.gone = guest.Result{}, nil, nil, nil, nil
+	s.reading = world.Reading{}
 	metrics.GuestMemory.WithLabelValues(v.Name).Set(0)
 }
 

@@ -30,7 +30,7 @@ func restingPools(t testing.TB, dir string) func() (*guestModule, error) {
 
 // awakeNow says whether a version holds anything that it could give back.
 func awakeNow(v *Version) bool {
-	return v.Session.inst != nil || v.Aside.Session.Inst != nil || v.memo.kept.rows != nil && len(v.memo.kept.rows) > 0 || len(v.views.records.nodes) > 0
+	return v.own.inst != nil || v.Aside.Session.Inst != nil || v.memo.kept.rows != nil && len(v.memo.kept.rows) > 0 || len(v.views.records.nodes) > 0
 }
 
 // A version that rests holds nothing, and answers as before when it is asked again:
@@ -47,7 +47,7 @@ func TestRest(t *testing.T) {
 		{"rest", func() {}},
 		{"once more", func() {}},
 		{"after a fault", func() {
-			_ = v.Session.inst.Call(&guest.Call{Point: abi.PostBind}, &v.Session.Result) // it has none, which kills it
+			_ = v.own.inst.Call(&guest.Call{Point: abi.PostBind}, &v.own.Result) // it has none, which kills it
 		}},
 		{"with nodes that are gone", func() {
 			x.nodes = append(x.nodes[:0:0], x.nodes[1:]...)
@@ -60,16 +60,16 @@ func TestRest(t *testing.T) {
 			v.asked.Store(false)
 			v.rest()
 			if awakeNow(v) || v.Module.CodeBytes() != 0 {
-				t.Errorf("want nothing held, got an instance: %t, code of %d bytes", v.Session.inst != nil, v.Module.CodeBytes())
+				t.Errorf("want nothing held, got an instance: %t, code of %d bytes", v.own.inst != nil, v.Module.CodeBytes())
 			}
 			x.start = 0
 			if diff := cmp.Diff(want, x.mustSchedule(pod, len(x.nodes), 1)); diff != "" {
 				t.Errorf("-before +after\n%s", diff)
 			}
-			calls := v.Session.inst.Calls()
+			calls := v.own.inst.Calls()
 			x.start = 0
 			x.mustSchedule(pod, len(x.nodes), 1)
-			if got := v.Session.inst.Calls(); got != calls {
+			if got := v.own.inst.Calls(); got != calls {
 				t.Errorf("want the answers of the first cycle kept, got %d calls more", got-calls)
 			}
 		})

@@ -15,7 +15,7 @@ import (
 // whose pods make it fail have to wait for that.
 func TestRestarts(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
-	s := &x.versions[0].Session
+	s := &x.versions[0].own
 	schedule := func(namespace string) string {
 		pod := hosttest.ClusterPod("a", "a")
 		pod.Namespace = namespace

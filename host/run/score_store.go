@@ -49,7 +49,7 @@ func (s *scoreStore) add(set *scoreSet) {
 		s.place.Store(place)
 	}
 	for i, ni := range set.nodes {
-		slot, ok := s.index.SlotOf(ni)
+		slot, ok := set.scene.SlotOf(ni)
 		if set.slots[i] = slot; !ok {
 			set.slots[i] = noSlot
 			if slot, ok = s.index.Slot(ni.Node().Name); !ok {

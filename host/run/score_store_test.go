@@ -9,19 +9,20 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
-	"github.com/berth-scheduler/berth/host/nodes"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // A set of scores lives as long as a batch may use it, and its tokens name it
 // and nothing else.
 func TestScoreStore(t *testing.T) {
-	var x nodes.Index
+	scene := &world.Scene{World: &world.World{}}
+	x := &scene.World.Index
 	list := hosttest.Numbered(4)
 	x.Update(list)
-	s := scoreStore{index: &x}
+	s := scoreStore{index: x}
 	now := hosttest.Now
 	add := func(nodes ...fwk.NodeInfo) *scoreSet {
-		set := &scoreSet{nodes: nodes, made: now}
+		set := &scoreSet{scene: scene, nodes: nodes, made: now}
 		s.add(set)
 		return set
 	}

@@ -40,8 +40,7 @@ type scoreSet struct {
 // noSlot stands for a node that isn't the snapshot's.
 const noSlot = ^uint32(0)
 
-// policyScores is one policy's vector. Any goroutine may read a score that is
-// there. version.mu guards what follows failed.
+// policyScores is one policy's vector. Any goroutine may use it.
 type policyScores struct {
 	cp     *CyclePolicy
 	row    *row // of the cycle's pod, as PreFilter left it
@@ -49,12 +48,12 @@ type policyScores struct {
 	failed atomic.Bool // with Ignore: the policy has no say about any node
 
 	state uint32
-	chunk int
+	chunk chunkSize
 }
 
 // add has the set keep the scores of one more policy, with what it keeps for the cycle.
 func (set *scoreSet) add(cp *CyclePolicy, state uint32) {
-	set.policies = append(set.policies, &policyScores{cp: cp, state: state, chunk: 1})
+	set.policies = append(set.policies, &policyScores{cp: cp, state: state})
 }
 
 // recall takes the scores that the memos have: those of the cycle's pod, if it is as
@@ -98,50 +97,23 @@ func (ps *policyScores) unseen(pos int, ni fwk.NodeInfo) {
 
 // score makes sure that the policy's raw score of a node is there.
 func (ps *policyScores) score(set *scoreSet, pos int) *fwk.Status {
-	cp, c := ps.cp, set.scene
-	if ps.raw.Has(pos) || ps.failed.Load() || ps.unchanged(set, pos) {
+	known := func() bool { return ps.raw.Has(pos) || ps.failed.Load() }
+	if known() || ps.unchanged(set, pos) {
 		return nil
 	}
-	s, w, f := cp.either(c, ps.row == nil || set.slots[pos] == noSlot)
-	if f != nil {
-		return ps.drop(cp.OnFault(abi.Score, f))
+	var said guest.Verdict
+	x := Part{Cp: ps.cp, scene: set.scene, state: &ps.state}
+	f := x.byNode(abi.Score, ps.row != nil && set.slots[pos] != noSlot, known, func(t *Talk) (err error) {
+		said, err = ps.scoreChunk(t, set, pos)
+		return err
+	})
+	switch {
+	case f != nil:
+		return ps.drop(ps.cp.OnFault(abi.Score, f))
+	case ps.cp.ForgivesError(abi.Score, said):
+		return ps.drop(nil)
 	}
-	if w != nil {
-		if ps.scoreBeside(w, set, pos) {
-			cp.asked[inScore].Add(1)
-			return nil
-		}
-		s = cp.lock()
-	}
-	t := Part{Cp: cp, scene: c, state: &ps.state}.with(s, abi.Score)
-	defer t.end()
-	if ps.raw.Has(pos) || ps.failed.Load() { // somebody was quicker
-		return nil
-	}
-	cp.asked[inScore].Add(1)
-	for {
-		if f := t.enter(); f != nil {
-			return ps.drop(cp.OnFault(abi.Score, f))
-		}
-		err := ps.scoreChunk(t, set, pos)
-		if err == nil {
-			break
-		}
-		if len(t.places) > 1 {
-			ps.chunk = 0 // each node alone from now on
-			cp.askAlone()
-			t.note(err)
-			continue
-		}
-		return ps.drop(cp.OnFault(abi.Score, t.fail(err)))
-	}
-	if !ps.raw.Has(pos) { // the guest answered Error for this node
-		if cp.ForgivesError(abi.Score, t.scoreError) {
-			return ps.drop(nil)
-		}
-		return Status(t.scoreError)
-	}
-	return nil
+	return Status(said)
 }
 
 // unchanged takes the score of a node that has changed, but in nothing that the
@@ -166,69 +138,40 @@ func (ps *policyScores) drop(s *fwk.Status) *fwk.Status {
 	return s
 }
 
-// scoreChunk evaluates a node and those behind it that have no score yet. The first
-// call is about one: what goes wrong there is told as it is, with the cycle's state.
-func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) error {
-	c := set.scene
-	t.places = append(t.places[:0], pos)
-	if c.Group == 0 {
-		for i := pos + 1; i < len(set.nodes) && len(t.places) < ps.chunk; i++ {
-			if set.lacks[i] && !ps.raw.Has(i) && !ps.unchanged(set, i) {
-				t.places = append(t.places, i)
-			}
+// pick fills pending with a node and those behind it that have no score yet. One that isn't the
+// snapshot's is asked about alone.
+func (ps *policyScores) pick(t *Talk, set *scoreSet, pos int) {
+	t.pending = append(t.pending[:0], pendingNode{set.slots[pos], set.nodes[pos], pos})
+	want := ps.chunk.of(ps.cp)
+	for i := pos + 1; i < len(set.nodes) && len(t.pending) < want && set.slots[pos] != noSlot; i++ {
+		if set.lacks[i] && set.slots[i] != noSlot && !ps.raw.Has(i) && !ps.unchanged(set, i) {
+			t.pending = append(t.pending, pendingNode{set.slots[i], set.nodes[i], i})
 		}
 	}
-	t.refBuf = t.refBuf[:0]
-	seen := t.places[:0]
-	for _, i := range t.places {
-		ni := set.nodes[i]
-		slot := set.slots[i]
-		ref, misleads, err := guest.NodeRef{}, false, error(nil)
-		if c.Group != 0 || slot == noSlot {
-			if len(t.refBuf) > 0 {
-				break
-			}
-			slot, _ = c.World.Index.Slot(ni.Node().Name)
-			ref, misleads, err = t.views.scratch(t.inst, slot, ni)
-		} else {
-			ref, misleads, err = t.views.resident(t.inst, slot, ni, false, false)
-		}
-		if err != nil {
-			return err
-		}
-		if misleads {
-			ps.unseen(i, ni)
-			continue
-		}
-		seen, t.refBuf = append(seen, i), append(t.refBuf, ref)
-		if set.slots[i] == noSlot || t.inst.Enough() {
-			break
-		}
+}
+
+// scoreChunk evaluates a node and those that go along. It returns the node's verdict.
+func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) (said guest.Verdict, _ error) {
+	ps.pick(t, set, pos)
+	if err := t.askPending(func(n pendingNode) { ps.unseen(n.pos, n.node) }); err != nil {
+		return said, err
 	}
-	if t.places = seen; len(seen) == 0 {
-		return nil
-	}
-	if err := t.verdicts(t.refBuf); err != nil {
-		return err
-	}
-	for j := range t.refBuf {
+	for j, n := range t.pending {
 		if t.Result.Verdicts[j].Code == abi.Success {
-			ps.keep(set, t.places[j], t.refBuf[j].Version(), &t.Result, j)
-		} else if j == 0 {
-			t.scoreError = t.Result.Verdicts[j]
+			ps.keep(set, n.pos, t.refBuf[j].Version(), &t.Result, j)
+		} else if n.pos == pos {
+			said = t.Result.Verdicts[j]
 		}
 	}
-	if ps.chunk > 0 && ps.chunk < MaxChunk {
-		ps.chunk *= 4
-	}
-	return nil
+	ps.chunk.grow(4)
+	return said, nil
 }
 
 // keep takes a score that the guest gave, and keeps it over cycles.
 func (ps *policyScores) keep(set *scoreSet, pos int, view uint64, r *guest.Result, j int) {
 	score := r.Scores[j]
 	ps.raw.Put(pos, score)
-	if row := ps.row; row != nil && view != 0 && len(r.Intents) == 0 {
+	if row := ps.row; row != nil && len(r.Intents) == 0 {
 		row.PutScore(set.slots[pos], view, score)
 	}
 }

@@ -22,33 +22,31 @@ import (
 type session struct {
 	*Version
 
-	inst       *guest.Instance
-	gen        uint64 // of inst; cycle states of another generation are lost
-	age        int    // cycles of inst
-	podCycle   uint64 // cycle whose pod is in inst
-	Result     guest.Result
-	reading    world.Reading // of the call that is under way
-	refBuf     []guest.NodeRef
-	argBuf     []byte
-	pending    []pendingNode
-	cycles     int
-	shown      *views        // what inst was shown: views, but while a former one is visited
-	kept       *int          // cycles past Reserve whose states inst holds, unless it was lost
-	formers    []*former     // instances for such cycles alone
-	group      uint64        // that the version last began a cycle of; 0 if that was of a pod by itself
-	places     []int         // of the chunk that is being scored
-	scoreError guest.Verdict // of the last node whose score is an error
-	memory     uint64        // of inst after the last gc
-	gone       []uint32      // slots of nodes that are gone, to be dropped
-	Closed     bool
-	restarts   restarts
-	epochs     epochs
+	inst     *guest.Instance
+	gen      uint64 // of inst; cycle states of another generation are lost
+	age      int    // cycles of inst
+	podCycle uint64 // cycle whose pod is in inst
+	Result   guest.Result
+	reading  world.Reading // of the call that is under way
+	refBuf   []guest.NodeRef
+	argBuf   []byte
+	pending  []pendingNode
+	cycles   int
+	shown    *views    // what inst was shown: views, but while a former one is visited
+	kept     *int      // cycles past Reserve whose states inst holds, unless it was lost
+	formers  []*former // instances for such cycles alone
+	group    uint64    // that the version last began a cycle of; 0 if that was of a pod by itself
+	memory   uint64    // of inst after the last gc
+	gone     []uint32  // slots of nodes that are gone, to be dropped
+	Closed   bool
+	restarts restarts
+	epochs   epochs
 }
 
 // lock waits for the version's own instance.
 func (v *Version) lock() *session {
 	v.mu.Lock()
-	return &v.Session
+	return &v.own
 }
 
 // tryLock is lock if nobody has it, else nil.
@@ -56,7 +54,7 @@ func (v *Version) tryLock() *session {
 	if !v.mu.TryLock() {
 		return nil
 	}
-	return &v.Session
+	return &v.own
 }
 
 func (s *session) unlock() { s.mu.Unlock() }
@@ -65,6 +63,7 @@ func (s *session) unlock() { s.mu.Unlock() }
 type pendingNode struct {
 	slot uint32
 	node fwk.NodeInfo
+	pos  int // among the nodes that are scored
 }
 
 // newInstance makes the instance of a version, configured. In place of another one

@@ -11,7 +11,6 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
-	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -29,6 +28,7 @@ type Part struct {
 type Talk struct {
 	*session
 	Part
+	turn   *turn // nil on a worker
 	point  abi.Point
 	lost   bool                     // the state is gone, which a point that is only told of something gets to know
 	former *former                  // the instance that the state is in, if that isn't the one of new cycles
@@ -40,7 +40,8 @@ func (x Part) talk(p abi.Point) *Talk { return x.with(x.Cp.lock(), p) }
 
 // with is talk for who has the session.
 func (x Part) with(s *session, p abi.Point) *Talk {
-	return &Talk{session: s, Part: x, point: p, former: s.visit(x.Cp.gen)}
+	turn := s.turn(x.Cp)
+	return &Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
 }
 
 // end gives the instance back.
@@ -71,6 +72,66 @@ func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Stat
 	return x.Cp.OnFault(p, f)
 }
 
+// byNode is ask for Filter and Score, which the framework calls for many nodes at once. chunk asks
+// about a node and those that go along, unless known says that somebody was quicker.
+//
+// If the policy's instance is busy and anywhere allows it, a worker answers. A fault there costs only
+// the worker: faults are charged as if there were one instance.
+func (x Part) byNode(p abi.Point, anywhere bool, known func() bool, chunk func(t *Talk) error) *guest.Fault {
+	cp := x.Cp
+	s := cp.tryLock()
+	if s == nil {
+		if f := cp.failed.Load(); f != nil {
+			return f
+		}
+		if anywhere && x.onWorker(p, chunk) {
+			cp.askedAt(p).Add(1)
+			return nil
+		}
+		s = cp.lock()
+	}
+	t := x.with(s, p)
+	defer t.end()
+	if known() {
+		return nil
+	}
+	cp.askedAt(p).Add(1)
+	for {
+		if f := t.enter(); f != nil {
+			return f
+		}
+		switch err := chunk(t); {
+		case err == nil:
+			return nil
+		case len(t.pending) > 1: // one of the others may be to blame
+			cp.alone.Store(true)
+			t.note(err)
+		case p == abi.Filter: // the next node may do
+			return t.charge(err)
+		default:
+			return t.fail(err)
+		}
+	}
+}
+
+// onWorker says whether a worker has answered. A policy that may keep a state for the cycle has none.
+func (x Part) onWorker(p abi.Point, chunk func(t *Talk) error) bool {
+	v := x.Cp.Version
+	if v.Points[abi.PreFilter] || v.Points[abi.PreScore] {
+		return false
+	}
+	w := v.pool.take(v, x.scene)
+	if w == nil {
+		return false
+	}
+	if chunk(&Talk{session: &w.session, Part: x, point: p}) != nil {
+		v.pool.lose(w)
+		return false
+	}
+	v.pool.give(w)
+	return true
+}
+
 // Blame charges the policy with what went wrong between two calls.
 func (x Part) Blame(p abi.Point, err error) *guest.Fault {
 	t := x.talk(p)
@@ -82,12 +143,12 @@ func (x Part) Blame(p abi.Point, err error) *guest.Fault {
 // the pod.
 func (t *Talk) enter() *guest.Fault {
 	cp, told := t.Cp, Rules[t.point].told
-	if cp.failed != nil && !told {
-		return cp.failed
+	if f := cp.failed.Load(); f != nil && !told {
+		return f
 	}
 	namespace := world.NamespaceOf(t.scene.About())
-	if !cp.started {
-		cp.started = true
+	if !t.turn.started {
+		t.turn.started = true
 		if !Rules[t.point].Outside {
 			if err := t.startCycle(t.scene.Group, namespace); err != nil {
 				return t.fail(err)
@@ -98,9 +159,9 @@ func (t *Talk) enter() *guest.Fault {
 		return t.fail(err)
 	}
 	switch {
-	case t.gen == cp.gen:
-	case !cp.states:
-		cp.gen = t.gen // what is set from here on is in this instance
+	case t.gen == t.turn.gen:
+	case !t.turn.states:
+		t.turn.gen = t.gen // what is set from here on is in this instance
 	case told:
 		t.lost = true
 	default:
@@ -112,7 +173,7 @@ func (t *Talk) enter() *guest.Fault {
 	return nil
 }
 
-// call makes one call, and does what its answer asks for. The answer is in result.
+// call makes one call in the cycle. The answer is in Result.
 func (t *Talk) call(call *guest.Call) error {
 	c, cp := t.scene, t.Cp
 	call.Point, call.Cycle, call.Group, call.Pods, call.Listed = t.point, c.ID, cp.group.handle(t.session), len(c.Pods), c.Listed
@@ -129,29 +190,33 @@ func (t *Talk) call(call *guest.Call) error {
 		next.Scene = c
 	}
 	t.reading.Begin(next)
-	start := time.Now()
-	err := t.inst.Call(call, &t.Result)
-	t.meters.called(t.point, start, t.inst.LastFuel())
-	if err != nil {
+	if err := t.invoke(t.inst, c.Pod, call, &t.Result); err != nil {
 		return err
-	}
-	if len(t.Result.Intents) > 0 {
-		asks := world.Asking{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Outside: Rules[t.point].Outside}
-		if err := asks.CarryOut(&t.Result); err != nil {
-			return err
-		}
 	}
 	t.meters.answered(t.point, t.Result.Verdicts, cp.known.row != nil)
 	if t.Result.Next {
-		cp.states = true // a conversation dies with the instance, and ends with the cycle
+		t.turn.states = true // a conversation dies with the instance, and ends with the cycle
 	}
 	if s := t.Result.State; s != 0 && Rules[t.point].sets {
-		*t.state, cp.states = s, true
+		*t.state, t.turn.states = s, true
 		if Rules[t.point].needs {
 			t.keep()
 		}
 	}
 	return nil
+}
+
+// invoke calls the policy, and does what its answer asks for. Every call that decides anything
+// comes here: of cycles and of the queue, on any instance.
+func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, call *guest.Call, r *guest.Result) error {
+	start := time.Now()
+	err := inst.Call(call, r)
+	v.meters.called(call.Point, start, inst.LastFuel())
+	if err != nil || len(r.Intents) == 0 {
+		return err
+	}
+	asks := world.Asking{World: v.World, Client: &v.Client, Point: call.Point, Pod: pod, Outside: Rules[call.Point].Outside}
+	return asks.CarryOut(r)
 }
 
 // InPhases asks about nodes in several calls: one to begin, the nodes in chunks, and one
@@ -189,7 +254,7 @@ func (t *Talk) refs(nodes []fwk.NodeInfo) ([]guest.NodeRef, error) {
 		if !ok {
 			return nil, fmt.Errorf("node %q is not in the snapshot", ni.Node().Name)
 		}
-		ref, _, err := t.views.resident(t.inst, slot, ni, t.scene.Group != 0, true)
+		ref, _, err := t.views.resident(t.inst, slot, ni, t.scene.Simulated(), true)
 		if err != nil {
 			return nil, err
 		}
@@ -202,75 +267,10 @@ func (t *Talk) refs(nodes []fwk.NodeInfo) ([]guest.NodeRef, error) {
 
 // keep has the instance live on beyond the scheduling cycle, for the state that it holds.
 func (t *Talk) keep() {
-	if t.Cp.keeps == nil {
-		t.Cp.keeps = t.kept
-		*t.Cp.keeps++
+	if t.turn.keeps == nil {
+		t.turn.keeps = t.kept
+		*t.turn.keeps++
 	}
-}
-
-// Judge is what the answer means for the pod: an error is left out where the policy is to
-// be ignored.
-func (t *Talk) Judge() *fwk.Status {
-	if t.Cp.ForgivesError(t.point, t.Result.Verdict) {
-		return nil
-	}
-	return Status(t.Result.Verdict)
-}
-
-// note counts a fault, and returns it. What can't be shown to the policy is the matter of
-// who made it, and counts as a limit only.
-func (t *Talk) note(err error) *guest.Fault {
-	f, ok := guest.AsFault(err)
-	if !ok {
-		f = &guest.Fault{Cause: guest.Trap, Err: err}
-	}
-	f.Point = t.point // what failed may be the alloc before the call
-	if guest.IsUnfit(f) {
-		t.hidden(t.scene.About(), f.Err.Error())
-		return f
-	}
-	t.Cp.faults++
-	metrics.Faults.WithLabelValues(t.Name, metrics.ExtensionPoint(f.Point), string(f.Cause)).Inc()
-	return f
-}
-
-// charge is note for a fault that is the answer to what the framework asked. The first in
-// a cycle is reported and counts for the policy's health; after MaxFaults the policy has
-// failed for the rest of the cycle.
-func (t *Talk) charge(err error) *guest.Fault {
-	f := t.note(err)
-	if !t.Cp.charged && !guest.IsUnfit(f) {
-		t.Cp.charged = true
-		t.FaultedAt(InCycles, f, t.scene.About())
-	}
-	if t.Cp.faults >= MaxFaults {
-		t.Cp.giveUp(f)
-	}
-	return f
-}
-
-// fail is charge where the policy can't go on in this cycle: everywhere but at a point
-// that can't fail anything.
-func (t *Talk) fail(err error) *guest.Fault {
-	if t.Cp.failed != nil && err == error(t.Cp.failed) {
-		return t.Cp.failed // it was charged
-	}
-	f := t.charge(err)
-	if !Rules[t.point].told {
-		t.Cp.giveUp(f)
-	}
-	return f
-}
-
-// lose is fail for a state that died with its instance. If that was in another cycle, it
-// was charged there: many cycles may be under way past Reserve, and one fault mustn't count
-// as often.
-func (t *Talk) lose() *guest.Fault {
-	f := &guest.Fault{Cause: guest.LostState, Err: fmt.Errorf("the cycle state died with its instance")}
-	if t.Cp.faults > 0 {
-		return t.fail(f)
-	}
-	return t.Cp.giveUp(t.note(f))
 }
 
 // setMoved makes the cycle's pod the one that calls are about as it is in a state that
@@ -336,7 +336,7 @@ func (t *Talk) given(ni fwk.NodeInfo) (guest.NodeRef, error) {
 		ni = t.scene.Node
 	} else {
 		var ok bool
-		if slot, ok = t.scene.World.Index.SlotOf(ni); ok && t.scene.Group == 0 {
+		if slot, ok = t.scene.SlotOf(ni); ok {
 			ref, _, err := t.shown.resident(t.inst, slot, ni, false, true)
 			return ref, err
 		}

@@ -28,11 +28,6 @@ const (
 	gcGrowth = 8 << 20
 )
 
-// minEpoch is how many cycles a table of strings serves at least before a
-// crowded one is left: a cluster that fills it by itself would start anew in
-// each.
-const minEpoch = 16
-
 // NotAskedYet is the reason for which a pod stays out of the queue until a policy has been
 // asked about it, which takes a moment.
 const NotAskedYet = "waiting for the policy's answer"
@@ -87,8 +82,8 @@ type Version struct {
 
 	Making pace.Shares // that it took to make room for pods; for the scheduling goroutine
 
-	mu      sync.Mutex
-	Session session // of who has mu; reached by lock only
+	mu  sync.Mutex
+	own session // of who has mu; reached by lock only
 }
 
 // Loaded is what a version is made of.
@@ -137,8 +132,8 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
 	v.meters = newMeters(v.Name)
 	versions := new(answers.Versions)
-	v.views.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), rarely: x.Memo > 0, versions: versions}
-	v.Session = session{Version: v, shown: &v.views, kept: new(int), restarts: newRestarts(), epochs: newEpochs()}
+	v.views.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: x.Memo > 0, versions: versions}
+	v.own = session{Version: v, shown: &v.views, kept: new(int), restarts: newRestarts(), epochs: newEpochs()}
 	v.memo.init(v.Name, x.Memo, versions)
 	v.Refs.Store(1)
 	return v

@@ -170,7 +170,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	}
 	kinds := map[schema.GroupVersionResource]string{{Group: "example.com", Version: "v1", Resource: "odds"}: "OddList"}
 	h.world.Connect(tb.Context(), dynamicfake.NewSimpleDynamicClientWithCustomListKinds(apiruntime.NewScheme(), kinds, known...), "")
-	if err := h.world.Hold(tb.Context(), &v.Client, func() {}); err != nil {
+	if err := h.world.Provide(tb.Context(), &v.Client, func() {}); err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(v.LetGo)
@@ -353,7 +353,7 @@ func (x *arena) cost(d deed, most uint64) (took time.Duration, spent uint64, fai
 		failed = x.findPods(&t.Result)
 	}
 	took = cpuTime() - begun
-	spent = min(v.Session.inst.SpentFuel(), most)
+	spent = min(v.own.inst.SpentFuel(), most)
 	return took, spent, failed
 }
 

@@ -4,12 +4,12 @@ package weave_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/berth-scheduler/berth/host/buildtags"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/engine/wasi"
 	"github.com/berth-scheduler/berth/host/weave"
@@ -100,13 +100,7 @@ func makeGuest(tb testing.TB) []byte {
 			tb.Fatal(err)
 		}
 	}
-	cmd := exec.CommandContext(tb.Context(), "go", "build", "-trimpath", "-ldflags=-s -w", "-buildmode=c-shared", "-o", "guest.wasm", ".")
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm", "GOWORK=off", "GOFLAGS=")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		tb.Fatalf("%v: %s", err, out)
-	}
-	wasm, err := os.ReadFile(filepath.Join(dir, "guest.wasm"))
+	wasm, err := buildtags.Build(tb.Context(), dir, ".", "")
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -35,7 +35,7 @@ type shelf struct {
 func (o *ownResource) listed(r *Reading) data.Sorted {
 	c := o.catalogue.Lock()
 	defer o.catalogue.Unlock()
-	simulated := r.Scene.Group != 0
+	simulated := r.Scene.Simulated()
 	if c.nodes == nil || c.cycle != r.Scene.ID || simulated && c.point != r.Point {
 		nodes, _ := r.World.Handle.SnapshotSharedLister().NodeInfos().List() // a snapshot has no errors
 		c.follow(o, nodes, simulated)

@@ -33,9 +33,9 @@ func (w *World) Connect(ctx context.Context, resources dynamic.Interface, creden
 	w.sources = sources{resources, data.NewInformers(ctx, resources, w.factory()), data.NewFeeds(ctx, w.Clock), credentials}
 }
 
-// Hold holds what a version reads beside the scheduler's snapshot. trouble is called when
+// Provide holds what a version reads beside the scheduler's snapshot. trouble is called when
 // there is something else to say of it.
-func (w *World) Hold(ctx context.Context, c *Client, trouble func()) error {
+func (w *World) Provide(ctx context.Context, c *Client, trouble func()) error {
 	if err := w.holdResources(ctx, c, trouble); err != nil {
 		return err
 	}

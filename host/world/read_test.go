@@ -48,7 +48,7 @@ func readClaims(t testing.TB, claims []*resourceapi.ResourceClaim, resources ...
 	handle.Watch(t)
 	w, _ := testWorld(handle)
 	w.Connect(t.Context(), nil, "")
-	if err := w.Hold(t.Context(), c, func() {}); err != nil {
+	if err := w.Provide(t.Context(), c, func() {}); err != nil {
 		t.Fatal(err)
 	}
 	pod := hosttest.PodOn("", "b", "new", nil)
@@ -304,7 +304,7 @@ func TestHoldResourcesRefuses(t *testing.T) {
 		c.Desc.Resources = []abi.Resource{test.resource}
 		w, _ := testWorld(&hosttest.Handle{})
 		w.Connect(t.Context(), nil, "")
-		if err := w.Hold(t.Context(), c, func() {}); err == nil || !strings.Contains(err.Error(), test.want) {
+		if err := w.Provide(t.Context(), c, func() {}); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%v: want an error with %q, got %v", test.resource, test.want, err)
 		}
 	}
@@ -316,7 +316,7 @@ func TestHoldOffline(t *testing.T) {
 	w, _ := testWorld(&hosttest.Handle{})
 	w.Offline = true
 	w.Connect(t.Context(), nil, "")
-	if err := w.Hold(t.Context(), c, func() {}); err == nil || err.Error() != "data set load: this run asks no server for data" {
+	if err := w.Provide(t.Context(), c, func() {}); err == nil || err.Error() != "data set load: this run asks no server for data" {
 		t.Errorf("want the data set refused, got %v", err)
 	}
 }

@@ -23,7 +23,6 @@ type Scene struct {
 	Nodes   int       // in the snapshot
 
 	// Group is the number of the pod group's cycle that it is a part of, 0 for a pod by itself.
-	// In a group's simulation generations of nodes don't tell what changed.
 	Group uint64
 	Order []int32      // places in World.Index of what PreFilter narrowed the nodes to; nil is all
 	Node  fwk.NodeInfo // that the pod was given, as it was at Reserve
@@ -46,4 +45,14 @@ func (s *Scene) About() *v1.Pod {
 		return s.Pods[0]
 	}
 	return s.Pod
+}
+
+// Simulated says that generations of nodes don't tell what changed: the scheduler tries a group's
+// pods on them, and takes that back.
+func (s *Scene) Simulated() bool { return s.Group != 0 }
+
+// SlotOf finds a node's slot, and says whether what is known of the node's generation holds.
+func (s *Scene) SlotOf(ni fwk.NodeInfo) (uint32, bool) {
+	slot, ok := s.World.Index.SlotOf(ni)
+	return slot, ok && !s.Simulated()
 }

@@ -19,7 +19,7 @@ var guests = []string{"neutral", "even"}
 
 // build makes all that the tests need in dir: the binary, etcd and the policies.
 func build(ctx context.Context, s *suite, dir string) error {
-	root, err := output(ctx, nil, "go", "list", "-m", "-f", "{{.Dir}}")
+	root, err := output(ctx, "go", "list", "-m", "-f", "{{.Dir}}")
 	if err != nil {
 		return err
 	}
@@ -28,10 +28,10 @@ func build(ctx context.Context, s *suite, dir string) error {
 		return err
 	}
 	// With the flags of any other build: others would compile all of Kubernetes anew.
-	if _, err := output(ctx, nil, "go", "test", "-C", strings.TrimSpace(root), "-c", "-vet=off", "-overlay", overlay, "-o", filepath.Join(dir, "tests"), "./test/upstream/cases"); err != nil {
+	if _, err := output(ctx, "go", "test", "-C", strings.TrimSpace(root), "-c", "-vet=off", "-overlay", overlay, "-o", filepath.Join(dir, "tests"), "./test/upstream/cases"); err != nil {
 		return fmt.Errorf("%w\nif the hook doesn't fit upstream's tests any more, adapt test/upstream/hook", err)
 	}
-	if _, err := output(ctx, nil, "go", "build", "-o", filepath.Join(dir, "etcd"), "go.etcd.io/etcd/server/v3"); err != nil {
+	if _, err := output(ctx, "go", "build", "-o", filepath.Join(dir, "etcd"), "go.etcd.io/etcd/server/v3"); err != nil {
 		return err
 	}
 	for _, name := range guests {
@@ -55,19 +55,16 @@ func buildPolicy(ctx context.Context, root, name, dir string) error {
 	if err := os.WriteFile(filepath.Join(dir, "policy.yaml"), text, 0o644); err != nil {
 		return err
 	}
-	tags, err := buildtags.For(ctx, root, pkg, "")
+	wasm, err := buildtags.Build(ctx, root, pkg, "")
 	if err != nil {
 		return err
 	}
-	_, err = output(ctx, []string{"GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0"},
-		"go", "build", "-C", root, "-trimpath", "-tags", tags, "-buildmode=c-shared", "-o", filepath.Join(dir, "policy.wasm"), pkg)
-	return err
+	return os.WriteFile(filepath.Join(dir, "policy.wasm"), wasm, 0o644)
 }
 
 // output runs a command and returns what it writes to its standard output.
-func output(ctx context.Context, env []string, name string, args ...string) (string, error) {
+func output(ctx context.Context, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Env = append(os.Environ(), env...)
 	var said strings.Builder
 	cmd.Stderr = &said
 	out, err := cmd.Output()

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/policy"
+)
+
+// MaxFaults is after how many faults a policy has failed for the rest of a
+// cycle.
+const MaxFaults = 3
+
+// fault makes a fault of an error, and counts it. What can't be shown to the policy is the matter of
+// who made it: it counts as a limit, and isn't the policy's own.
+func (v *Version) fault(p abi.Point, pod *v1.Pod, err error) (_ *guest.Fault, own bool) {
+	f, ok := guest.AsFault(err)
+	if !ok {
+		f = &guest.Fault{Cause: guest.Trap, Err: err}
+	}
+	f.Point = p // what failed may be the alloc before the call
+	if guest.IsUnfit(f) {
+		v.hidden(pod, f.Err.Error())
+		return f, false
+	}
+	metrics.Faults.WithLabelValues(v.Name, metrics.ExtensionPoint(p), string(f.Cause)).Inc()
+	return f, true
+}
+
+// Failure says why the policy failed at a point, by a fault or else by its verdict, and whether its
+// failure policy lets the pod go on. why doesn't name the policy.
+func (v *Version) Failure(p abi.Point, said guest.Verdict, f *guest.Fault) (why string, ignored bool) {
+	switch {
+	case f != nil && f.Panic != "":
+		why = fmt.Sprintf("%s: %s: %v (%s)", p, f.Cause, f.Err, f.Panic)
+	case f != nil:
+		why = fmt.Sprintf("%s: %s: %v", p, f.Cause, f.Err)
+	case len(said.Reasons) > 0:
+		why = strings.TrimPrefix(said.Reasons[0], v.Name+": ")
+	default:
+		why = p.String() + ": error"
+	}
+	return why, v.Policy.OnFailure(p) == policy.Ignore
+}
+
+// Judge is what the answer means for the pod: an error is left out where the policy is to
+// be ignored.
+func (t *Talk) Judge() *fwk.Status {
+	if t.Cp.ForgivesError(t.point, t.Result.Verdict) {
+		return nil
+	}
+	return Status(t.Result.Verdict)
+}
+
+// note counts a fault of the cycle, and returns it.
+func (t *Talk) note(err error) *guest.Fault {
+	f, own := t.fault(t.point, t.scene.About(), err)
+	if own {
+		t.turn.faults++
+	}
+	return f
+}
+
+// charge is note for a fault that is the answer to what the framework asked. The first in
+// a cycle is reported and counts for the policy's health; after MaxFaults the policy has
+// failed for the rest of the cycle.
+func (t *Talk) charge(err error) *guest.Fault {
+	f := t.note(err)
+	if !t.turn.charged && !guest.IsUnfit(f) {
+		t.turn.charged = true
+		t.FaultedAt(InCycles, f, t.scene.About())
+	}
+	if t.turn.faults >= MaxFaults {
+		t.Cp.giveUp(f)
+	}
+	return f
+}
+
+// fail is charge where the policy can't go on in this cycle: everywhere but at a point
+// that can't fail anything.
+func (t *Talk) fail(err error) *guest.Fault {
+	if f := t.Cp.failed.Load(); f != nil && err == error(f) {
+		return f // it was charged
+	}
+	f := t.charge(err)
+	if !Rules[t.point].told {
+		t.Cp.giveUp(f)
+	}
+	return f
+}
+
+// lose is fail for a state that died with its instance. If that was in another cycle, it
+// was charged there: many cycles may be under way past Reserve, and one fault mustn't count
+// as often.
+func (t *Talk) lose() *guest.Fault {
+	f := &guest.Fault{Cause: guest.LostState, Err: fmt.Errorf("the cycle state died with its instance")}
+	if t.turn.faults > 0 {
+		return t.fail(f)
+	}
+	return t.Cp.giveUp(t.note(f))
+}
+
+// giveUp says that the policy has failed for the rest of the cycle, and returns the
+// fault.
+func (cp *CyclePolicy) giveUp(f *guest.Fault) *guest.Fault {
+	cp.failed.Store(f)
+	return f
+}
+
+// OnFault is what a fault means for the pod at a point: nil if the policy is
+// to be ignored, else an error status.
+func (cp *CyclePolicy) OnFault(p abi.Point, f *guest.Fault) *fwk.Status {
+	why, ignored := cp.Failure(p, guest.Verdict{}, f)
+	if !ignored {
+		return fwk.NewStatus(fwk.Error, cp.Name+": "+why)
+	}
+	cp.leave(why)
+	return nil
+}
+
+// ForgivesError says whether a verdict is an error for which the policy is ignored.
+func (cp *CyclePolicy) ForgivesError(p abi.Point, said guest.Verdict) bool {
+	if said.Code != abi.Error {
+		return false
+	}
+	why, ignored := cp.Failure(p, said, nil)
+	if ignored {
+		cp.leave(why)
+	}
+	return ignored
+}
+
+// leave notes why the policy is ignored: the first reason in a cycle is told.
+func (cp *CyclePolicy) leave(why string) { cp.left.CompareAndSwap(nil, &why) }
