@@ -146,7 +146,7 @@ func podObject(pod *v1.Pod) Object {
 
 // outline is a pod that takes as much of its node, from the same time on.
 func outline(pod *v1.Pod) *v1.Pod {
-	requests := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
+	requests := resourcehelper.PodRequests(view.Tamed(pod), resourcehelper.PodResourcesOptions{})
 	if len(requests) > view.MaxPodResources {
 		requests = v1.ResourceList{v1.ResourceCPU: *requests.Cpu(), v1.ResourceMemory: *requests.Memory()}
 	}

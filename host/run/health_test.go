@@ -3,6 +3,7 @@
 package run
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -149,5 +151,22 @@ func TestHealthByNamespace(t *testing.T) {
 	}
 	if !out("new") {
 		t.Error("want a policy that fails for everybody out for all")
+	}
+}
+
+// Others can make a search for victims too long. Pods that need none are still decided about.
+func TestLongSearch(t *testing.T) {
+	for _, c := range []struct {
+		point abi.Point
+		cause guest.Cause
+		out   bool
+	}{{abi.PostFilter, guest.Fuel, false}, {abi.PodGroupPostFilter, guest.Fuel, false}, {abi.PostFilter, guest.Trap, true}, {abi.Filter, guest.Fuel, true}} {
+		v, pod := testVersion(t, "p", "", c.point), hosttest.Pod("p")
+		for range QuarantineAfter {
+			v.FaultedAt(InCycles, &guest.Fault{Cause: c.cause, Point: c.point, Err: errors.New("it failed")}, pod)
+		}
+		if got := v.OutFor(pod, hosttest.Now); got != c.out {
+			t.Errorf("%s at %s: want a quarantine: %t, got %t", c.cause, c.point, c.out, got)
+		}
 	}
 }

@@ -186,7 +186,7 @@ func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simul
 func (x *views) scratch(in *guest.Instance, slot uint32, ni fwk.NodeInfo) (_ guest.NodeRef, misleads bool, _ error) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	record, err := r.encoder.Node(r.buf[:0], ni)
+	record, err := r.encoder.Trial(r.buf[:0], ni)
 	if err != nil {
 		return guest.NodeRef{}, false, guest.Unfit(err)
 	}
@@ -211,6 +211,7 @@ func (r *records) podOf(c *world.Scene) ([]byte, error) {
 	if r.podCycle == c.ID {
 		return r.pod, nil
 	}
+	r.encoder.EndTrials()
 	counts, err := c.PodCounts(r.counts)
 	if err != nil {
 		return nil, err

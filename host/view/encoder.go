@@ -43,6 +43,9 @@ type Encoder struct {
 	owner string // namespace whose share of the strings is used; "" for the cluster's own
 	full  bool   // a string didn't fit
 
+	trying bool // see Trial
+	tried  map[listOf][]byte
+
 	pairs   []pair
 	amounts []amount
 	rows    []row

@@ -3,6 +3,10 @@
 package view
 
 import (
+	"runtime"
+	"sync"
+	"weak"
+
 	v1 "k8s.io/api/core/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	resourcehelper "k8s.io/component-helpers/resource"
@@ -13,19 +17,41 @@ import (
 // addLimits adds the limits of a whole pod, of the resources that the scheduler
 // counts. Upstream's PodLimits makes half a dozen maps a call, which for a node
 // of a hundred pods took 1 ms; most pods need none of what it can do.
-func (e *Encoder) addLimits(column int, pod *v1.Pod, counted fwk.Resource) {
+func (e *Encoder) addLimits(column int, pod *v1.Pod, counted fwk.Resource, slowly func(*v1.Pod) v1.ResourceList) {
 	start := len(e.amounts)
 	if !e.addPlainLimits(column, pod, counted) {
 		e.amounts = e.amounts[:start]
-		e.addList(column, podLimits(pod), counted, false)
+		e.addList(column, slowly(pod), counted, false)
 	}
+}
+
+// limitsOfPlaced has the limits of pods on nodes, by a weak pointer to the pod.
+var limitsOfPlaced sync.Map
+
+// manyContainers is from how many containers on a pod's limits are worth keeping.
+const manyContainers = 4
+
+// placedLimits is podLimits of a pod on a node, which is shown in the attempts of other tenants. Those of
+// a pod with many containers take up to a millisecond, and are kept for as long as the object lives.
+func placedLimits(pod *v1.Pod) v1.ResourceList {
+	if len(pod.Spec.Containers)+len(pod.Spec.InitContainers) < manyContainers {
+		return podLimits(pod)
+	}
+	key := weak.Make(pod)
+	limits, ok := limitsOfPlaced.Load(key)
+	if !ok {
+		limits = podLimits(pod)
+		limitsOfPlaced.Store(key, limits)
+		runtime.AddCleanup(pod, limitsOfPlaced.Delete, any(key))
+	}
+	return limits.(v1.ResourceList)
 }
 
 // podLimits is the limits of a whole pod, under the feature gates that the
 // scheduler counts requests under (PodInfo.CalculateResource).
 func podLimits(pod *v1.Pod) v1.ResourceList {
 	gates := utilfeature.DefaultFeatureGate
-	return resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{
+	return resourcehelper.PodLimits(Tamed(pod), resourcehelper.PodResourcesOptions{
 		UseStatusResources: gates.Enabled(features.InPlacePodVerticalScaling),
 		InPlacePodLevelResourcesVerticalScalingEnabled: gates.Enabled(features.InPlacePodLevelResourcesVerticalScaling),
 		SkipPodLevelResources:                          !gates.Enabled(features.PodLevelResources),
@@ -93,7 +119,7 @@ func resized(pod *v1.Pod) bool {
 // within says whether every quantity of a is in b.
 func within(a, b v1.ResourceList) bool {
 	for name, q := range a {
-		if p, ok := b[name]; !ok || q.Cmp(p) != 0 {
+		if p, ok := b[name]; !ok || wild(&q) || wild(&p) || q.Cmp(p) != 0 {
 			return false
 		}
 	}

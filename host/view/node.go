@@ -288,7 +288,7 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	shown := ShowsLabels(pod)
 	at := len(e.w.b)
 	if shown {
-		e.pairList(off+abi.NodePodLabels, pod.Labels)
+		e.podList(pod, off, abi.NodePodLabels, abi.PairSize, func(at uint32) { e.pairList(at, pod.Labels) })
 	}
 	shown = e.keep(at, off+abi.NodePodLabels) && shown
 
@@ -296,10 +296,14 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	few := len(total.GetScalarResources()) <= MaxPodResources && len(pod.Spec.Containers)+len(pod.Spec.InitContainers) <= maxPodContainers
 	at = len(e.w.b)
 	if few {
-		e.addCounted(0, total, false)
-		e.quantityList(off + abi.NodePodRequests)
-		e.addLimits(0, pod, total)
-		e.quantityList(off + abi.NodePodLimits)
+		e.podList(pod, off, abi.NodePodRequests, abi.QuantitySize, func(at uint32) {
+			e.addCounted(0, total, false)
+			e.quantityList(at)
+		})
+		e.podList(pod, off, abi.NodePodLimits, abi.QuantitySize, func(at uint32) {
+			e.addLimits(0, pod, total, placedLimits)
+			e.quantityList(at)
+		})
 	}
 	few = e.keep(at, off+abi.NodePodRequests, off+abi.NodePodLimits) && few
 	if !few { // what it takes of the node is shown in any case, or it would escape every quota

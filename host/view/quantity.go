@@ -48,7 +48,9 @@ var (
 func beyond(q *resource.Quantity, near float64, ends *[2]resource.Quantity) (int64, bool) {
 	if math.Abs(near) > math.MaxInt64/2 { // nearer than that a float can't tell
 		switch {
-		case q.Cmp(ends[0]) <= 0:
+		case near > wildFrom:
+			return math.MaxInt64, true
+		case near < -wildFrom || q.Cmp(ends[0]) <= 0:
 			return math.MinInt64, true
 		case q.Cmp(ends[1]) >= 0:
 			return math.MaxInt64, true
@@ -65,6 +67,7 @@ func exact(name v1.ResourceName, q *resource.Quantity) (int64, bool) {
 	case name != v1.ResourceCPU:
 	case ok && v < math.MaxInt64/1000:
 		v *= 1000
+	case wild(q):
 	default:
 		v = q.MilliValue()
 		ok = q.Cmp(*resource.NewMilliQuantity(v, resource.DecimalSI)) == 0

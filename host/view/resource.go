@@ -226,7 +226,7 @@ func (e *Encoder) podResources(pod *v1.Pod) {
 	e.addCounted(request, total.Resource, false)
 	e.add(nonZero, v1.ResourceCPU, total.Non0CPU, true)
 	e.add(nonZero, v1.ResourceMemory, total.Non0Mem, true)
-	e.addLimits(limit, pod, total.Resource)
+	e.addLimits(limit, pod, total.Resource, podLimits)
 	e.addList(overhead, pod.Spec.Overhead, total.Resource, false)
 	rows := e.merge()
 	off := e.listSection(abi.PodResources, len(rows), abi.PodResourceSize)

@@ -16,7 +16,7 @@ func totalOf(pod *v1.Pod) fwk.PodResource {
 	if total, ok := plainTotal(pod); ok {
 		return total
 	}
-	return (&framework.PodInfo{Pod: pod}).CalculateResource()
+	return (&framework.PodInfo{Pod: Tamed(pod)}).CalculateResource()
 }
 
 // plainTotal adds up the containers' requests, and is false for a pod that asks

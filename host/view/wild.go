@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view
+
+import (
+	"iter"
+	"math"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+// The API server takes a quantity such as 1e6000000. To add it to another, or to compare them, takes
+// seconds. Views have 64 bits for it, so it is as good as any other above wildFrom.
+const wildFrom = 1e30
+
+func wild(q *resource.Quantity) bool { return math.Abs(q.AsApproximateFloat64()) > wildFrom }
+
+// Tamed is a pod whose requests and limits can be added up quickly: the pod itself, or a copy.
+func Tamed(pod *v1.Pod) *v1.Pod {
+	for range wildOf(pod) {
+		tamed := pod.DeepCopy()
+		for list, name := range wildOf(tamed) {
+			list[name] = *resource.NewScaledQuantity(1, 20)
+		}
+		return tamed
+	}
+	return pod
+}
+
+// wildOf finds the wild requests and limits of a pod, also where the kubelet repeats them.
+func wildOf(pod *v1.Pod) iter.Seq2[v1.ResourceList, v1.ResourceName] {
+	lists := []v1.ResourceList{pod.Status.AllocatedResources}
+	add := func(r *v1.ResourceRequirements) {
+		if r != nil {
+			lists = append(lists, r.Requests, r.Limits)
+		}
+	}
+	add(pod.Spec.Resources)
+	add(pod.Status.Resources)
+	for _, containers := range [][]v1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
+		for i := range containers {
+			add(&containers[i].Resources)
+		}
+	}
+	for _, statuses := range [][]v1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
+		for i := range statuses {
+			add(statuses[i].Resources)
+			lists = append(lists, statuses[i].AllocatedResources)
+		}
+	}
+	return func(yield func(v1.ResourceList, v1.ResourceName) bool) {
+		for _, list := range lists {
+			for name, q := range list {
+				if wild(&q) && !yield(list, name) {
+					return
+				}
+			}
+		}
+	}
+}
