@@ -54,6 +54,23 @@ func (g gpus) first(n, each int64) (s set) {
 	return s
 }
 
+// emptiest are the n GPUs that have the most free, or all.
+func (g gpus) emptiest(n int64) (s set) {
+	if n >= int64(len(g)) {
+		return 1<<len(g) - 1
+	}
+	for range n {
+		best := -1
+		for i, free := range g {
+			if s>>i&1 == 0 && (best < 0 || free > g[best]) {
+				best = i
+			}
+		}
+		s |= 1 << best
+	}
+	return s
+}
+
 // maxGPUs is how many GPUs of a node are used.
 const maxGPUs = 64
 
@@ -92,12 +109,27 @@ func parseSet(text string) (s set) {
 
 // each and count are how much of how many GPUs a request is.
 func (p *gpuShare) each(want int64) int64  { return min(want, p.perGPU) }
-func (p *gpuShare) count(want int64) int64 { return max(1, want/p.perGPU) }
+func (p *gpuShare) count(want int64) int64 { return max(0, want-1)/p.perGPU + 1 }
+
+// annotated are the GPUs in a pod's annotation. Users can edit it, so there are none unless it
+// names exactly as many of the node's GPUs as the share needs.
+func (p *gpuShare) annotated(pod berth.NodePod, share int64) set {
+	text, _ := pod.Annotation(index)
+	if len(text) > len("63,")*len(p.free) {
+		return 0
+	}
+	s := parseSet(text)
+	if s>>len(p.free) != 0 || int64(bits.OnesCount64(uint64(s))) != p.count(share) {
+		return 0
+	}
+	return s
+}
 
 // reserved are the GPUs of a node's pods for the moment until they are written to the pods.
 type reserved struct {
-	last set            // of the latest pod, whose UID isn't known yet
-	pods map[string]set // of those before, by UID
+	last      set            // of the latest pod, whose UID isn't known yet
+	namespace berth.ID       // of the latest pod
+	pods      map[string]set // of those before, by UID
 }
 
 // look works out what is free on a node. Reserve knows the GPUs of pods that are being bound.
@@ -110,9 +142,9 @@ func (p *gpuShare) look(node berth.Node, known *reserved) {
 	binding := false
 	for pod := range node.Pods().All() {
 		if share := pod.Requests().Get(p.resource); share > 0 {
-			text, ok := pod.Annotation(index)
-			p.free.take(parseSet(text), p.each(share))
-			binding = binding || !ok
+			s := p.annotated(pod, share)
+			p.free.take(s, p.each(share))
+			binding = binding || s == 0
 		}
 	}
 	if binding {
@@ -122,24 +154,27 @@ func (p *gpuShare) look(node berth.Node, known *reserved) {
 	}
 }
 
-// lookAtBinding takes what pods have that are being bound. Between two calls of Reserve for a node
-// it gets one pod, so a new one is that of the last call.
+// lookAtBinding takes what pods have that are being bound, or have no valid annotation. Between two
+// calls of Reserve for a node it gets one pod, so a new one of that namespace is that of the last call.
 func (p *gpuShare) lookAtBinding(node berth.Node, known *reserved) {
 	pods := map[string]set{}
 	for pod := range node.Pods().All() {
 		share := pod.Requests().Get(p.resource)
-		if _, ok := pod.Annotation(index); ok || share == 0 {
+		if share <= 0 || p.annotated(pod, share) != 0 {
 			continue
 		}
 		s := set(0)
 		if known != nil {
-			if s = known.pods[pod.UID()]; s == 0 {
+			if s = known.pods[pod.UID()]; s == 0 && pod.Namespace() == known.namespace {
 				s, known.last = known.last, 0
 			}
 			pods[strings.Clone(pod.UID())] = s
 		}
 		if s == 0 {
 			s = p.tightest(share)
+		}
+		if s == 0 { // it fits nowhere, but it is there
+			s = p.free.emptiest(p.count(share))
 		}
 		p.free.take(s, p.each(share))
 	}

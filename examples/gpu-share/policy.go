@@ -169,7 +169,7 @@ func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *bert
 	if chosen == 0 {
 		return full
 	}
-	r.last = chosen
+	r.last, r.namespace = chosen, pod.Namespace()
 	c.SetState(chosen)
 	return nil
 }

@@ -59,7 +59,13 @@ func TestFilter(t *testing.T) {
 		{"taken as a whole", 1, node("n", 3, on("0,2", 2000), on("1", 1000)), noRoom},
 		{"a pod that is being bound", 600, node("n", 1, pod("p", 0, 500)), noRoom},
 		{"it is where there is little room", 1000, node("n", 2, on("1", 100), pod("p", 0, 500)), "success"},
-		{"numbers that no GPU has", 1000, node("n", 1, on("7,x,-,99999999999999999999", 1000)), "success"},
+		{"numbers that no GPU has", 1000, node("n", 1, on("7,x,-,99999999999999999999", 1000)), noRoom},
+		{"a GPU that the node lacks", 1000, node("n", 1, on("1", 1)), noRoom},
+		{"too many numbers", 7000, node("n", 8, on("0,1,2,3,4,5,6,7", 1)), "success"},
+		{"too few numbers", 1, node("n", 2, on("0,0", 2000)), noRoom},
+		{"no number", 600, node("n", 1, on("", 500)), noRoom},
+		{"no number and no room", 400, node("n", 2, on("0", 700), on("1", 500), on("", 600)), noRoom},
+		{"a pod has one and a half", 1000, node("n", 2, on("0", 1500)), noRoom},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -202,5 +208,16 @@ func TestREADME(t *testing.T) {
 		if !strings.Contains(string(text), "| `"+name) {
 			t.Errorf("property %q: want a row in README.md, got none", name)
 		}
+	}
+}
+
+// A pod that drops its annotation isn't mistaken for the pod that is being bound.
+func TestDroppedAnnotation(t *testing.T) {
+	h := berthtest.New(t, &policy, &gpuShare{}, nil)
+	a := pod("a", 0, 2000)
+	given(t, h, a, node("n", 4, on("0", 1)))
+	dropped := berthtest.Pod("other", "dropped").Request(resource, 1)
+	if got := given(t, h, pod("b", 0, 1000), node("n", 4, dropped, a)); got != "3" {
+		t.Errorf("want GPU 3, got %q", got)
 	}
 }
