@@ -36,7 +36,7 @@ var (
 var (
 	usedUp  = berth.Unschedulable("the namespace's quota is used up")
 	noLoan  = berth.Unschedulable("the namespace's minimum is used up, and no other leaves anything to borrow")
-	badSpec = berth.UnschedulableAndUnresolvable("the namespace's quota holds an amount that can't be read")
+	badSpec = berth.UnschedulableAndUnresolvable("the namespace's quota is too large or has an invalid amount")
 	noHelp  = berth.Unschedulable("no evictions help within the quotas")
 )
 
@@ -51,7 +51,6 @@ type amount struct {
 type quota struct {
 	namespace berth.ID
 	amounts   []amount
-	broken    bool
 }
 
 // usage is the cycle state: all quotas with what is used of them.
@@ -87,24 +86,24 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if s != nil {
 		return s
 	}
-	u := &usage{own: -1}
+	u, last := &usage{own: -1}, ""
 	for object := range list.All() {
-		namespace := berth.Intern(object.Get("metadata", "namespace").Text())
-		if u.of(namespace) != nil {
+		name := object.Get("metadata", "namespace").Text()
+		if name == last { // the list is sorted by namespace
 			continue
 		}
+		last = name
+		namespace := berth.Intern(name)
 		if namespace == pod.Namespace() {
+			if broken(object) {
+				return badSpec
+			}
 			u.own = len(u.quotas)
 		}
-		q := newQuota(namespace, object.Get("spec"))
-		q.broken = q.broken || object.Incomplete() // it isn't shown
-		u.quotas = append(u.quotas, q)
+		u.quotas = append(u.quotas, newQuota(namespace, object.Get("spec"), pod))
 	}
-	switch {
-	case u.own < 0:
+	if u.own < 0 {
 		return berth.Skip()
-	case u.quotas[u.own].broken:
-		return badSpec
 	}
 	c.SetState(u)
 	return nil
@@ -113,20 +112,40 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 // unlimited is the maximum of a resource that has none.
 const unlimited = 1<<63 - 1
 
-// newQuota reads a quota's spec. A resource in max alone has a minimum of 0.
-func newQuota(namespace berth.ID, spec berth.Object) quota {
-	q := quota{namespace: namespace}
+// Limits of a quota's min and max.
+const (
+	maxResources   = 64
+	maxNameBytes   = 317 // of a qualified name in Kubernetes
+	maxAmountBytes = 32
+)
+
+// broken says whether a quota isn't shown, is too large or has an invalid amount.
+func broken(object berth.Object) bool {
 	for _, side := range []string{"min", "max"} {
-		list := spec.Get(side)
+		list := object.Get("spec", side)
 		for i := range list.Len() {
-			n, ok := parse(list.Key(i), list.At(i).Text())
-			q.broken = q.broken || !ok
-			a := q.amount(berth.Intern(list.Key(i)))
-			if side == "min" {
-				a.min = n
-			} else {
-				a.max = n
+			name := list.Key(i)
+			if _, ok := parse(name, list.At(i).Text()); !ok || i >= maxResources || len(name) > maxNameBytes {
+				return true
 			}
+		}
+	}
+	return object.Incomplete()
+}
+
+// newQuota reads only the resources that the pod requests, so other keys in another
+// namespace's quota cost it no work. A resource in max alone has a minimum of 0.
+func newQuota(namespace berth.ID, spec berth.Object, pod berth.Pod) quota {
+	q := quota{namespace: namespace}
+	for r := range pod.Resources().All() {
+		name := r.Name().String()
+		least, hasMin := parse(name, spec.Get("min", name).Text())
+		most, hasMax := parse(name, spec.Get("max", name).Text())
+		if !hasMax {
+			most = unlimited
+		}
+		if r.Request() > 0 && (hasMin || hasMax) {
+			q.amounts = append(q.amounts, amount{resource: r.Name(), min: least, max: most})
 		}
 	}
 	return q
@@ -134,22 +153,14 @@ func newQuota(namespace berth.ID, spec berth.Object) quota {
 
 // parse reads an amount as the scheduler counts it: CPU in millicores.
 func parse(resource, text string) (int64, bool) {
+	if len(text) > maxAmountBytes {
+		return 0, false
+	}
 	value, milli, ok := berth.ParseAmount(text)
 	if resource == "cpu" {
 		value = milli
 	}
 	return value, ok
-}
-
-// amount is a quota's entry for a resource, made if need be.
-func (q *quota) amount(resource berth.ID) *amount {
-	for i := range q.amounts {
-		if q.amounts[i].resource == resource {
-			return &q.amounts[i]
-		}
-	}
-	q.amounts = append(q.amounts, amount{resource: resource, max: unlimited})
-	return &q.amounts[len(q.amounts)-1]
 }
 
 // add counts what a pod asks for, sign times.
@@ -185,7 +196,6 @@ func (p *elastic) check(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		a := &u.quotas[u.own].amounts[i]
 		want := pod.Resource(a.resource).Request()
 		switch {
-		case want == 0:
 		case a.used+want > a.max:
 			return usedUp
 		case a.used+want > a.min && !u.spare(a.resource, want):
@@ -198,15 +208,15 @@ func (p *elastic) check(c *berth.Cycle, pod berth.Pod) *berth.Status {
 // spare says whether the minimums of all quotas together leave so much of a
 // resource unused.
 func (u *usage) spare(resource berth.ID, want int64) bool {
-	var left int64
+	var left float64 // huge minimums would overflow an integer
 	for i := range u.quotas {
 		for _, a := range u.quotas[i].amounts {
 			if a.resource == resource {
-				left += a.min - a.used
+				left += float64(a.min) - float64(a.used)
 			}
 		}
 	}
-	return left >= want
+	return left >= float64(want)
 }
 
 // AddPod counts a pod that would be on a node.
@@ -268,7 +278,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 // entitled says whether the namespace stays within its minimum with the pod.
 func (u *usage) entitled(pod berth.Pod) bool {
 	for _, a := range u.quotas[u.own].amounts {
-		if want := pod.Resource(a.resource).Request(); want > 0 && a.used+want > a.min {
+		if a.used+pod.Resource(a.resource).Request() > a.min {
 			return false
 		}
 	}

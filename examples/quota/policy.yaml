@@ -13,3 +13,6 @@ spec:
   - resource: example.com/v1alpha1/quotas
   - action: evict   # pods of lower priority of the same namespace
   - action: reclaim # pods that run on what their namespace borrowed
+  limits:
+    fuel:
+      base: 50000000 # each attempt reads all quotas, and one namespace can have many

@@ -4,6 +4,8 @@ package main
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -67,10 +69,11 @@ func TestPreFilter(t *testing.T) {
 		{"half of it", both, []*berthtest.NodeBuilder{node("n", pods("red", 2)), node("m", pods("blue", 1))}, "success"},
 		{"maximum", both, []*berthtest.NodeBuilder{node("n", pods("red", 3))}, used},
 		{"others have no quota", map[string]map[string]any{"red": spec("1", "")}, []*berthtest.NodeBuilder{node("n", pods("red", 1), pods("blue", 1))}, loan},
+		{"huge minimums", map[string]map[string]any{"red": spec("0", ""), "blue": spec("9E", ""), "green": spec("2", "")}, []*berthtest.NodeBuilder{node("n")}, "success"},
 		{"no quota", map[string]map[string]any{"blue": spec("1", "1")}, []*berthtest.NodeBuilder{node("n", pods("red", 4))}, "skip"},
 		{"fractions", map[string]map[string]any{"red": spec("1500m", "")}, []*berthtest.NodeBuilder{node("n", pods("red", 1))}, loan},
 		{"another resource", map[string]map[string]any{"red": {"max": map[string]any{"memory": "1Gi"}}}, []*berthtest.NodeBuilder{node("n", pods("red", 9))}, "success"},
-		{"unreadable", map[string]map[string]any{"red": spec("much", "")}, nil, "unschedulable_and_unresolvable: the namespace's quota holds an amount that can't be read"},
+		{"unreadable", map[string]map[string]any{"red": spec("much", "")}, nil, "unschedulable_and_unresolvable: the namespace's quota is too large or has an invalid amount"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -131,6 +134,7 @@ func TestPostFilter(t *testing.T) {
 	}{
 		{"takes back a loan", pod("red", "new"), node("n", pods("red", 1), high(pods("blue", 3))), 1, true},
 		{"leaves others their minimum", pod("red", "new"), node("n", pods("red", 1), high(pods("blue", 2)), pods("green", 1)), 0, false},
+		{"takes back only what it requests", berthtest.Pod("red", "new").Request("memory", 1), node("n").Allocatable("memory", 1).Pod(pod("blue", "a").Request("cpu", 3000).Request("memory", 1)), 0, false},
 		{"borrower evicts its own", pod("red", "new").Priority(1), node("n", pods("red", 2), high(pods("blue", 2))), 1, false},
 		{"borrower evicts no others", pod("red", "new").Priority(1), node("n", high(pods("red", 3)), pods("green", 1)), 0, false},
 	}
@@ -156,5 +160,21 @@ func TestTwoQuotas(t *testing.T) {
 	}
 	if diff := cmp.Diff("unschedulable: the namespace's quota is used up", h.Cycle(pod("red", "new")).PreFilter(node("n", pods("red", 1))).Verdict.String()); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// A quota that is too large stops only its own namespace.
+func TestLargeQuota(t *testing.T) {
+	many := map[string]any{}
+	for i := range 100 {
+		many[strconv.Itoa(i)] = "1"
+	}
+	for name, most := range map[string]map[string]any{"many keys": many, "long key": {strings.Repeat("x", 5000): "1"}} {
+		h := newHost(t, map[string]map[string]any{"red": {"max": most}, "blue": spec("2", "")})
+		for namespace, want := range map[string]berthtest.Code{"red": berthtest.UnschedulableAndUnresolvable, "blue": berthtest.Success} {
+			if got := h.Cycle(pod(namespace, "new")).PreFilter(node("n")).Code; got != want {
+				t.Errorf("%s, %s: want %v, got %v", name, namespace, want, got)
+			}
+		}
 	}
 }
