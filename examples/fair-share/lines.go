@@ -17,6 +17,9 @@ func (a amounts) add(b amounts, sign float64) {
 // The queue asks again at least every five minutes.
 const forgetAfter = 10 * berth.Minute
 
+// forgetAtOnce is how many places one call drops.
+const forgetAtOnce = 100
+
 // lines are the teams' lines: pods that wait, in the order in which they came.
 type lines struct {
 	resources int
@@ -101,9 +104,10 @@ func (l *lines) place(in *line, uid string, cost amounts, now berth.Time) amount
 	return sum
 }
 
-// forget drops the places of pods that weren't asked about for long.
+// forget drops the places of pods that weren't asked about for long: only some
+// per call, or one pod would run out of fuel for the pods of another team.
 func (l *lines) forget(now berth.Time) {
-	for l.oldest != nil && now.Sub(l.oldest.asked) >= forgetAfter {
+	for n := 0; n < forgetAtOnce && l.oldest != nil && now.Sub(l.oldest.asked) >= forgetAfter; n++ {
 		l.remove(l.oldest)
 	}
 }

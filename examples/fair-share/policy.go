@@ -71,6 +71,9 @@ var team = berth.NewSymbol(teamLabel)
 // keysPerShare is how much a key grows with one whole cluster's worth.
 const keysPerShare = 1e9
 
+// maxShare keeps keys from overflowing.
+const maxShare = 1e9
+
 // Config is the policy's config.
 func (p *fairShare) Config() berth.Properties {
 	return berth.Properties{
@@ -156,7 +159,7 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 	if created := pod.Created(); created != 0 {
 		waited = max(c.Now().Sub(created).Seconds(), 0)
 	}
-	return int64(keysPerShare * (share/float64(weight) - waited/60/float64(p.patience)))
+	return int64(keysPerShare * (min(share, maxShare)/float64(weight) - waited/60/float64(p.patience)))
 }
 
 // PostBind notes what was bound of a team.
@@ -197,11 +200,12 @@ func (p *fairShare) team(pod berth.Pod) berth.ID {
 	return t
 }
 
-// cost is what a pod asks for.
+// cost is what a pod asks for, up to the capacity: next to a huge amount in a line's
+// sums, the team's later pods would be rounded to nothing.
 func (p *fairShare) cost(pod berth.Pod) amounts {
 	cost := make(amounts, len(p.resources))
 	for i, r := range p.resources {
-		cost[i] = float64(pod.Resource(r.name).Request())
+		cost[i] = min(float64(pod.Resource(r.name).Request()), r.capacity)
 	}
 	return cost
 }

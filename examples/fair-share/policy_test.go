@@ -220,3 +220,29 @@ func TestConfigErrors(t *testing.T) {
 		}
 	}
 }
+
+// Huge requests don't move a team forward, by rounding or by overflow.
+func TestHugeRequest(t *testing.T) {
+	h := newHost(t, config())
+	h.QueueKey(pod("red", "huge").Request("cpu", math.MaxInt64))
+	if a, b := h.QueueKey(pod("red", "a")), h.QueueKey(pod("red", "b")); a <= 0 || b <= a {
+		t.Errorf("want growing keys above 0, got %d and %d", a, b)
+	}
+	h.SetAggregate(byLabel, "blue", 2, map[string]int64{"cpu": math.MaxInt64})
+	if got := h.QueueKey(pod("blue", "c")); got < keysPerShare {
+		t.Errorf("want at least a whole share, got %d", got)
+	}
+}
+
+// One call doesn't pay for all pods that another team has deleted.
+func TestForgetInSteps(t *testing.T) {
+	q := newQueue()
+	for i := range 1000 {
+		q.ask(red, fmt.Sprint(i), 1)
+	}
+	q.now = q.now.Add(forgetAfter)
+	q.ask(blue, "new", 1)
+	if n := len(q.places); n < 900 || n >= 1000 {
+		t.Errorf("want 900 to 999 places left, got %d", n)
+	}
+}
