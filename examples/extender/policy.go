@@ -88,7 +88,7 @@ func (l *licences) count(node berth.Node) (total, used int64) {
 		}
 	}
 	for pod := range node.Pods().All() {
-		if pod.HasLabel(l.podLabel) {
+		if pod.HasLabel(l.podLabel) || pod.Incomplete() && pod.Labels().Len() == 0 { // too many labels could hide it
 			used++
 		}
 	}

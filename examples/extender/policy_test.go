@@ -3,6 +3,7 @@
 package main
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -58,5 +59,16 @@ func TestPrioritize(t *testing.T) {
 	}
 	if diff := cmp.Diff([]int64{0, 0, 0, 100, 100}, newHost(t).Score(berthtest.Pod("default", "other"), nodes()...)); diff != "" {
 		t.Errorf("without a licence: %s", diff)
+	}
+}
+
+// A pod can't hide its licence among more labels than a policy sees.
+func TestHiddenLabel(t *testing.T) {
+	hidden := licensed("hidden")
+	for i := range 64 {
+		hidden.Label(strconv.Itoa(i), "")
+	}
+	if got := newHost(t).Feasible(licensed("new"), node("n", "1", 0).Pod(hidden)); len(got) != 0 {
+		t.Errorf("want no node, got %v", got)
 	}
 }

@@ -123,10 +123,15 @@ func (p *PodBuilder) onNode(r *record, at uint32) {
 	}
 	r.i64(at+abi.NodePodStarted, p.started)
 	r.i64(at+abi.NodePodDeletion, p.deletion)
+	flags, labels := uint32(0), p.labels
 	if p.deletion != 0 {
-		r.u32(at+abi.NodePodFlags, abi.NodePodTerminating)
+		flags = abi.NodePodTerminating
 	}
-	inline(r, at+abi.NodePodLabels, abi.PairSize, byID(p.labels), func(at uint32, k string) { r.pair(at, k, p.labels[k]) })
+	if len(labels) > abi.MaxPodLabels {
+		flags, labels = flags|abi.NodePodIncomplete, nil
+	}
+	r.u32(at+abi.NodePodFlags, flags)
+	inline(r, at+abi.NodePodLabels, abi.PairSize, byID(labels), func(at uint32, k string) { r.pair(at, k, p.labels[k]) })
 	r.quantities(at+abi.NodePodRequests, p.requests)
 	r.quantities(at+abi.NodePodLimits, p.limits)
 	notes := only(p.annotations, r.reads.OnNode)
