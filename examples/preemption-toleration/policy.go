@@ -70,6 +70,7 @@ type toleration struct {
 	value   int64
 	minimum int64 // of a pod that evicts them at once
 	seconds int64 // below 0 is for ever
+	shared  bool  // pods of another class, or of none, have the same priority
 }
 
 // PostFilter finds the node where preemption hurts least, among victims that
@@ -149,7 +150,9 @@ func (p *preemptionToleration) tolerations(c *berth.PostFilterCycle) ([]tolerati
 		return nil, s
 	}
 	var list []toleration
+	count := map[int64]int{0: 1} // by priority; pods without a class have 0
 	for class := range classes.All() {
+		count[class.Get("value").Int()]++
 		annotations := class.Get("metadata", "annotations")
 		minimum, seconds := annotations.Get(p.minimum), annotations.Get(p.seconds)
 		if !minimum.Exists() || !seconds.Exists() {
@@ -164,6 +167,9 @@ func (p *preemptionToleration) tolerations(c *berth.PostFilterCycle) ([]tolerati
 			continue
 		}
 		list = append(list, t)
+	}
+	for i := range list {
+		list[i].shared = count[list[i].value] > 1
 	}
 	return list, nil
 }
@@ -215,8 +221,8 @@ func (s *search) mayGo(node string, v berth.NodePod) bool {
 }
 
 // tolerationOf is what the PriorityClass of a pod says; nil if it says nothing.
-// Only the whole pod names its class, so it is read where the priority is that
-// of a class that says something.
+// Only the whole pod names its class. Users choose how much work it is to read, so
+// it is read only where the priority leaves a doubt.
 func (s *search) tolerationOf(node string, v berth.NodePod) *toleration {
 	class := ""
 	for i := range s.tolerations {
@@ -224,9 +230,15 @@ func (s *search) tolerationOf(node string, v berth.NodePod) *toleration {
 		if t.value != int64(v.Priority()) {
 			continue
 		}
+		if !t.shared {
+			return t
+		}
 		if class == "" {
 			pod, status := s.c.PodOn(node, v.UID())
-			if status != nil || !pod.Exists() {
+			if status != nil {
+				return t // large pods of others may have used up the fuel for reads
+			}
+			if !pod.Exists() {
 				return nil
 			}
 			class = pod.Get("spec", "priorityClassName").Text()

@@ -4,6 +4,7 @@ package main
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -280,5 +281,22 @@ func TestCandidates(t *testing.T) {
 	r := c.PostFilter(func(n *berthtest.NodeBuilder) berthtest.Verdict { asked[n.Name()] = true; return fits(n) }, nodes...)
 	if len(asked) != 2 || !asked[r.Node] {
 		t.Errorf("want one of two nodes, got %s of %v", r.Node, asked)
+	}
+}
+
+// A pod keeps its toleration if it can't be read.
+func TestUnreadablePod(t *testing.T) {
+	large := running("training", "t", time.Minute).Field(strings.Repeat("x", 2<<20), "status", "message")
+	if diff := cmp.Diff(nobody(yet), preempt(newHost(t, nil), pending(5000), node("a", large))); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// A pod isn't read if only one class has its priority.
+func TestClassByPriority(t *testing.T) {
+	h := newHost(t, nil)
+	h.SetObject(priorityClasses, "", "scratch", map[string]any{"value": 1})
+	if diff := cmp.Diff(nobody(yet), preempt(h, pending(5000), node("a", running("unread", "t", time.Minute)))); diff != "" {
+		t.Error(diff)
 	}
 }
