@@ -87,6 +87,9 @@ func (p *binpack) Score(_ *berth.Cycle, pod berth.Pod, node berth.Node) (int64, 
 			}
 			continue
 		}
+		if have.NonZeroRequested() < 0 { // an overflow: pods that name their node can request any amount
+			return 0, nil
+		}
 		// More than all may be asked for: what the scheduler assumes for
 		// pods without requests isn't checked by any filter.
 		used := min(1, (float64(have.NonZeroRequested())+float64(want))/float64(have.Allocatable()))

@@ -116,3 +116,12 @@ func TestREADME(t *testing.T) {
 		}
 	}
 }
+
+// Pods that name their node can request so much that the sum overflows.
+func TestHugeRequests(t *testing.T) {
+	n := berthtest.Node("n").Allocatable("memory", 1<<30).
+		Pod(berthtest.Pod("other", "a").Request("memory", 5e18), berthtest.Pod("other", "b").Request("memory", 5e18))
+	if got := berthtest.New(t, &policy, &binpack{}, nil).Score(berthtest.Pod("default", "p").Request("memory", 1), n)[0]; got != 0 {
+		t.Errorf("want 0, got %d", got)
+	}
+}

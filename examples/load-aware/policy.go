@@ -87,6 +87,9 @@ type resource struct {
 
 var resources = [...]resource{{berth.CPU, "/cpu"}, {berth.Memory, "/memory"}}
 
+// maxUsed keeps percentages from overflowing: a pod that names its node can request any amount.
+const maxUsed = 1 << 48
+
 // use is the percentage of a resource that would be in use with the pod.
 // measured says whether it was measured lately; else it is what pods ask for.
 func (p *loadAware) use(c *berth.Cycle, pod berth.Pod, node berth.Node, r resource) (percent int64, measured bool) {
@@ -101,6 +104,9 @@ func (p *loadAware) use(c *berth.Cycle, pod berth.Pod, node berth.Node, r resour
 	used += pod.Resource(r.name).NonZeroRequest()
 	if n.Allocatable() <= 0 {
 		return 100, measured
+	}
+	if used < 0 || used > maxUsed {
+		used = maxUsed
 	}
 	return used * 100 / n.Allocatable(), measured
 }

@@ -84,3 +84,12 @@ func TestConfig(t *testing.T) {
 		t.Error("want weights that are both 0 refused")
 	}
 }
+
+// A pod that names its node can request any amount. The node is full then.
+func TestHugeRequests(t *testing.T) {
+	h := berthtest.New(t, &policy, &loadAware{}, nil)
+	huge := func(name string) *berthtest.PodBuilder { return running(name, 0).Request("memory", 5e18) }
+	if diff := cmp.Diff([]int64{0, 0}, h.Score(pod, node("n", running("a", 0).Request("memory", 1e17)), node("m", huge("b"), huge("c")))); diff != "" {
+		t.Error(diff)
+	}
+}

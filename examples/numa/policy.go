@@ -197,7 +197,7 @@ func unreported(zones []zone, n need, node berth.Node) int64 {
 	var sum int64
 	for pod := range node.Pods().All() {
 		if request := pod.Requests().Get(n.resource); request > 0 && fromZone(n.name, request, guaranteed(pod)) {
-			sum += request
+			sum += min(request, 1<<48) // no overflow: a pod that names its node can request any amount
 		}
 	}
 	for _, z := range zones {

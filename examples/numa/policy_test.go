@@ -60,6 +60,7 @@ func TestFilter(t *testing.T) {
 		{"CPUs away from the device", nil, exclusive("p", 4000, 50).Request(gpu, 1), gpus, nil, noZone},
 		{"a pod that isn't reported yet", nil, exclusive("p", 7000, 50), whole, []*berthtest.PodBuilder{exclusive("there", 2000, 10)}, noZone},
 		{"a pod that is", nil, exclusive("p", 5000, 50), two, []*berthtest.PodBuilder{exclusive("there", 8000, 50)}, "success"},
+		{"one whose request overflows", nil, exclusive("p", 1000, 50), whole, []*berthtest.PodBuilder{exclusive("there", 1000, 1<<63-1)}, noZone},
 		{"a burstable one", nil, exclusive("p", 7000, 50), whole, []*berthtest.PodBuilder{burstable("there")}, "success"},
 		{"no report", nil, exclusive("p", 1000, 1), nil, nil, noReport},
 		{"no report, allowed", map[string]any{"unreported": "Allow"}, exclusive("p", 1000, 1), nil, nil, "success"},
