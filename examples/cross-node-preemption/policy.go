@@ -67,16 +67,16 @@ func rules(pod berth.Pod) []rule {
 	return all
 }
 
-// obstacle is a pod that stands in the way in a part of the cluster.
-type obstacle struct {
-	topologyKey, domain berth.ID
-	pod                 berth.Victim
+// part is a part of the cluster, by the topology key of one of the pod's rules.
+type part struct {
+	rule   int
+	domain berth.ID
 }
 
-// obstacles are the cycle state.
-type obstacles struct{ list []obstacle }
+// obstacles are the cycle state: pods that stand in the way, the most important first.
+type obstacles struct{ in map[part][]berth.Victim }
 
-// Clone shares the list: nothing changes it.
+// Clone shares the lists: nothing changes them.
 func (o *obstacles) Clone() berth.State { return o }
 
 // PreFilterBegin leaves pods alone that no such rule keeps from a node.
@@ -84,7 +84,7 @@ func (p *crossNode) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status 
 	if pod.NeverPreempts() || len(rules(pod)) == 0 {
 		return berth.Skip()
 	}
-	c.SetState(&obstacles{})
+	c.SetState(&obstacles{map[part][]berth.Victim{}})
 	return nil
 }
 
@@ -92,18 +92,43 @@ func (p *crossNode) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status 
 // evicted.
 func (p *crossNode) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	o, _ := berth.StateOf[*obstacles](c)
-	for _, r := range rules(pod) {
+	for i, r := range rules(pod) {
 		domain, ok := node.Label(r.topologyKey)
 		if !ok {
 			continue
 		}
 		for other := range node.Pods().All() {
 			if other.Priority() < pod.Priority() && !other.Nominated() && r.matches(other) {
-				o.list = append(o.list, obstacle{r.topologyKey, domain, victim(node, other)})
+				o.in[part{i, domain}] = p.note(o.in[part{i, domain}], node, other)
 			}
 		}
 	}
 	return nil
+}
+
+// note adds a pod to a list, which keeps the least important: as many as may be evicted.
+func (p *crossNode) note(list []berth.Victim, node berth.Node, pod berth.NodePod) []berth.Victim {
+	at := 0
+	for at < len(list) && spared(list[at], pod) {
+		at++
+	}
+	if int64(len(list)) < p.victims {
+		list = append(list, berth.Victim{})
+		copy(list[at+1:], list[at:])
+		list[at] = victim(node, pod)
+	} else if at > 0 {
+		copy(list, list[1:at])
+		list[at-1] = victim(node, pod)
+	}
+	return list
+}
+
+// spared says whether a pod would rather be evicted than v.
+func spared(v berth.Victim, pod berth.NodePod) bool {
+	if v.Priority != pod.Priority() {
+		return v.Priority > pod.Priority()
+	}
+	return pod.Started() == 0 || v.Started != 0 && v.Started <= pod.Started()
 }
 
 // PreFilterEnd has nothing to add.
@@ -159,10 +184,13 @@ func (o *obstacles) around(node berth.Node, pod berth.Pod) []berth.Victim {
 			list = append(list, v)
 		}
 	}
-	for _, x := range o.list {
-		if domain, ok := node.Label(x.topologyKey); ok && domain == x.domain && !taken[x.pod.UID] {
-			taken[x.pod.UID] = true
-			list = append(list, x.pod)
+	for i, r := range rules(pod) {
+		domain, ok := node.Label(r.topologyKey)
+		for _, v := range o.in[part{i, domain}] {
+			if ok && !taken[v.UID] {
+				taken[v.UID] = true
+				list = append(list, v)
+			}
 		}
 	}
 	return list

@@ -87,7 +87,7 @@ func (p *gang) identity(pod berth.Pod) string {
 // many pods must be placed together, 0 if that can't be read, and of a PodGroup how
 // many have a node. Of others the nodes tell.
 func (p *gang) begin(c *berth.Cycle, pod berth.Pod, name string) (*attempt, *berth.Status) {
-	a := &attempt{name: name}
+	a := &attempt{name: name, jobs: map[string][]berth.Victim{}}
 	text, sized := pod.Label(p.sizeLabel)
 	if n, err := strconv.ParseInt(text.String(), 10, 32); err == nil {
 		a.size = n
@@ -134,16 +134,10 @@ func (p *gang) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 type attempt struct {
 	name   string
 	size   int64
-	placed int64 // pods of the gang on nodes, assumed ones included
-	room   int64 // how many pods like this one fit at most
-	most   int64 // the same without pods of lower priority
-	jobs   []member
-}
-
-// member is a pod of lower priority that belongs to a gang.
-type member struct {
-	gang   string
-	victim berth.Victim
+	placed int64                     // pods of the gang on nodes, assumed ones included
+	room   int64                     // how many pods like this one fit at most
+	most   int64                     // the same without pods of lower priority
+	jobs   map[string][]berth.Victim // by gang: its pods of lower priority
 }
 
 // Clone copies what AddPod and RemovePod could change, were there any.
@@ -178,7 +172,7 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 		if name == a.name {
 			a.placed++
 		} else if name != "" && other.Priority() < pod.Priority() {
-			a.jobs = append(a.jobs, member{name, berth.Victim{Node: clone(node.Name()), UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()}})
+			a.jobs[name] = append(a.jobs[name], berth.Victim{Node: clone(node.Name()), UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
 		}
 	}
 	if _, tainted := pod.UntoleratedTaint(node); tainted || !pod.Selects(node) {
@@ -260,20 +254,8 @@ func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomin
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
-	var nodes []string
-	var choices [][]berth.Victim
-	for node := range c.Candidates() {
-		name := clone(node.Name())
-		victims, s := c.SelectVictims(node, nil)
-		if s != nil {
-			continue
-		}
-		if victims = a.whole(victims); len(victims) <= berth.MaxVictims {
-			nodes, choices = append(nodes, name), append(choices, victims)
-		}
-	}
-	if best := berth.PickNode(choices); best >= 0 {
-		return &berth.Nomination{Node: nodes[best], Victims: choices[best]}, nil
+	if best := p.choose(c, a); best.Node != "" {
+		return &best, nil
 	}
 	// One gang gives up at a time: what it held may be all that another lacks.
 	other, s := c.Stored(gaveUp)
@@ -288,20 +270,48 @@ func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomin
 	return nil, noHelp
 }
 
-// whole adds the rest of the gangs of victims.
-func (a *attempt) whole(victims []berth.Victim) []berth.Victim {
-	gangs, taken := map[string]bool{}, map[string]bool{}
+// choose finds the node where the victims and their gangs hurt least.
+func (p *gang) choose(c *berth.PostFilterCycle, a *attempt) (best berth.Nomination) {
+	var all []berth.Victim
+	for node := range c.Candidates() {
+		name := clone(node.Name())
+		gangs := map[string]string{} // by UID
+		victims, s := c.SelectVictims(node, func(other berth.NodePod) bool {
+			if g := p.gangOf(other); g != "" {
+				gangs[clone(other.UID())] = g
+			}
+			return true
+		})
+		if s != nil {
+			continue
+		}
+		all = a.whole(append(all[:0], victims...), gangs)
+		if len(all) <= berth.MaxVictims && (best.Node == "" || berth.PickNode([][]berth.Victim{best.Victims, all}) == 1) {
+			best.Node, best.Victims = name, append(best.Victims[:0], all...)
+		}
+	}
+	return best
+}
+
+// whole adds the rest of the gangs of victims, until they are too many.
+func (a *attempt) whole(victims []berth.Victim, gangs map[string]string) []berth.Victim {
+	added, taken := map[string]bool{}, map[string]bool{}
 	for _, v := range victims {
 		taken[v.UID] = true
 	}
-	for _, m := range a.jobs {
-		if taken[m.victim.UID] {
-			gangs[m.gang] = true
+	for _, v := range victims {
+		name := gangs[v.UID]
+		if added[name] {
+			continue
 		}
-	}
-	for _, m := range a.jobs {
-		if gangs[m.gang] && !taken[m.victim.UID] {
-			victims = append(victims, m.victim)
+		added[name] = true
+		for _, m := range a.jobs[name] {
+			if len(victims) > berth.MaxVictims {
+				return victims
+			}
+			if !taken[m.UID] {
+				victims = append(victims, m)
+			}
 		}
 	}
 	return victims

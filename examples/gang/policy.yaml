@@ -9,6 +9,8 @@ spec:
   failurePolicy: Fail # a part of a gang is worse than none
   match:
     schedulerNames: [berth]
+  limits:
+    fuel: {base: 50000000} # to evict gangs of thousands of pods
   permissions:
   - action: evict # pods of lower priority, of gangs all or none
   config:

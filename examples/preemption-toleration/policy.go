@@ -70,7 +70,8 @@ type toleration struct {
 	value   int64
 	minimum int64 // of a pod that evicts them at once
 	seconds int64 // below 0 is for ever
-	shared  bool  // pods of another class, or of none, have the same priority
+	// strictest is for pods of this value whose class isn't known; nil if only this class has the value.
+	strictest *toleration
 }
 
 // PostFilter finds the node where preemption hurts least, among victims that
@@ -150,9 +151,9 @@ func (p *preemptionToleration) tolerations(c *berth.PostFilterCycle) ([]tolerati
 		return nil, s
 	}
 	var list []toleration
-	count := map[int64]int{0: 1} // by priority; pods without a class have 0
+	values := map[int64]int{0: 1} // pods without a class have 0
 	for class := range classes.All() {
-		count[class.Get("value").Int()]++
+		values[class.Get("value").Int()]++
 		annotations := class.Get("metadata", "annotations")
 		minimum, seconds := annotations.Get(p.minimum), annotations.Get(p.seconds)
 		if !minimum.Exists() || !seconds.Exists() {
@@ -169,9 +170,22 @@ func (p *preemptionToleration) tolerations(c *berth.PostFilterCycle) ([]tolerati
 		list = append(list, t)
 	}
 	for i := range list {
-		list[i].shared = count[list[i].value] > 1
+		if values[list[i].value] > 1 {
+			list[i].strictest = strictest(list[i], list)
+		}
 	}
 	return list, nil
+}
+
+// strictest tolerates whatever a class of t's value does.
+func strictest(t toleration, all []toleration) *toleration {
+	for _, o := range all {
+		if o.value == t.value {
+			t.minimum = max(t.minimum, o.minimum)
+			t.seconds = int64(max(uint64(t.seconds), uint64(o.seconds))) // below 0 is the longest
+		}
+	}
+	return &t
 }
 
 // never is after all other times. longest is the most seconds that are less than that, from
@@ -189,6 +203,7 @@ type search struct {
 	tolerations []toleration
 	budgets     *berth.Budgets
 
+	reads   int        // of whole pods
 	spared  int        // pods that tolerate preemption yet
 	end     berth.Time // when the first of them doesn't any more
 	guarded bool       // a node was left out because of budgets
@@ -220,9 +235,11 @@ func (s *search) mayGo(node string, v berth.NodePod) bool {
 	return false
 }
 
+// maxReads is how many whole pods a search reads: each may take 500,000 units of fuel.
+const maxReads = 64
+
 // tolerationOf is what the PriorityClass of a pod says; nil if it says nothing.
-// Only the whole pod names its class. Users choose how much work it is to read, so
-// it is read only where the priority leaves a doubt.
+// Only the whole pod names its class, so it is read where the priority doesn't tell.
 func (s *search) tolerationOf(node string, v berth.NodePod) *toleration {
 	class := ""
 	for i := range s.tolerations {
@@ -230,16 +247,16 @@ func (s *search) tolerationOf(node string, v berth.NodePod) *toleration {
 		if t.value != int64(v.Priority()) {
 			continue
 		}
-		if !t.shared {
-			return t
-		}
 		if class == "" {
+			if t.strictest == nil {
+				return t
+			}
+			if s.reads++; s.reads > maxReads {
+				return t.strictest
+			}
 			pod, status := s.c.PodOn(node, v.UID())
 			if status != nil {
-				return t // large pods of others may have used up the fuel for reads
-			}
-			if !pod.Exists() {
-				return nil
+				return t.strictest
 			}
 			class = pod.Get("spec", "priorityClassName").Text()
 		}

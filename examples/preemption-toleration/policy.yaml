@@ -11,6 +11,8 @@ spec:
   failurePolicy: Fail # without an answer nothing is evicted
   match:
     schedulerNames: [berth]
+  limits:
+    fuel: {base: 50000000} # to read many budgets and pods
   permissions:
   - resource: scheduling.k8s.io/v1/priorityclasses
   - resource: policy/v1/poddisruptionbudgets

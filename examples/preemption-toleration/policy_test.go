@@ -300,3 +300,15 @@ func TestClassByPriority(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// A pod that isn't read any more may be of the class that tolerates.
+func TestManyReads(t *testing.T) {
+	var pods []*berthtest.PodBuilder
+	for i := range maxReads {
+		pods = append(pods, running("training", strconv.Itoa(i), time.Minute))
+	}
+	pods = append(pods, running("scratch", "young", time.Minute), running("training", "old", time.Hour))
+	if diff := cmp.Diff(evicts("a", "old"), preempt(newHost(t, nil), pending(5000), node("a", pods...))); diff != "" {
+		t.Errorf("want (-), got (+):\n%s", diff)
+	}
+}

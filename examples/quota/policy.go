@@ -241,6 +241,9 @@ func (p *elastic) change(c *berth.Cycle, other berth.Pod, sign int64) *berth.Sta
 	return nil
 }
 
+// maxChoices is how many nodes are compared. Trials are slow here: each calls RemovePod for each pod.
+const maxChoices = 10
+
 // PostFilter makes room. A namespace that stays within its minimum takes back
 // what others borrowed, whatever their pods' priority; else only pods of lower
 // priority in the same namespace leave.
@@ -255,9 +258,12 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	entitled := u.entitled(pod)
 	var nodes []string
 	var choices [][]berth.Victim
+	loans := u.Clone().(*usage)
 	for node := range c.Candidates() {
 		name := string([]byte(node.Name()))
-		loans := u.Clone().(*usage)
+		for i := range u.quotas { // a clone for each node would fill the memory
+			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
+		}
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			if other.Namespace() == pod.Namespace() {
 				return other.Priority() < pod.Priority()
@@ -266,6 +272,9 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		})
 		if s == nil {
 			nodes, choices = append(nodes, name), append(choices, victims)
+		}
+		if len(nodes) == maxChoices {
+			break
 		}
 	}
 	best := berth.PickNode(choices)

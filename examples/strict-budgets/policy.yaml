@@ -11,6 +11,8 @@ spec:
   failurePolicy: Fail # without an answer nobody is evicted
   match:
     schedulerNames: [berth]
+  limits:
+    fuel: {base: 50000000} # to read more than 1,000 budgets
   permissions:
   - resource: policy/v1/poddisruptionbudgets
   - action: evict

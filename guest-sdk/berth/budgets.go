@@ -2,6 +2,8 @@
 
 package berth
 
+import "math/bits"
+
 // BudgetResource is what PostFilterCycle.Budgets reads: put it into Policy.Resources.
 var BudgetResource = Resource{
 	Name:   "policy/v1/poddisruptionbudgets",
@@ -9,66 +11,173 @@ var BudgetResource = Resource{
 }
 
 // Budgets are the PodDisruptionBudgets of the cluster.
-type Budgets struct{ list []budget }
-
-type budget struct {
-	namespace ID
-	selector  Object
-	allowed   int64
-	disrupted Object // by name: pods whose eviction is counted already
-	hidden    bool   // it stands for budgets of the namespace that aren't shown
+//
+// Tenants write them, so the work for one pod is bounded. A pod counts as protected if budgets of
+// its namespace aren't shown, have more than 256 keys and values in a selector, or take too long to match.
+type Budgets struct {
+	namespaces map[string]*namespaceBudgets
+	unknown    []*budget // one that allows nothing
+	matcher    matcher
+	round      int // of counting evictions
 }
 
-// Budgets reads the cluster's disruption budgets.
+type budget struct {
+	selector  []selectorTerm
+	allowed   int64
+	disrupted Object // by name: pods whose eviction is counted already
+	taken     int64  // evictions in round
+	round     int
+}
+
+// namespaceBudgets are filed by a label that they require, so that a pod meets few of them.
+type namespaceBudgets struct {
+	all, unfiled []*budget
+	files        []budgetFile
+	hidden       bool // there are others
+}
+
+type budgetFile struct {
+	key     string
+	byValue map[string][]*budget
+}
+
+const (
+	maxSelector = 256 // keys and values
+	maxFiles    = 8
+
+	// Estimates of fuel, as those of the search for victims.
+	budgetFuel = 15_000    // to read a budget
+	textFuel   = 5000      // and each key or value of its selector
+	readFuel   = 1_000_000 // for these in one step, and one more budget
+	matchFuel  = 4_000_000 // to match all pods of a node: each has a share, and what those before left
+)
+
+// Budgets reads the cluster's disruption budgets. It may ask: nodes are gone afterwards.
 func (c *PostFilterCycle) Budgets() (*Budgets, *Status) {
 	objects, s := c.Objects(BudgetResource.Name, "", "")
 	if s != nil {
 		return nil, s
 	}
-	b := &Budgets{}
+	b := &Budgets{namespaces: map[string]*namespaceBudgets{}, unknown: []*budget{{}}}
+	fuel, paid := 0, 0
 	for o := range objects.All() {
-		b.list = append(b.list, budget{
-			namespace: Intern(o.Get("metadata", "namespace").Text()),
-			selector:  o.Get("spec", "selector"),
-			allowed:   o.Get("status", "disruptionsAllowed").Int(),
-			disrupted: o.Get("status", "disruptedPods"),
-			hidden:    o.Incomplete(),
-		})
+		name := o.Get("metadata", "namespace").Text()
+		if b.namespaces[name] == nil {
+			b.namespaces[name] = &namespaceBudgets{}
+		}
+		if fuel += budgetFuel + textFuel*b.namespaces[name].add(o); fuel-paid > readFuel {
+			c.nextStep()
+			paid = fuel
+		}
 	}
+	c.spent += min(fuel, searchFuel/4) // no tenant's budgets end the search
 	return b, nil
 }
 
-// of are the budgets from which the eviction of a pod takes. What isn't shown of budgets,
-// or of the pod's labels, may be what protects it.
-func (b *Budgets) of(pod NodePod) (list []int) {
-	if pod.Terminating() {
-		return nil
+// add reads a budget, and returns how many keys and values it has read.
+func (n *namespaceBudgets) add(o Object) int {
+	selector := o.Get("spec", "selector")
+	if n.hidden = n.hidden || o.Incomplete(); n.hidden || !selector.Exists() { // without one it selects nothing
+		return 0
 	}
-	for i := range b.list {
-		x := &b.list[i]
-		if x.namespace != pod.Namespace() || x.disrupted.Get(pod.Name()).Exists() {
+	terms, size := selectorTerms(selector, maxSelector)
+	if size > maxSelector {
+		n.hidden = true
+		return maxSelector
+	}
+	status := o.Get("status")
+	n.file(&budget{selector: terms, allowed: status.Get("disruptionsAllowed").Int(), disrupted: status.Get("disruptedPods")})
+	return size
+}
+
+// file puts a budget under the one of its labels that has the fewest budgets.
+func (n *namespaceBudgets) file(x *budget) {
+	n.all = append(n.all, x)
+	var best map[string][]*budget
+	value := ""
+	for _, t := range x.selector[:min(len(x.selector), maxFiles)] {
+		if t.not || len(t.values) != 1 {
 			continue
 		}
-		if x.hidden || pod.Incomplete() || selects(x.selector, pod.Labels()) {
-			list = append(list, i)
+		if m := n.byValue(t.key); m != nil && (best == nil || len(m[t.values[0]]) < len(best[value])) {
+			if best, value = m, t.values[0]; len(m[value]) == 0 {
+				break
+			}
+		}
+	}
+	if best == nil {
+		n.unfiled = append(n.unfiled, x)
+		return
+	}
+	best[value] = append(best[value], x)
+}
+
+// byValue is the file of a key, nil if there is no room for it.
+func (n *namespaceBudgets) byValue(key string) map[string][]*budget {
+	for _, f := range n.files {
+		if f.key == key {
+			return f.byValue
+		}
+	}
+	if len(n.files) == maxFiles {
+		return nil
+	}
+	m := map[string][]*budget{}
+	n.files = append(n.files, budgetFile{key, m})
+	return m
+}
+
+// of are the budgets from which the eviction of a pod takes, as far as the matcher's fuel goes.
+// What isn't known of budgets, or of the pod's labels, may be what protects it.
+func (b *Budgets) of(pod NodePod) (list []*budget) {
+	n, m := b.namespaces[pod.Namespace().String()], &b.matcher
+	switch {
+	case n == nil || pod.Terminating():
+		return nil
+	case n.hidden:
+		return b.unknown
+	case pod.Incomplete():
+		list = b.protecting(nil, n.all, pod)
+	default:
+		m.begin(pod.Labels())
+		list = b.protecting(nil, n.unfiled, pod)
+		for _, f := range n.files {
+			if value, ok := m.label(f.key); ok && m.pay(800) {
+				list = b.protecting(list, f.byValue[value], pod)
+			}
+		}
+	}
+	if m.fuel < 0 {
+		return b.unknown
+	}
+	return list
+}
+
+// protecting appends the budgets that protect a pod.
+func (b *Budgets) protecting(list, among []*budget, pod NodePod) []*budget {
+	m := &b.matcher
+	for _, x := range among {
+		if !m.pay(250) {
+			break
+		}
+		if !pod.Incomplete() && !m.selects(x.selector) {
+			continue
+		}
+		lookup := bits.Len(uint(x.disrupted.Len())) * 2 * compareFuel(pod.Name())
+		if m.pay(1300+lookup) && !x.disrupted.Get(pod.Name()).Exists() {
+			list = append(list, x)
 		}
 	}
 	return list
 }
 
-// allowed is what each budget allows.
-func (b *Budgets) allowed() []int64 {
-	left := make([]int64, len(b.list))
-	for i := range b.list {
-		left[i] = b.list[i].allowed
-	}
-	return left
-}
-
-// violates takes an eviction from budgets, and says whether one had nothing left.
-func violates(left []int64, budgets []int) bool {
-	for _, i := range budgets {
-		if left[i]--; left[i] < 0 {
+// violates takes an eviction from budgets, and says whether one had nothing left in this round.
+func (b *Budgets) violates(budgets []*budget) bool {
+	for _, x := range budgets {
+		if x.round != b.round {
+			x.round, x.taken = b.round, 0
+		}
+		if x.taken++; x.taken > x.allowed {
 			return true
 		}
 	}
@@ -79,74 +188,40 @@ func violates(left []int64, budgets []int) bool {
 // scheduler's own preemption has it: pods for whose eviction a budget has nothing left are
 // put back first. violations is how many of the victims a budget protects all the same.
 func (c *PostFilterCycle) SelectVictimsWithin(budgets *Budgets, node Node, eligible func(NodePod) bool) (victims []Victim, violations int, s *Status) {
-	protects := map[string][]int{} // by UID
+	var protects [][]*budget // of each of pods
+	share, left := matchFuel/max(node.Pods().Len(), 1), 0
 	name, pods := eligibleOn(node, func(p NodePod) bool {
+		left += share
 		if p.Priority() >= c.pod.Priority() || eligible != nil && !eligible(p) {
 			return false
 		}
-		protects[string([]byte(p.UID()))] = budgets.of(p)
+		budgets.matcher.fuel = left
+		protects = append(protects, budgets.of(p))
+		used := left - max(budgets.matcher.fuel, 0)
+		c.spent, left = c.spent+used, left-used
 		return true
 	})
-	var first, others []Victim
-	left := budgets.allowed()
-	for _, v := range byImportance(pods) {
-		if violates(left, protects[v.UID]) {
-			first = append(first, v)
+	var first, others []int32
+	budgets.round++
+	for _, i := range byImportance(pods) {
+		if budgets.violates(protects[i]) {
+			first = append(first, i)
 		} else {
-			others = append(others, v)
+			others = append(others, i)
 		}
 	}
-	if victims, s = c.fewest(name, append(first, others...)); s != nil {
+	order := append(first, others...)
+	if victims, s = c.fewest(name, inOrder(pods, order)); s != nil {
 		return nil, 0, s
 	}
-	left = budgets.allowed()
-	for _, v := range victims {
-		if violates(left, protects[v.UID]) {
-			violations++
+	budgets.round++
+	rest := victims // in the same order
+	for _, i := range order {
+		if len(rest) > 0 && rest[0].UID == pods[i].UID {
+			if rest = rest[1:]; budgets.violates(protects[i]) {
+				violations++
+			}
 		}
 	}
 	return victims, violations, nil
-}
-
-// selects says whether a label selector of an object selects labels. One that is
-// missing selects nothing, an empty one everything.
-func selects(selector Object, labels Labels) bool {
-	if !selector.Exists() {
-		return false
-	}
-	wanted := selector.Get("matchLabels")
-	for i := range wanted.Len() {
-		if value, ok := labelText(labels, wanted.Key(i)); !ok || value != wanted.At(i).Text() {
-			return false
-		}
-	}
-	for e := range selector.Get("matchExpressions").All() {
-		value, ok := labelText(labels, e.Get("key").Text())
-		in := false
-		for v := range e.Get("values").All() {
-			in = in || ok && v.Text() == value
-		}
-		switch e.Get("operator").Text() {
-		case "In":
-			ok = in
-		case "NotIn":
-			ok = !in
-		case "DoesNotExist":
-			ok = !ok
-		}
-		if !ok {
-			return false
-		}
-	}
-	return true
-}
-
-// labelText is a label's value. It asks the host for nothing: selectors may name any text.
-func labelText(labels Labels, key string) (string, bool) {
-	for l := range labels.All() {
-		if l.Key().String() == key {
-			return l.Value().String(), true
-		}
-	}
-	return "", false
 }

@@ -55,6 +55,7 @@ type PostFilterCycle struct {
 	*Cycle
 	pod        Pod
 	candidates int // number of nodes that preemption may help on
+	spent      int // fuel that the search for victims took, estimated
 	talk       *talk
 }
 
@@ -64,16 +65,38 @@ func (c *PostFilterCycle) CandidateCount() int { return c.candidates }
 // Candidates ranges over the nodes that preemption may help on: those that
 // rejected the pod otherwise than with UnschedulableAndUnresolvable. The body may
 // ask questions; its node is gone after one.
-func (c *PostFilterCycle) Candidates() iter.Seq[Node] { return c.CandidatesFrom(0) }
+//
+// It ends early when SelectVictims and its like have used their share of the fuel: take the
+// best node so far. Among more than 100 nodes or pods it therefore begins elsewhere in each attempt.
+func (c *PostFilterCycle) Candidates() iter.Seq[Node] { return c.candidatesFrom(0, true) }
+
+// many says whether a search may end early, by the frame with the first candidates.
+func (c *PostFilterCycle) many(f frame) bool {
+	pods := 0
+	for i := range f.nodes() {
+		if n := f.node(i); u32(n.rec, abi.RecordTable+4*abi.NodePods) != 0 { // the policy reads them
+			pods += n.Pods().Len()
+		}
+	}
+	return max(c.candidates, pods) > 100
+}
 
 // CandidatesFrom is Candidates from a place on, and then from the first to that
 // place.
 func (c *PostFilterCycle) CandidatesFrom(start int) iter.Seq[Node] {
+	return c.candidatesFrom(start, false)
+}
+
+func (c *PostFilterCycle) candidatesFrom(start int, anywhere bool) iter.Seq[Node] {
 	return func(yield func(Node) bool) {
-		for i := 0; i < c.candidates; {
+		for i := 0; i < c.candidates && !c.exhausted(); {
 			place := (start + i) % c.candidates
 			c.talk.ask("candidates", func(w *abi.ValueWriter, cell int) { w.Int(cell, int64(place)) })
 			f, asked := c.talk.frame, c.talk.asked
+			if anywhere && i == 0 && c.many(f) {
+				start, anywhere = int(uint64(c.now)*0x9e3779b97f4a7c15>>34), false // a hash: clocks may give round numbers
+				continue
+			}
 			n := min(int(f.nodes()), c.candidates-place, c.candidates-i)
 			if n == 0 {
 				return

@@ -7,6 +7,7 @@ import "github.com/berth-scheduler/berth/abi"
 var (
 	noVictims   = &Status{code: abi.UnschedulableAndUnresolvable, reason: "no pod on the node may be evicted"}
 	neverEvicts = &Status{code: abi.Unschedulable, reason: "the pod's preemption policy is Never"}
+	searchOver  = &Status{code: abi.Unschedulable, reason: "the search for victims has reached its work limit"}
 	makingRoom  = &Status{code: abi.Unschedulable, reason: "pods on the nominated node are terminating"}
 )
 
@@ -48,6 +49,9 @@ func (c *PostFilterCycle) MayPreempt() *Status {
 // doesn't fit all the same. It reads NodePods, and asks: the node is gone
 // afterwards.
 //
+// Its work is bounded. Of several hundred pods only the least important are looked at. If
+// far more than 100 must go, it may not try to put back the last ones.
+//
 // Disruption budgets aren't looked at: SelectVictimsWithin does that. The host keeps
 // them, or not, by Nomination.ViolatePDBs.
 func (c *PostFilterCycle) SelectVictims(node Node, eligible func(NodePod) bool) ([]Victim, *Status) {
@@ -77,21 +81,68 @@ func eligibleOn(node Node, eligible func(NodePod) bool) (name string, pods []Vic
 // FewestVictims is SelectVictims among pods that the caller found, on whatever
 // nodes. It asks.
 func (c *PostFilterCycle) FewestVictims(node string, among []Victim) ([]Victim, *Status) {
-	return c.fewest(node, byImportance(among))
+	return c.fewest(node, inOrder(among, byImportance(among)))
 }
 
-// byImportance are pods with the most important first.
-func byImportance(among []Victim) (pods []Victim) {
-	for _, v := range among {
-		at := len(pods)
-		for at > 0 && moreImportant(v, pods[at-1]) {
-			at--
-		}
-		pods = append(pods, Victim{})
-		copy(pods[at+1:], pods[at:])
-		pods[at] = v
+// inOrder are the pods at some places.
+func inOrder(among []Victim, order []int32) []Victim {
+	pods := make([]Victim, len(order))
+	for i, at := range order {
+		pods[i] = among[at]
 	}
 	return pods
+}
+
+// byImportance are the places of pods, the most important first. (Package slices would add much to a module.)
+func byImportance(among []Victim) []int32 {
+	order := make([]int32, len(among))
+	for i := range among {
+		at, end := 0, i
+		for at < end {
+			if mid := (at + end) / 2; moreImportant(&among[i], &among[order[mid]]) {
+				end = mid
+			} else {
+				at = mid + 1
+			}
+		}
+		copy(order[at+1:], order[at:i])
+		order[at] = int32(i)
+	}
+	return order
+}
+
+// A guest can't ask how much fuel is left, so the search for victims estimates what it uses.
+// It keeps within the default limits: 5 million units for a step, 500 million for all.
+const (
+	stepFuel   = 3_500_000   // for the pods that one trial names
+	searchFuel = 200_000_000 // from here on no other node is begun
+	totalFuel  = 400_000_000 // from here on no other pod is put back
+	trialFuel  = 200_000     // more than it takes, which bounds the number of steps
+
+	// searchSteps leaves steps for the last node, and some for the policy.
+	searchSteps = abi.MaxSteps - (totalFuel-searchFuel)/trialFuel - 600
+)
+
+// namingFuel is what it takes to name a pod in a trial, the host's prices included.
+func namingFuel(v *Victim) int { return 9500 + 27*(len(v.Node)+len(v.UID)) }
+
+// exhausted says that the search for victims must not begin another node.
+func (c *PostFilterCycle) exhausted() bool {
+	return c.spent > searchFuel || c.spent > 0 && c.talk.asked > searchSteps
+}
+
+// nextStep asks for nothing, which brings the fuel of a new step.
+func (c *PostFilterCycle) nextStep() {
+	c.talk.ask("nodes", func(w *abi.ValueWriter, cell int) { w.List(cell, 0) })
+}
+
+// try asks whether the pod would fit a node without some pods.
+func (c *PostFilterCycle) try(node string, without []Victim) *Status {
+	c.spent += trialFuel
+	for i := range without {
+		c.spent += namingFuel(&without[i])
+	}
+	return c.talk.dryRun([]Trial{{node, without}})[0]
 }
 
 // fewest takes all pods away, and puts back as many as it can, the first one first.
@@ -99,51 +150,54 @@ func (c *PostFilterCycle) fewest(node string, pods []Victim) ([]Victim, *Status)
 	if len(pods) == 0 {
 		return nil, noVictims
 	}
-	if s := c.DryRun([]Trial{{node, pods}})[0]; !s.IsSuccess() {
+	if c.spent > (searchFuel+totalFuel)/2 { // not by Candidates; too few pods could be put back
+		return nil, searchOver
+	}
+	for i, fuel := len(pods)-1, 0; i >= 0; i-- {
+		if fuel += namingFuel(&pods[i]); fuel > stepFuel {
+			pods = pods[i+1:]
+			break
+		}
+	}
+	if len(pods) > 32 { // finding them has used much of this step
+		c.nextStep()
+	}
+	if s := c.try(node, pods); !s.IsSuccess() {
 		return nil, s
 	}
 	return c.reprieve(node, pods), nil
 }
 
-// maxTrials is how many dry runs a step asks for: work that is in vain when an
-// early one says no.
-const maxTrials = 16
-
-// reprieve puts pods back, the first one first, and returns those that have to
-// go. Putting one back depends on whether those before could be, so the trials of
-// a step suppose that all could: what comes behind the first no is asked anew.
-func (c *PostFilterCycle) reprieve(node string, pods []Victim) (victims []Victim) {
-	for next, n := 0, 1; next < len(pods); {
-		n = min(n, maxTrials, len(pods)-next)
-		trials := make([]Trial, n)
-		for i := range trials {
-			trials[i] = Trial{node, append(victims[:len(victims):len(victims)], pods[next+i+1:]...)}
+// reprieve puts pods back, the first one first, and returns those that have to go. If a run
+// of pods can be put back, so can each in turn: therefore the next victim is found by
+// bisection. Victims are mostly neighbours, so behind one the runs begin short. Whatever the
+// filters do, a trial has shown that the pod fits without the victims and pods[next:].
+func (c *PostFilterCycle) reprieve(node string, pods []Victim) []Victim {
+	victims := make([]Victim, 0, len(pods)) // with room for each trial's list
+	next, run := 0, len(pods)
+	tooFar := len(pods) + 1 // pods[next:tooFar] can't all be put back
+	for next < len(pods) && c.spent < totalFuel {
+		end := min(next+run, (next+tooFar)/2)
+		switch {
+		case end == next:
+			victims = append(victims, pods[next])
+			next, run, tooFar = next+1, 1, len(pods)+1
+		case c.try(node, append(victims, pods[end:]...)).IsSuccess():
+			next, run = end, 2*run
+		default:
+			tooFar = end
 		}
-		fit := 0
-		for _, s := range c.DryRun(trials) {
-			if !s.IsSuccess() {
-				break
-			}
-			fit++
-		}
-		next += fit
-		if fit == n {
-			n *= 2
-			continue
-		}
-		victims = append(victims, pods[next])
-		next, n = next+1, 1
 	}
-	return victims
+	return append(victims, pods[next:]...)
 }
 
 // moreImportant says whether a is to be spared before b: for its priority, or
 // since it started earlier.
-func moreImportant(a, b Victim) bool {
+func moreImportant(a, b *Victim) bool {
 	if a.Priority != b.Priority {
 		return a.Priority > b.Priority
 	}
-	return started(a) < started(b)
+	return started(*a) < started(*b)
 }
 
 // started is when a pod started; one that hasn't comes last.

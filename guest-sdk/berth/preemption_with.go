@@ -41,7 +41,7 @@ func (g *guest) beginPostFilter(f frame) {
 	candidates := int(f.argument().Get("candidates").Int())
 	pod := f.pod().Clone()
 	g.beginTalk(func(t *talk) *Status {
-		n, s := g.plugin.preemption.impl.PostFilter(&PostFilterCycle{&t.cycle, pod, candidates, t}, pod)
+		n, s := g.plugin.preemption.impl.PostFilter(&PostFilterCycle{Cycle: &t.cycle, pod: pod, candidates: candidates, talk: t}, pod)
 		if n != nil && s.IsSuccess() {
 			if n.Node != "" {
 				t.cycle.answer("node", func(w *abi.ValueWriter, cell int) { w.String(cell, n.Node) })

@@ -20,8 +20,9 @@ import (
 type talk struct {
 	cycle  Cycle
 	space  space
-	frame  frame // of the call in progress
-	asked  int   // number of questions
+	writer abi.ValueWriter // of each question: no garbage is collected between steps
+	frame  frame           // of the call in progress
+	asked  int             // number of questions
 	status *Status
 	panic  any  // of the author's function, natively
 	left   bool // there won't be another answer
@@ -58,7 +59,10 @@ func (t *talk) resume(g *guest, f frame) {
 	t.answered <- true
 	if q, ok := <-t.questions; ok {
 		setU32(f.result, abi.ResultNext, 1)
-		g.cycle.answer(q.key, q.write)
+		w := &t.writer
+		w.Reset()
+		q.write(w, w.Key(w.Map(abi.ValueRoot, 1), q.key))
+		f.payload(w.Bytes())
 		f.done(nil)
 		return
 	}

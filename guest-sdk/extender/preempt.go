@@ -20,10 +20,6 @@ func (p preempt) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nom
 	var names []string
 	args := PreemptionArgs{Pod: pod, NodeNameToMetaVictims: map[string]*MetaVictims{}}
 	for node := range c.Candidates() {
-		for other := range node.Pods().All() {
-			uid := string([]byte(other.UID()))
-			known[uid] = berth.Victim{Node: string([]byte(node.Name())), UID: uid, Priority: other.Priority(), Started: other.Started()}
-		}
 		name := string([]byte(node.Name()))
 		victims, s := c.SelectVictims(node, nil)
 		if s != nil {
@@ -31,6 +27,7 @@ func (p preempt) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nom
 		}
 		meta := &MetaVictims{}
 		for _, v := range victims {
+			known[v.UID] = v
 			meta.Pods = append(meta.Pods, MetaPod{v.UID})
 		}
 		names = append(names, name)
@@ -49,6 +46,9 @@ func (p preempt) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nom
 		}
 		var victims []berth.Victim
 		for _, m := range meta.Pods {
+			if _, ok := known[m.UID]; !ok { // the extender's own choice
+				notePods(c, name, meta, known)
+			}
 			v, ok := known[m.UID]
 			if !ok || v.Node != name {
 				return nil, berth.Error("the extender's victims are not pods of their node")
@@ -62,4 +62,21 @@ func (p preempt) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nom
 		return nil, noCandidate
 	}
 	return &berth.Nomination{Node: nodes[best], Victims: choices[best]}, nil
+}
+
+// notePods adds the pods of a node that the extender names to known.
+func notePods(c *berth.PostFilterCycle, name string, meta *MetaVictims, known map[string]berth.Victim) {
+	node, ok := c.Node(name)
+	if !ok {
+		return
+	}
+	named := map[string]string{}
+	for _, m := range meta.Pods {
+		named[m.UID] = m.UID
+	}
+	for p := range node.Pods().All() {
+		if uid, ok := named[p.UID()]; ok {
+			known[uid] = berth.Victim{Node: name, UID: uid, Priority: p.Priority(), Started: p.Started()}
+		}
+	}
 }

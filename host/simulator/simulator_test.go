@@ -238,7 +238,10 @@ func TestTies(t *testing.T) {
 }
 
 // withPolicy is a configuration with the policy of a package, which is named like it.
-func withPolicy(t testing.TB, pkg, flags string) string {
+func withPolicy(t testing.TB, pkg, flags string) string { return withSpec(t, pkg, flags, "") }
+
+// withSpec is withPolicy with more lines of policy.yaml.
+func withSpec(t testing.TB, pkg, flags, spec string) string {
 	wasm, err := hosttest.BuildGuest(pkg, flags)
 	if err != nil {
 		t.Fatal(err)
@@ -247,7 +250,7 @@ func withPolicy(t testing.TB, pkg, flags string) string {
 	if err := os.Mkdir(filepath.Join(dir, filepath.Base(pkg)), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string][]byte{"policy.yaml": []byte("apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\n"), "policy.wasm": wasm} {
+	for name, text := range map[string][]byte{"policy.yaml": []byte("apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\n" + spec), "policy.wasm": wasm} {
 		if err := os.WriteFile(filepath.Join(dir, filepath.Base(pkg), name), text, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package berth_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
+	"github.com/berth-scheduler/berth/guest-sdk/berthtest"
+)
+
+// Bisection finds the victims that putting back each pod in turn finds.
+func TestVictimsAsInTurn(t *testing.T) {
+	h, r := berthtest.New(t, &evictorPolicy, &evictor{}, nil), rand.New(rand.NewPCG(1, 2))
+	for range 100 {
+		var pods []*berthtest.PodBuilder
+		var want []string
+		room := r.Int64N(200)
+		pod := berthtest.Pod("ns", "new").Priority(100).Request("cpu", 1000-room)
+		for i := range 1 + r.Int32N(30) {
+			name, cpu := strconv.Itoa(int(i)), 1+r.Int64N(30)
+			pods = slices.Insert(pods, r.IntN(len(pods)+1), berthtest.Pod("ns", name).Priority(-i).Request("cpu", cpu))
+			if cpu > room {
+				want = append(want, "uid-ns-"+name)
+			} else {
+				room -= cpu
+			}
+		}
+		c := h.Cycle(pod)
+		got := c.PostFilter(berthtest.Fits(pod), berthtest.Node("a").Allocatable("cpu", 1000).Pod(pods...))
+		c.End()
+		if diff := cmp.Diff(want, got.Victims); diff != "" {
+			t.Fatalf("want (-), got (+):\n%s", diff)
+		}
+	}
+}
+
+// The search ends before the steps do, and the next attempt looks elsewhere.
+func TestManyCandidates(t *testing.T) {
+	h := berthtest.New(t, &evictorPolicy, &evictor{}, nil)
+	var nodes []*berthtest.NodeBuilder
+	for i := range 2000 {
+		nodes = append(nodes, full(strconv.Itoa(i), 1))
+	}
+	last := ""
+	for second := range int64(2) {
+		h.SetNow(time.Unix(1+second, 0))
+		pod := berthtest.Pod("ns", "new").Priority(10).Request("cpu", 1000)
+		c := h.Cycle(pod)
+		got := c.PostFilter(berthtest.Fits(pod), nodes...)
+		c.End()
+		if len(got.Victims) != 1 || got.Node == last {
+			t.Errorf("want one victim, not on node %q, got %v", last, got)
+		}
+		last = got.Node
+	}
+}
+
+// Of many ordinary budgets, each protects its own pods only.
+func TestManyBudgets(t *testing.T) {
+	type m = map[string]any
+	policy := evictorPolicy
+	policy.Resources = []berth.Resource{berth.BudgetResource}
+	h := berthtest.New(t, &policy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+		budgets, _ := c.Budgets()
+		node, _ := c.Node("a")
+		victims, _, s := c.SelectVictimsWithin(budgets, node, nil)
+		return &berth.Nomination{Node: "a", Victims: victims}, s
+	}}, nil)
+	node := berthtest.Node("a").Allocatable("cpu", 250)
+	for i := range 250 {
+		name := strconv.Itoa(i)
+		node.Pod(berthtest.Pod("ns", name).Label("app", "db").Label("instance", name).Request("cpu", 1))
+		h.SetObject(berth.BudgetResource.Name, "ns", name, m{"metadata": m{"namespace": "ns"}, "spec": m{"selector": m{
+			"matchLabels": m{"app": "db", "instance": name},
+			"matchExpressions": []any{
+				m{"key": "app", "operator": "Exists"}, m{"key": "none", "operator": "DoesNotExist"},
+				m{"key": "instance", "operator": "NotIn", "values": []any{"7", "70"}},
+			},
+		}}})
+	}
+	c := h.Cycle(berthtest.Pod("ns", "new").Priority(10).Request("cpu", 2))
+	defer c.End()
+	if diff := cmp.Diff([]string{"uid-ns-7", "uid-ns-70"}, c.PostFilter(nil, node).Victims); diff != "" {
+		t.Errorf("want (-), got (+):\n%s", diff)
+	}
+}
