@@ -165,7 +165,8 @@ func (p *gpuShare) lookAtBinding(node berth.Node, known *reserved) {
 		}
 		s := set(0)
 		if known != nil {
-			if s = known.pods[pod.UID()]; s == 0 && pod.Namespace() == known.namespace {
+			var seen bool
+			if s, seen = known.pods[pod.UID()]; !seen && pod.Namespace() == known.namespace {
 				s, known.last = known.last, 0
 			}
 			pods[strings.Clone(pod.UID())] = s

@@ -221,3 +221,14 @@ func TestDroppedAnnotation(t *testing.T) {
 		t.Errorf("want GPU 3, got %q", got)
 	}
 }
+
+// Nor is a pod of the same namespace that has had no annotation before.
+func TestOldPodWithoutAnnotation(t *testing.T) {
+	h := berthtest.New(t, &policy, &gpuShare{}, nil)
+	old, a := pod("old", 0, 1), pod("a", 0, 2000)
+	given(t, h, pod("first", 0, 1), node("n", 4))
+	given(t, h, a, node("n", 4, pod("first", 0, 1), old))
+	if got := given(t, h, pod("b", 0, 1000), node("n", 4, pod("first", 0, 1), old, a)); got != "3" {
+		t.Errorf("want GPU 3, got %q", got)
+	}
+}

@@ -44,6 +44,7 @@ type budgetFile struct {
 const (
 	maxSelector = 256 // keys and values
 	maxFiles    = 8
+	maxFiled    = 16 // values of one budget
 
 	// Estimates of fuel, as those of the search for victims.
 	budgetFuel = 15_000    // to read a budget
@@ -94,13 +95,13 @@ func (n *namespaceBudgets) add(o Object) int {
 func (n *namespaceBudgets) file(x *budget) {
 	n.all = append(n.all, x)
 	var best map[string][]*budget
-	value := ""
+	var values []string
 	for _, t := range x.selector[:min(len(x.selector), maxFiles)] {
-		if t.not || len(t.values) != 1 {
+		if t.not || len(t.values) == 0 || len(t.values) > maxFiled {
 			continue
 		}
-		if m := n.byValue(t.key); m != nil && (best == nil || len(m[t.values[0]]) < len(best[value])) {
-			if best, value = m, t.values[0]; len(m[value]) == 0 {
+		if m := n.byValue(t.key); m != nil && (best == nil || len(m[t.values[0]]) < len(best[values[0]])) {
+			if best, values = m, t.values; len(m[values[0]]) == 0 {
 				break
 			}
 		}
@@ -109,7 +110,11 @@ func (n *namespaceBudgets) file(x *budget) {
 		n.unfiled = append(n.unfiled, x)
 		return
 	}
-	best[value] = append(best[value], x)
+	for _, value := range values {
+		if list := best[value]; len(list) == 0 || list[len(list)-1] != x { // a value may be there twice
+			best[value] = append(list, x)
+		}
+	}
 }
 
 // byValue is the file of a key, nil if there is no room for it.
@@ -172,16 +177,16 @@ func (b *Budgets) protecting(list, among []*budget, pod NodePod) []*budget {
 }
 
 // violates takes an eviction from budgets, and says whether one had nothing left in this round.
-func (b *Budgets) violates(budgets []*budget) bool {
+func (b *Budgets) violates(budgets []*budget) (violated bool) {
 	for _, x := range budgets {
 		if x.round != b.round {
 			x.round, x.taken = b.round, 0
 		}
 		if x.taken++; x.taken > x.allowed {
-			return true
+			violated = true
 		}
 	}
-	return false
+	return violated
 }
 
 // SelectVictimsWithin is SelectVictims with an eye on disruption budgets, as the

@@ -94,7 +94,7 @@ func (c *PostFilterCycle) candidatesFrom(start int, anywhere bool) iter.Seq[Node
 			c.talk.ask("candidates", func(w *abi.ValueWriter, cell int) { w.Int(cell, int64(place)) })
 			f, asked := c.talk.frame, c.talk.asked
 			if anywhere && i == 0 && c.many(f) {
-				start, anywhere = int(uint64(c.now)*0x9e3779b97f4a7c15>>34), false // a hash: clocks may give round numbers
+				start, anywhere = int(max(uint64(c.now), c.id)*0x9e3779b97f4a7c15>>34), false // a hash; pure policies have no clock
 				continue
 			}
 			n := min(int(f.nodes()), c.candidates-place, c.candidates-i)

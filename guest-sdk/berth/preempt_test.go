@@ -3,9 +3,11 @@
 package berth_test
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,6 +62,12 @@ func TestManyCandidates(t *testing.T) {
 		}
 		last = got.Node
 	}
+	pod := berthtest.Pod("ns", "huge").Priority(10).Request("cpu", 1<<30)
+	c := h.Cycle(pod)
+	defer c.End()
+	if got := fmt.Sprintf("%+v", c.PostFilter(berthtest.Fits(pod), nodes...)); !strings.Contains(got, "work limit") {
+		t.Errorf("want it said that not all nodes were tried, got %s", got)
+	}
 }
 
 // Of many ordinary budgets, each protects its own pods only.
@@ -78,8 +86,9 @@ func TestManyBudgets(t *testing.T) {
 		name := strconv.Itoa(i)
 		node.Pod(berthtest.Pod("ns", name).Label("app", "db").Label("instance", name).Request("cpu", 1))
 		h.SetObject(berth.BudgetResource.Name, "ns", name, m{"metadata": m{"namespace": "ns"}, "spec": m{"selector": m{
-			"matchLabels": m{"app": "db", "instance": name},
+			"matchLabels": m{"app": "db"},
 			"matchExpressions": []any{
+				m{"key": "instance", "operator": "In", "values": []any{"old-" + name, name, name}},
 				m{"key": "app", "operator": "Exists"}, m{"key": "none", "operator": "DoesNotExist"},
 				m{"key": "instance", "operator": "NotIn", "values": []any{"7", "70"}},
 			},

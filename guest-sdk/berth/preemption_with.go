@@ -41,7 +41,11 @@ func (g *guest) beginPostFilter(f frame) {
 	candidates := int(f.argument().Get("candidates").Int())
 	pod := f.pod().Clone()
 	g.beginTalk(func(t *talk) *Status {
-		n, s := g.plugin.preemption.impl.PostFilter(&PostFilterCycle{Cycle: &t.cycle, pod: pod, candidates: candidates, talk: t}, pod)
+		c := &PostFilterCycle{Cycle: &t.cycle, pod: pod, candidates: candidates, talk: t}
+		n, s := g.plugin.preemption.impl.PostFilter(c, pod)
+		if c.exhausted() && !s.IsSuccess() && s != searchOver && s.more == nil { // its reason is about some nodes only
+			return &Status{code: s.code, reason: s.reason, more: searchOver}
+		}
 		if n != nil && s.IsSuccess() {
 			if n.Node != "" {
 				t.cycle.answer("node", func(w *abi.ValueWriter, cell int) { w.String(cell, n.Node) })

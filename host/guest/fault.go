@@ -32,7 +32,9 @@ type Fault struct {
 	Err    error
 	Output string // the tail of what the guest wrote to stdout and stderr
 	Large  bool   // the pod or the event that the call was about is far larger than ordinary ones
-	Panic  string // the line in which a Go guest said why it ends, or ""
+	// Long says that no call has failed, but all steps together took too much. The instance lives.
+	Long  bool
+	Panic string // the line in which a Go guest said why it ends, or ""
 }
 
 // Error is one line, with what a panic said.

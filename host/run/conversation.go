@@ -59,7 +59,7 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 		case !r.Next:
 			return r.Verdict, r.Reply, r.Intents, nil
 		case used > most:
-			return fault(&guest.Fault{Cause: guest.Fuel, Err: fmt.Errorf("want at most %d units in all steps, got %d", most, used)})
+			return fault(&guest.Fault{Cause: guest.Fuel, Long: true, Err: fmt.Errorf("want at most %d units in all steps, got %d", most, used)})
 		}
 		call = &guest.Call{Phase: abi.Step}
 		if nodes, call.Arg, err = q.Answer(ctx, r.Reply, until); err == nil && !time.Now().Before(until) {
@@ -69,7 +69,7 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 		case ctx.Err() != nil:
 			return guest.Verdict{}, abi.Value{}, nil, nil
 		case errors.Is(err, ErrSlow) && !guest.IsUnfit(err):
-			return fault(&guest.Fault{Cause: guest.Fuel, Err: err})
+			return fault(&guest.Fault{Cause: guest.Fuel, Long: true, Err: err})
 		case err != nil:
 			return fault(err)
 		}

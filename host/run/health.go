@@ -245,7 +245,7 @@ func (v *Version) FaultedAt(at abi.Point, f *guest.Fault, pod *v1.Pod) {
 	if at == abi.QueueingHint {
 		return // whoever made the event isn't the pod that waits, and it costs a wake-up
 	}
-	if f.Cause == guest.Fuel && (f.Point == abi.PostFilter || f.Point == abi.PodGroupPostFilter) {
+	if f.Long {
 		return // the pods of others decide how long a search for victims takes; Making bounds it
 	}
 	d, times, alone := v.Health.faultOf(at, world.NamespaceOf(pod), f.Large, v.World.Clock())

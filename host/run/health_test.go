@@ -156,17 +156,13 @@ func TestHealthByNamespace(t *testing.T) {
 
 // Others can make a search for victims too long. Pods that need none are still decided about.
 func TestLongSearch(t *testing.T) {
-	for _, c := range []struct {
-		point abi.Point
-		cause guest.Cause
-		out   bool
-	}{{abi.PostFilter, guest.Fuel, false}, {abi.PodGroupPostFilter, guest.Fuel, false}, {abi.PostFilter, guest.Trap, true}, {abi.Filter, guest.Fuel, true}} {
-		v, pod := testVersion(t, "p", "", c.point), hosttest.Pod("p")
+	for _, long := range []bool{true, false} {
+		v, pod := testVersion(t, "p", "", abi.PostFilter), hosttest.Pod("p")
 		for range QuarantineAfter {
-			v.FaultedAt(InCycles, &guest.Fault{Cause: c.cause, Point: c.point, Err: errors.New("it failed")}, pod)
+			v.FaultedAt(InCycles, &guest.Fault{Cause: guest.Fuel, Point: abi.PostFilter, Long: long, Err: errors.New("used up")}, pod)
 		}
-		if got := v.OutFor(pod, hosttest.Now); got != c.out {
-			t.Errorf("%s at %s: want a quarantine: %t, got %t", c.cause, c.point, c.out, got)
+		if out := v.OutFor(pod, hosttest.Now); out == long {
+			t.Errorf("all steps together: %t: want a quarantine: %t", long, !out)
 		}
 	}
 }

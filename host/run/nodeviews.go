@@ -182,11 +182,15 @@ func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simul
 }
 
 // scratch writes a node info as it is, for one call of an instance, and says whether its
-// view misleads.
-func (x *views) scratch(in *guest.Instance, slot uint32, ni fwk.NodeInfo) (_ guest.NodeRef, misleads bool, _ error) {
+// view misleads. trial says that it may come again with other pods.
+func (x *views) scratch(in *guest.Instance, slot uint32, ni fwk.NodeInfo, trial bool) (_ guest.NodeRef, misleads bool, _ error) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	record, err := r.encoder.Trial(r.buf[:0], ni)
+	encode := r.encoder.Node
+	if trial {
+		encode = r.encoder.Trial
+	}
+	record, err := encode(r.buf[:0], ni)
 	if err != nil {
 		return guest.NodeRef{}, false, guest.Unfit(err)
 	}

@@ -304,7 +304,7 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 		return nil, err
 	}
 	slot, _ := t.scene.World.Index.Slot(ni.Node().Name)
-	ref, _, err := t.views.scratch(t.inst, slot, ni)
+	ref, _, err := t.views.scratch(t.inst, slot, ni, true)
 	if err != nil {
 		return nil, err
 	}
@@ -342,6 +342,6 @@ func (t *Talk) given(ni fwk.NodeInfo) (guest.NodeRef, error) {
 		}
 		slot, _ = t.scene.World.Index.Slot(ni.Node().Name)
 	}
-	ref, _, err := t.shown.scratch(t.inst, slot, ni)
+	ref, _, err := t.shown.scratch(t.inst, slot, ni, false)
 	return ref, err
 }
