@@ -82,7 +82,7 @@ func (in *Feeds) Acquire(q Query, tell func(age time.Duration, changed bool)) *F
 		ctx, cancel := context.WithCancel(in.ctx)
 		f = &fetcher{key: key, stop: cancel, tried: make(chan struct{}), watchers: map[*Feed]func(time.Duration, bool){}}
 		in.fetchers[key] = f
-		go f.run(ctx, q, in.clock)
+		defer func() { go f.run(ctx, q, in.clock) }() // once tell is there for the first try
 	}
 	f.holders++
 	d := &Feed{f: f, in: in}

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -16,9 +17,11 @@ import (
 // Quota lends what a namespace doesn't use, and takes it back for it.
 func TestQuota(t *testing.T) {
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("quota", 2, cores("2"))})
-	g.load("quota", nil)
+	crd, err := os.ReadFile(examples + "/quota/manifests/crd.yaml")
+	g.check(err)
+	g.apply(string(crd))
 	other := g.name + "-other"
-	_, err := cluster.Client.CoreV1().Namespaces().Create(g.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: other}}, metav1.CreateOptions{})
+	_, err = cluster.Client.CoreV1().Namespaces().Create(g.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: other}}, metav1.CreateOptions{})
 	g.check(err)
 	for _, namespace := range []string{g.name, other} {
 		g.apply(fmt.Sprintf(`
@@ -30,6 +33,7 @@ spec:
   max: {cpu: "3"}
 `, namespace))
 	}
+	g.load("quota", nil) // after the quotas, or a pod could come before the policy knows them
 	in := func(namespace string) func(p *corev1.Pod) { return func(p *corev1.Pod) { p.Namespace = namespace } }
 
 	// The other namespace has its minimum, borrows one, and has reached its maximum.

@@ -49,7 +49,10 @@ func TestCustomResource(t *testing.T) {
 	g.running("before", 1)
 	crd := c.file("crd.yaml", config.CRD)
 	kubectl("apply", "-f", crd)
-	kubectl("wait", "--for=condition=Established", "-f", crd)
+	g.until("the kind to be served", func() bool { // discovery follows the condition Established
+		_, _, ok := c.run(nil, c.kubectl, "get", "schedulerpolicies.berth.dev", "-n", g.policies())
+		return ok
+	})
 	apply(poolsYAML(ruleOne), modules[v1])
 	wait("Ready")
 	follow("one", ruleOne)

@@ -64,6 +64,10 @@ spec:
 	})
 	w.createPods("before", 20, "team-a")
 	w.until("the quarantine", func() bool { s, _ := w.status("faulty"); return s.State == "Quarantined" })
+	w.until("the quarantine to be kept for the next leader", func() bool {
+		list, err := cluster.Client.CoreV1().ConfigMaps(w.state()).List(w.ctx, metav1.ListOptions{LabelSelector: "berth.dev/state=last-good"})
+		return err == nil && len(list.Items) == 1 && list.Items[0].Annotations["berth.dev/quarantine"] != ""
+	})
 
 	w.check(leader.Stop())
 	w.createPods("after", 1, "team-a")
@@ -78,9 +82,7 @@ spec:
 	}
 	for n, r := range rights {
 		others := slices.Delete(slices.Clone(rights), n, n+1)
-		if !asked.need(r, others) {
-			t.Errorf("%s: no request needs this right", r)
-		}
+		w.until("a request that needs the right to "+r.String(), func() bool { return asked.need(r, others) })
 	}
 }
 
