@@ -26,12 +26,12 @@
 //  1. The queue asks whether it may be tried. Berth.PreEnqueue; queue: Desk.AskQueued
 //  2. PreFilter begins a cycle, which pins the matching policies' versions. run: Cycles.Begin
 //  3. A policy that has pre_filter is asked, and may narrow the nodes. run: Cycles.PreFilter
-//  4. Filter asks node by node. What is known is looked up. run: CycleState.Filter, filterBy
+//  4. Filter asks node by node. What is known is looked up. run: CycleState.Filter
 //  5. What isn't is asked for a chunk of nodes in one call. run: Part.byNode
 //  6. Score keeps each policy's scores; NormalizeScore mixes them. run: Cycles.Mix
 //  7. Reserve, Permit, PreBind and PostBind ask each policy once. run: CycleState.Ask
 //  8. If no node fits, a policy may make room. Berth.PostFilter
-//  9. Rejections are noted: by node in record/refusals.go, by pod in queue: Desk.TurnedDown
+//  9. Who rejected a node or the pod is noted. record: refusals.note; queue: Desk.TurnedDown
 //  10. An event that may help brings it back. Berth.hint; queue: Desk.Hear
 //
 // The life of a policy's ConfigMap:
