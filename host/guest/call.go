@@ -296,7 +296,8 @@ func (in *Instance) readItems(c *Call, out *Result, b []byte, size int) (err err
 			out.Scores[i] = int64(le.Uint64(b[i*size+abi.ScoreValue:]))
 		}
 	}
-	out.Verdicts = append(out.Verdicts, make([]Verdict, n)...)
+	out.Verdicts = slices.Grow(out.Verdicts, n)[:n]
+	clear(out.Verdicts)
 	for i := range n {
 		item := b[i*size:]
 		if said := le.Uint32(item[code:]); abi.Code(said) != abi.Success {

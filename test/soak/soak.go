@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -161,6 +163,16 @@ func (s *soak) startSchedulers(ctx context.Context) error {
 		s.replicas.Go(func() { s.keep(ctx, sc, ready) })
 		if err := <-ready; err != nil {
 			return err
+		}
+	}
+	// On a busy machine they would else be killed again and again before they have compiled anything.
+	for _, sc := range s.schedulers {
+		err := wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, settlePods, true, func(context.Context) (bool, error) {
+			log, _ := os.ReadFile(sc.log)
+			return bytes.Contains(log, []byte("Start gate open")), nil
+		})
+		if err != nil {
+			return fmt.Errorf("wait for the first policies of %s: %w", sc.name, err)
 		}
 	}
 	return nil
