@@ -23,6 +23,9 @@ LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(KUBERNETES)
 # What runs concurrently and doesn't import Kubernetes, which -race would build anew.
 RACE_PKGS ?= ./host/answers ./host/engine/... ./host/guest/... ./host/weave/...
 
+# Tests that give the compiler's process less memory than the race detector takes by itself.
+NOT_RACE := ^TestCompileMemory$$|^TestShare$$|^TestBombs$$/^memory$$
+
 # What is built for the engine wasmtime, too.
 WASMTIME := -tags netgo,osusergo,wasmtime $(RACE_PKGS) ./host/codecache ./host/module ./test/conformance ./test/bench/eval
 
@@ -69,7 +72,7 @@ test: check
 .PHONY: race
 ## race: all that runs concurrently, under the race detector (compiles Kubernetes anew)
 race:
-	time CGO_ENABLED=1 go test -race -timeout 60m ./host/... ./test/conformance/...
+	time CGO_ENABLED=1 go test -race -timeout 60m -skip '$(NOT_RACE)' ./host/... ./test/conformance/...
 
 .PHONY: check
 ## check: gofmt, vet, lint

@@ -43,7 +43,8 @@ func TestRetry(t *testing.T) {
 		}
 
 		loaded(source.ErrUnread)
-		m.peek().loading["p"] = &source.Document{Key: "p"}
+		m.policies.Lock().loading["p"] = &source.Document{Key: "p"}
+		m.policies.Unlock()
 		time.Sleep(lastReload)
 		synctest.Wait()
 		if n := m.queue.Len(); n > 0 {
