@@ -48,7 +48,8 @@ func TestShadow(t *testing.T) {
 			if (len(m.Cycles.Active.Load().Entries) > 0) != c.decides {
 				t.Errorf("want it to decide: %t", c.decides)
 			}
-			s := m.peek().known[key]
+			s := m.policies.Lock().known[key]
+			defer m.policies.Unlock() // a report is on its way
 			if mode := m.Status(s).Mode; s.outcome.State != c.state || (mode == policy.Shadow) == c.decides {
 				t.Errorf("want state %s, got %s in mode %q", c.state, s.outcome.State, mode)
 			}

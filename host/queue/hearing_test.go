@@ -5,6 +5,7 @@ package queue
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,8 +123,8 @@ func TestHearing(t *testing.T) {
 // started too often for that. It keeps its say about pods.
 func TestFailingHint(t *testing.T) {
 	h, _ := testHost()
-	now := hosttest.Now
-	h.world.Clock = func() time.Time { return now }
+	var passed atomic.Int64
+	h.world.Clock = func() time.Time { return hosttest.Now.Add(time.Duration(passed.Load())) }
 	v := runningVersion(t, &h.world) // it has no queueing_hint, which is a fault
 	ask := func(event *happening) {
 		t.Helper()
@@ -132,7 +133,7 @@ func TestFailingHint(t *testing.T) {
 		}
 	}
 	event := func() *happening {
-		now = now.Add(suspectFor)
+		passed.Add(int64(suspectFor))
 		return &happening{event: "node/add", after: &v1.Node{}}
 	}
 	first := event()

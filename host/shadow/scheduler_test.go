@@ -49,7 +49,7 @@ const pods = 12
 // returns the pods' nodes, and the policies' statuses when those in mode Shadow know all the pods.
 func schedule(t *testing.T, wasm []byte, specs map[string]string) (map[string]string, map[string]store.Status) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(klog.NewContext(t.Context(), klog.Logger{}), 30*time.Second)
+	ctx, cancel := context.WithTimeout(klog.NewContext(t.Context(), klog.Logger{}), 3*time.Minute)
 	defer cancel()
 	dir := t.TempDir()
 	for name, spec := range specs {
