@@ -93,3 +93,10 @@ func (r *recorder) all() string {
 	defer r.mu.Unlock()
 	return strings.Join(r.lines, "\n")
 }
+
+// react adds a reactor while the scheduler makes requests: the fake client doesn't lock for that.
+func (w *World) react(verb, resource string, reaction clienttesting.ReactionFunc) {
+	w.Client.Lock()
+	defer w.Client.Unlock()
+	w.Client.PrependReactor(verb, resource, reaction)
+}

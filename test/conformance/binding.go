@@ -134,7 +134,7 @@ func testBinder(t *testing.T, e Engine) {
 	t.Run("the API server refuses", func(t *testing.T) {
 		w.Load(binding(t, "refused", "{bind: bind}", "failurePolicy: Ignore"))
 		var refused atomic.Bool
-		w.Client.PrependReactor("create", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		w.react("create", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
 			if b, ok := a.(clienttesting.CreateAction).GetObject().(*v1.Binding); ok && b.Name == "refused" && refused.CompareAndSwap(false, true) {
 				return true, nil, errors.New("not now")
 			}
@@ -207,7 +207,7 @@ func testBinding(t *testing.T, e Engine) {
 	t.Run("the patch fails", func(t *testing.T) {
 		w.Load(binding(t, "unpatched", "{preBind: patch}", "failurePolicy: Ignore"))
 		var refused atomic.Bool
-		w.Client.PrependReactor("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		w.react("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
 			if a.GetSubresource() == "" && a.GetNamespace() == "unpatched" && refused.CompareAndSwap(false, true) {
 				return true, nil, errors.New("not now")
 			}

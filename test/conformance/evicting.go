@@ -17,7 +17,7 @@ var podResource = v1.SchemeGroupVersion.WithResource("pods")
 
 // lingering makes pods with a label terminate until they are let go.
 func (w *World) lingering(label string) (letGo func(p *v1.Pod)) {
-	w.Client.PrependReactor("delete", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+	w.react("delete", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		d := a.(clienttesting.DeleteAction)
 		obj, err := w.Client.Tracker().Get(podResource, d.GetNamespace(), d.GetName())
 		if err != nil {
@@ -60,7 +60,7 @@ func testRunningPostFilter(t *testing.T, e Engine) {
 		w.Create(low)
 		w.Bound(low)
 		fails := 1
-		w.Client.PrependReactor("delete", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+		w.react("delete", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
 			fails--
 			return fails >= 0, nil, errors.New("the API server is ill")
 		})

@@ -70,7 +70,7 @@ func testManySwaps(t *testing.T, e Engine) {
 		World: e.NewWorld(t, Setting{Run: true, Objects: objects(nodes...)}),
 		pods:  map[string]*v1.Pod{}, tags: map[int64]bool{}, bindings: map[string]int{},
 	}
-	x.Client.PrependReactor("create", "pods", func(a clienttesting.Action) (bool, apiruntime.Object, error) {
+	x.react("create", "pods", func(a clienttesting.Action) (bool, apiruntime.Object, error) {
 		if b, ok := a.(clienttesting.CreateAction).GetObject().(*v1.Binding); ok {
 			x.mu.Lock()
 			defer x.mu.Unlock()

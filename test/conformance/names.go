@@ -64,8 +64,8 @@ func testNames(t *testing.T, e Engine) {
 			}
 			return false, nil, nil
 		}
-		w.Client.PrependReactor("create", "configmaps", check)
-		w.Client.PrependReactor("update", "configmaps", check)
+		w.react("create", "configmaps", check)
+		w.react("update", "configmaps", check)
 		if err := os.CopyFS(filepath.Join(w.dir, "My policy"), os.DirFS(filepath.Join(w.dir, w.Named("quick")))); err != nil {
 			t.Fatal(err)
 		}

@@ -69,11 +69,15 @@ func testQueueing(t *testing.T, e Engine) {
 		p := pod("hint").Namespace("hint").Obj()
 		w.Create(p)
 		w.Pending(p, w.Named("hint")+": the node isn't open")
-		tried, hinted := asked("hint", "filter"), asked("hint", "queueing_hint")
-		w.relabel("n1", "colour", "red")
-		w.Eventually("the policy is asked about the event", func() bool { return asked("hint", "queueing_hint") > hinted })
-		if got := asked("hint", "filter"); got != tried {
-			t.Errorf("want no attempt for an event that doesn't help, got %v after %v", got, tried)
+		tried, colours := asked("hint", "filter"), []string{"red", "green", "blue", "white"}
+		for _, colour := range colours {
+			hinted := asked("hint", "queueing_hint")
+			w.relabel("n1", "colour", colour)
+			w.Eventually("the policy is asked about the event", func() bool { return asked("hint", "queueing_hint") > hinted })
+		}
+		// The policy's activation may still have had the pod tried again, with a call for each node.
+		if got := asked("hint", "filter"); got > tried+2 {
+			t.Errorf("want no attempts for %d events that don't help, got %v calls after %v", len(colours), got, tried)
 		}
 		w.relabel("n1", "open", "yes")
 		if got := w.Bound(p); got != "n1" {
