@@ -35,8 +35,10 @@ func groupPreemptionRunning(t *testing.T, e Engine) {
 	}
 	pg := st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(2).Priority(10).Obj()
 	pg.Labels = map[string]string{"do": "preempt"}
-	setting := Setting{Run: true, Gang: true, Fit: true, Generator: host.PlacementName, Objects: append(objects(node("a1", "a", 4), node("a2", "a", 4)), pg,
-		there("low-1", "a1", 1), there("mid-1", "a1", 2), there("low-2", "a2", 1), there("peer", "a2", 10))}
+	// Only one member fits a1, or the victims would depend on which of two nodes a trial takes.
+	spared := pod("mid-1").Node("a1").Priority(2).Req(cpus(1)).Obj()
+	setting := Setting{Run: true, Gang: true, Fit: true, Generator: host.PlacementName, Objects: append(objects(node("a1", "a", 3), node("a2", "a", 4)), pg,
+		there("low-1", "a1", 1), spared, there("low-2", "a2", 1), there("peer", "a2", 10))}
 	compare(t, e, setting, placerTwin(t, true), func(w *World) any {
 		pods := members("high", 2)
 		for _, p := range pods {

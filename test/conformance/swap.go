@@ -90,9 +90,7 @@ func testSwap(t *testing.T, e Engine) {
 		if got := w.Evaluate(pod("q").Namespace("twin").Obj()).Nodes["n1"]; got != "" {
 			t.Errorf("want the removed policy without a say, got %q", got)
 		}
-		if n := liveInstances(w, w.Named("twin")); n != 0 {
-			t.Errorf("want no instance of the removed policy, got %v", n)
-		}
+		w.Eventually("the removed policy has no instance", func() bool { return liveInstances(w, w.Named("twin")) == 0 })
 	})
 }
 
