@@ -43,20 +43,16 @@ func (s *Scores) Recall(a *Table, slots []uint32, generations []int64, missing [
 	}
 	generations = generations[:len(slots)]
 	for i, slot := range slots {
-		if p := a.page(slot); p != nil && generations[i] == Current {
+		p := a.page(slot)
+		if generations[i] != Current {
+			p = a.current(slot, generations[i])
+		}
+		if p != nil {
 			short[i] = p.cells[slot%pageCells].Load() >> verdictBits
-		}
-	}
-	for i, slot := range slots { // apart: with calls in it, the first loop takes twice as long
-		if short[i] >= isSmall {
-			continue
-		}
-		if generations[i] != Current && a.current(slot, generations[i]) != nil {
-			short[i] = a.page(slot).cells[slot%pageCells].Load() >> verdictBits
 		}
 		switch short[i] {
 		case isLarge:
-			s.larges()[i] = a.page(slot).large.Load()[slot%pageCells].Load()
+			s.larges()[i] = p.large.Load()[slot%pageCells].Load()
 		case isMissing:
 			missing[i] = true
 		}

@@ -150,14 +150,8 @@ func (d *Desk) answerLate(of asker) {
 			}
 			replies[i] = d.answerQuestion(q)
 		}
-		var back []*v1.Pod
-		for _, pod := range d.Questions.answer(list, replies) {
-			if inGroup(pod) {
-				grouped = append(grouped, pod)
-			} else {
-				back = append(back, pod)
-			}
-		}
+		back, later := splitGrouped(d.Questions.answer(list, replies))
+		grouped = append(grouped, later...)
 		d.bringBack(of.v.Name, back)
 		if n = min(2*n, lateBatch); s.spoke()-begun > lateWait/2 {
 			n = max(len(list)/2, 1)

@@ -187,7 +187,7 @@ func normalizeMax(raw []int64, scores fwk.NodeScoreList, reversed bool) error {
 	return nil
 }
 
-// fractionBits is how exact a factor is that stands for a division, which takes four times as long. Its
+// fractionBits is how exact a factor is that stands for a division, which is slower. Its
 // error adds less than 1/highest to a quotient, so the whole part is the same.
 const fractionBits = 56
 
