@@ -4,6 +4,7 @@ package world
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"math/bits"
@@ -31,6 +32,9 @@ type aggregates struct {
 	used    atomic.Bool // a policy declares one
 	offered func(node string) v1.ResourceList
 
+	changing    sync.Mutex // who uses what, and the watches; before mu
+	pods, nodes watch
+
 	mu    sync.RWMutex
 	tally tally
 }
@@ -41,7 +45,6 @@ type tally struct {
 	pods    map[types.UID]counted
 	sums    map[string]map[string]*sum // by aggregate, value
 	domains domainCounts
-	watch   cache.ResourceEventHandlerRegistration
 }
 
 func newTally() tally {
@@ -86,9 +89,8 @@ func (a *aggregates) use(w *World, names []string) {
 	if len(names) == 0 {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	t := &a.tally
+	t := a.change()
+	defer a.changed(w)
 	for _, name := range names {
 		if t.users[name]++; t.users[name] > 1 {
 			continue
@@ -98,33 +100,33 @@ func (a *aggregates) use(w *World, names []string) {
 			t.count(name, c, 1)
 		}
 	}
-	t.follow(w)
 }
 
-// follow begins to follow the pods, unless that is done.
-func (t *tally) follow(w *World) {
-	a, f := &w.Aggregates, w.factory()
-	if t.watch != nil || f == nil {
-		return
+// change hands out the tally to change who uses it, until changed.
+func (a *aggregates) change() *tally {
+	a.changing.Lock()
+	a.mu.Lock()
+	return &a.tally
+}
+
+// changed has pods and nodes watched if somebody needs them, and else forgets them.
+func (a *aggregates) changed(w *World) {
+	defer a.changing.Unlock()
+	nodes := len(a.tally.domains.users) > 0
+	pods := nodes || len(a.tally.users) > 0
+	if a.used.Store(pods); !pods {
+		clear(a.tally.pods)
 	}
-	watch, err := f.Core().V1().Pods().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(obj any) { a.seen(obj) },
-		UpdateFunc: func(_, obj any) { a.seen(obj) },
-		DeleteFunc: func(obj any) {
-			if last, ok := obj.(cache.DeletedFinalStateUnknown); ok {
-				obj = last.Obj
-			}
-			if pod, ok := obj.(*v1.Pod); ok {
-				a.remove(pod.UID)
-			}
-		},
-	})
-	if err != nil {
-		w.Logger.Error(err, "Watch pods for aggregates")
-		return
+	if !nodes {
+		a.tally.domains = domainCounts{}
 	}
-	t.watch = watch
-	a.used.Store(true)
+	a.mu.Unlock()
+	if f := w.factory(); f != nil {
+		core := f.Core().V1()
+		if err := errors.Join(a.pods.set(pods, core.Pods().Informer, a.seen), a.nodes.set(nodes, core.Nodes().Informer, a.seenNode)); err != nil {
+			w.Logger.Error(err, "Watch pods and nodes for aggregates")
+		}
+	}
 }
 
 // firstCount is how long a new version waits for the pods to be counted. It can
@@ -133,49 +135,34 @@ const firstCount = 10 * time.Second
 
 // wait returns when the pods are counted, or it has taken too long.
 func (a *aggregates) wait(ctx context.Context) {
-	a.mu.RLock()
-	watches := []cache.ResourceEventHandlerRegistration{a.tally.watch, a.tally.domains.watch}
-	a.mu.RUnlock()
 	ctx, cancel := context.WithTimeout(ctx, firstCount)
 	defer cancel()
-	for _, watch := range watches {
-		if watch != nil {
-			cache.WaitForCacheSync(ctx.Done(), watch.HasSynced)
+	for _, x := range []*watch{&a.pods, &a.nodes} {
+		if handler := x.handler.Load(); handler != nil {
+			cache.WaitForCacheSync(ctx.Done(), (*handler).HasSynced)
 		}
 	}
 }
 
 // drop ends the use of a version. The last one ends the counting.
 func (a *aggregates) drop(w *World, names []string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	t := a.change()
+	defer a.changed(w)
 	for _, name := range names {
-		if a.tally.users[name]--; a.tally.users[name] <= 0 {
-			delete(a.tally.users, name)
-			delete(a.tally.sums, name)
+		if t.users[name]--; t.users[name] <= 0 {
+			delete(t.users, name)
+			delete(t.sums, name)
 		}
 	}
-	a.tally.rest(w)
-}
-
-// rest ends the counting if nobody uses it.
-func (t *tally) rest(w *World) {
-	if len(t.users)+len(t.domains.users) > 0 || t.watch == nil {
-		return
-	}
-	w.Aggregates.used.Store(false)
-	if err := w.factory().Core().V1().Pods().Informer().RemoveEventHandler(t.watch); err != nil {
-		w.Logger.Error(err, "Stop watching pods for aggregates")
-	}
-	t.watch = nil
-	clear(t.pods)
 }
 
 // seen takes a pod as the API server has it.
-func (a *aggregates) seen(obj any) {
+func (a *aggregates) seen(obj any, gone bool) {
 	pod, ok := obj.(*v1.Pod)
 	switch {
 	case !ok:
+	case gone:
+		a.remove(pod.UID)
 	case pod.Spec.NodeName == "": // may be assumed: Unreserve says if it isn't any more
 	case pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed:
 		a.remove(pod.UID)
@@ -207,7 +194,7 @@ func (a *aggregates) put(c counted) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.tally
-	if t.watch == nil || c.assumed && t.pods[c.pod.UID].pod != nil {
+	if !a.used.Load() || c.assumed && t.pods[c.pod.UID].pod != nil {
 		return
 	}
 	t.take(c.pod.UID)
@@ -300,7 +287,7 @@ func readAggregate(r *Reading) readAnswer {
 	}
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	if a.tally.watch == nil || !a.tally.watch.HasSynced() {
+	if !a.pods.synced() {
 		return notReady
 	}
 	requests := map[string]any{}

@@ -112,7 +112,7 @@ func counting(t *testing.T) (*World, *Reading) {
 	w.Aggregates.use(w, c.Desc.Aggregates)
 	w.factory().Start(t.Context().Done())
 	w.factory().WaitForCacheSync(t.Context().Done())
-	for !w.Aggregates.tally.watch.HasSynced() {
+	for !w.Aggregates.pods.synced() {
 		time.Sleep(time.Millisecond)
 	}
 	return w, &Reading{World: w, Client: c}
@@ -129,7 +129,7 @@ func asks(name string, requests v1.ResourceList) *v1.Pod {
 func TestSumOverflow(t *testing.T) {
 	w, r := counting(t)
 	for i := range 2 {
-		w.Aggregates.seen(asks(fmt.Sprint("evil-", i), v1.ResourceList{"memory": resource.MustParse("4Ei"), "cpu": resource.MustParse("9e15")}))
+		w.Aggregates.seen(asks(fmt.Sprint("evil-", i), v1.ResourceList{"memory": resource.MustParse("4Ei"), "cpu": resource.MustParse("9e15")}), false)
 	}
 	r.key = []string{"namespace", "evil"}
 	requests := readAggregate(r).tree.(map[string]any)["requests"].(map[string]any)
@@ -149,9 +149,9 @@ func TestSumOfManyNames(t *testing.T) {
 		for j := range names {
 			requests[v1.ResourceName(fmt.Sprintf("a.io/%d-%d", i, j))] = resource.MustParse("1")
 		}
-		w.Aggregates.seen(asks(fmt.Sprint("evil-", i), requests))
+		w.Aggregates.seen(asks(fmt.Sprint("evil-", i), requests), false)
 	}
-	w.Aggregates.seen(asks("honest", v1.ResourceList{"cpu": resource.MustParse("2"), "example.com/gpu": resource.MustParse("1")}))
+	w.Aggregates.seen(asks("honest", v1.ResourceList{"cpu": resource.MustParse("2"), "example.com/gpu": resource.MustParse("1")}), false)
 	r.key = []string{"namespace", "evil"}
 	want := map[string]any{"pods": int64(pods + 1), "requests": map[string]any{"cpu": int64(5000), "example.com/gpu": int64(1)}}
 	if diff := cmp.Diff(want, readAggregate(r).tree); diff != "" {

@@ -8,7 +8,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/cache"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/view"
@@ -22,7 +21,6 @@ type domainCounts struct {
 	nodes  map[string]*v1.Node
 	values map[string]map[string]int     // of labels of nodes: how many have each
 	on     map[string]map[types.UID]bool // counted pods by node
-	watch  cache.ResourceEventHandlerRegistration
 }
 
 // podKind are the pods that one of them is counted with.
@@ -42,9 +40,9 @@ func (a *aggregates) useCounts(w *World, counts []abi.PodCount) {
 	if len(counts) == 0 {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	t, d := &a.tally, &a.tally.domains
+	t := a.change()
+	defer a.changed(w)
+	d := &t.domains
 	if d.users == nil {
 		d.users, d.pods = map[abi.PodCount]int{}, map[abi.PodCount]map[podKind]map[string]int{}
 		d.nodes, d.values, d.on = map[string]*v1.Node{}, map[string]map[string]int{}, map[string]map[types.UID]bool{}
@@ -67,26 +65,6 @@ func (a *aggregates) useCounts(w *World, counts []abi.PodCount) {
 			d.count(c, p, 1)
 		}
 	}
-	t.follow(w)
-	f := w.factory()
-	if d.watch != nil || f == nil {
-		return
-	}
-	watch, err := f.Core().V1().Nodes().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(obj any) { a.seenNode(obj, false) },
-		UpdateFunc: func(_, obj any) { a.seenNode(obj, false) },
-		DeleteFunc: func(obj any) {
-			if last, ok := obj.(cache.DeletedFinalStateUnknown); ok {
-				obj = last.Obj
-			}
-			a.seenNode(obj, true)
-		},
-	})
-	if err != nil {
-		w.Logger.Error(err, "Watch nodes for counts of pods")
-		return
-	}
-	d.watch = watch
 }
 
 // dropCounts ends the use of a version.
@@ -94,24 +72,14 @@ func (a *aggregates) dropCounts(w *World, counts []abi.PodCount) {
 	if len(counts) == 0 {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	d := &a.tally.domains
+	d := &a.change().domains
+	defer a.changed(w)
 	for _, c := range counts {
 		if d.users[c]--; d.users[c] <= 0 {
 			delete(d.users, c)
 			delete(d.pods, c)
 		}
 	}
-	if len(d.users) == 0 {
-		if d.watch != nil {
-			if err := w.factory().Core().V1().Nodes().Informer().RemoveEventHandler(d.watch); err != nil {
-				w.Logger.Error(err, "Stop watching nodes for counts of pods")
-			}
-		}
-		*d = domainCounts{}
-	}
-	a.tally.rest(w)
 }
 
 // seenNode takes a node as the API server has it. If its domains changed, its pods are
@@ -217,8 +185,8 @@ func (d *domainCounts) count(c abi.PodCount, p counted, sign int) {
 func (a *aggregates) countFor(pod *v1.Pod, c abi.PodCount) (n view.PodCount, ok bool) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	t, d := &a.tally, &a.tally.domains
-	if t.watch == nil || d.watch == nil || !t.watch.HasSynced() || !d.watch.HasSynced() {
+	d := &a.tally.domains
+	if !a.pods.synced() || !a.nodes.synced() {
 		return n, false
 	}
 	n.Domains = len(d.values[c.By])

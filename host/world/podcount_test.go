@@ -12,10 +12,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/tools/cache"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -121,4 +124,50 @@ func BenchmarkPodCount(b *testing.B) {
 			t.countAll(p, -1)
 		}
 	})
+}
+
+// stopping is an informer that waits for its handlers before it takes or drops one.
+type stopping struct {
+	cache.SharedIndexInformer
+	last     any
+	handlers []cache.ResourceEventHandler
+}
+
+func (s *stopping) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEventHandlerRegistration, error) {
+	s.handlers = append(s.handlers, h)
+	h.OnAdd(s.last, false)
+	return nil, nil
+}
+
+func (s *stopping) RemoveEventHandler(cache.ResourceEventHandlerRegistration) error {
+	s.handlers[0].OnAdd(s.last, false)
+	s.handlers = s.handlers[1:]
+	return nil
+}
+
+// A version may come or go while the scheduler stops.
+func TestCountsWhileStopping(t *testing.T) {
+	factory := informers.NewSharedInformerFactory(fake.NewClientset(), 0)
+	for _, obj := range []runtime.Object{st.MakePod().Node("n").Obj(), st.MakeNode().Name("n").Obj()} {
+		informer := cache.NewSharedIndexInformer(nil, obj, 0, nil)
+		factory.InformerFor(obj, func(kubernetes.Interface, time.Duration) cache.SharedIndexInformer {
+			return &stopping{SharedIndexInformer: informer, last: obj}
+		})
+	}
+	w, _ := testWorld(&hosttest.Handle{Factory: factory})
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		counts := []abi.PodCount{{Label: "team", By: "rack"}}
+		w.Aggregates.useCounts(w, counts)
+		w.Aggregates.dropCounts(w, counts)
+	}()
+	select {
+	case <-done:
+	case <-time.After(time.Minute):
+		t.Fatal("want the handlers free to end, got a deadlock")
+	}
+	if n := len(w.Aggregates.tally.pods); n > 0 {
+		t.Errorf("want no pod kept, got %d", n)
+	}
 }
