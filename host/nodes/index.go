@@ -4,9 +4,7 @@
 package nodes
 
 import (
-	"math/bits"
 	"slices"
-	"unsafe"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -27,43 +25,6 @@ type Index struct {
 	at    []uint32 // by place in list: slot
 }
 
-// infoTable finds slots by the addresses of node infos, which don't move: each
-// look-up at Filter and Score begins here. Go's map takes four times as long.
-type infoTable struct {
-	shift   uint
-	entries []infoEntry // a power of two of them, at least twice as many as are used
-}
-
-type infoEntry struct {
-	info *framework.NodeInfo
-	slot uint32
-}
-
-func newInfoTable(n int) infoTable {
-	size := bits.Len(uint(2*n + 1))
-	return infoTable{64 - uint(size), make([]infoEntry, 1<<size)}
-}
-
-// find is where an info is, or where there is room for it.
-func (t *infoTable) find(info *framework.NodeInfo) *infoEntry {
-	const golden = 0x9e3779b97f4a7c15
-	for at := uint64(uintptr(unsafe.Pointer(info))) * golden >> t.shift; ; at++ {
-		if e := &t.entries[at&uint64(len(t.entries)-1)]; e.info == info || e.info == nil {
-			return e
-		}
-	}
-}
-
-func (t *infoTable) put(info *framework.NodeInfo, slot uint32) { *t.find(info) = infoEntry{info, slot} }
-
-func (t *infoTable) get(info *framework.NodeInfo) (uint32, bool) {
-	if len(t.entries) == 0 || info == nil {
-		return 0, false
-	}
-	e := t.find(info)
-	return e.slot, e.info != nil
-}
-
 // Update takes the list that the framework passed to PreFilter. The framework
 // passes the same slice until a node comes or goes, so most calls do nothing.
 // It returns the slots of nodes that are gone.
@@ -75,7 +36,6 @@ func (x *Index) Update(list []fwk.NodeInfo) (gone []uint32) {
 		x.slots = make(map[string]uint32, len(list))
 	}
 	x.list, x.at = list, make([]uint32, len(list))
-	x.infos = newInfoTable(len(list))
 	for i := range x.pos {
 		x.pos[i] = -1
 	}
@@ -86,10 +46,8 @@ func (x *Index) Update(list []fwk.NodeInfo) (gone []uint32) {
 			slot = x.take(name)
 		}
 		x.pos[slot], x.at[i] = int32(i), slot
-		if info, ok := ni.(*framework.NodeInfo); ok {
-			x.infos.put(info, slot)
-		}
 	}
+	x.infos = newInfoTable(list, x.at)
 	for name, slot := range x.slots {
 		if x.pos[slot] < 0 {
 			delete(x.slots, name)
