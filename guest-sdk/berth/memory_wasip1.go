@@ -91,8 +91,19 @@ func hostFree(p uint32) {
 	panic("berth: free of an address that alloc didn't return")
 }
 
+// littleGarbage is how many bytes aren't worth a collection, which takes as long as hundreds of calls.
+const littleGarbage = 64 << 10
+
+var (
+	heap      runtime.MemStats
+	collected uint64 // heap.TotalAlloc at the last collection
+)
+
 func collectGarbage() {
-	spareBlocks = nil
+	if runtime.ReadMemStats(&heap); heap.TotalAlloc-collected < littleGarbage && spareBlocks == nil {
+		return
+	}
+	spareBlocks, collected = nil, heap.TotalAlloc
 	runtime.GC()
 }
 
