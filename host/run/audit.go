@@ -80,10 +80,10 @@ func (cp *CyclePolicy) sample(c *world.Scene, slot uint32, ni fwk.NodeInfo) {
 func (x *views) copied(slot uint32, ni fwk.NodeInfo) ([]byte, *intern.Table) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	if int(slot) >= len(r.nodes) || r.versions.Of(slot, ni.GetGeneration()) == 0 {
+	if int(slot) >= len(r.nodes) || r.nodes[slot].packed == nil || r.versions.Of(slot, ni.GetGeneration()) == 0 {
 		return nil, nil
 	}
-	return slices.Clone(r.nodes[slot].record), r.strings
+	return slices.Clone(r.record(&r.nodes[slot])), r.strings
 }
 
 // wants says whether a sample would be kept, or an audit begin with it.

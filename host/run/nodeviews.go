@@ -37,7 +37,8 @@ type records struct {
 	encoder     *view.Encoder
 	nodes       []nodeView        // by slot
 	versions    *answers.Versions // of nodes
-	buf         []byte
+	packer      *view.Packer      // of nodes
+	buf, spare  []byte
 	pod         []byte
 	podCycle    uint64 // cycle whose pod is in pod
 	counts      []abi.PodCount
@@ -51,8 +52,9 @@ func (x *views) lock() *records {
 
 // nodeView is the last record of a node.
 type nodeView struct {
-	object weak.Pointer[v1.Node]
-	record []byte // nil: none
+	object   weak.Pointer[v1.Node]
+	packed   []byte // nil: none
+	misleads bool
 }
 
 // begin starts an epoch: an empty table of strings, no records. Versions of views
@@ -62,7 +64,7 @@ func (x *views) begin(reads []string) *intern.Table {
 	defer x.mu.Unlock()
 	r.strings = newStrings(r.memory)
 	r.encoder, r.counts = view.NewEncoder(r.strings, reads), abi.ParseReads(reads).Counts
-	r.nodes, r.podCycle = nil, 0
+	r.nodes, r.packer, r.podCycle = nil, new(view.Packer), 0
 	return r.strings
 }
 
@@ -85,7 +87,8 @@ func newStrings(memory int64) *intern.Table {
 func (x *views) close() {
 	r := x.lock()
 	defer x.mu.Unlock()
-	r.nodes, r.strings, r.encoder, r.buf, r.pod = nil, nil, nil, nil, nil
+	r.nodes, r.strings, r.encoder, r.packer = nil, nil, nil, nil
+	r.buf, r.spare, r.pod = nil, nil, nil
 	r.versions.Forget()
 }
 
@@ -117,33 +120,41 @@ func (x *views) drop(slots []uint32) {
 // node brings the record of a snapshot node up to date, and returns it with its version. In a
 // pod-group simulation the generation says nothing, so the node is encoded anew, and once more after
 // it.
-func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) ([]byte, uint64, error) {
+func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) (*nodeView, uint64, error) {
 	if grow := int(slot) + 1 - len(r.nodes); grow > 0 {
 		r.nodes = slices.Grow(r.nodes, grow)[:slot+1]
 	}
 	nv, generation := &r.nodes[slot], ni.GetGeneration()
 	if simulated {
 		generation = -1
-	} else if version := r.versions.Of(slot, generation); version != 0 && nv.record != nil {
-		return nv.record, version, nil
+	} else if version := r.versions.Of(slot, generation); version != 0 && nv.packed != nil {
+		return nv, version, nil
 	}
-	last := nv.record // as mostly: pods came or went
-	if nv.object.Value() != ni.Node() {
-		nv.object, last = weak.Make(ni.Node()), nil
+	var last []byte
+	if nv.object.Value() == ni.Node() { // as mostly: pods came or went
+		last = r.record(nv)
+	} else {
+		nv.object = weak.Make(ni.Node())
 	}
 	record, err := r.encoder.NodeAgain(r.buf[:0], ni, last)
 	if err != nil {
 		*nv = nodeView{}
 		return nil, 0, guest.Unfit(err)
 	}
-	r.buf = record
-	changed := !bytes.Equal(nv.record, record)
+	r.buf, r.spare = record, r.packer.Pack(r.spare[:0], record)
+	changed := !bytes.Equal(nv.packed, r.spare)
 	if changed {
-		nv.record = append(nv.record[:0], record...)
+		if len(r.spare) > cap(nv.packed) { // append would double it
+			nv.packed = nil
+		}
+		nv.packed, nv.misleads = append(nv.packed[:0], r.spare...), view.Misleads(record)
 		r.meters.encoded.Inc()
 	}
-	return nv.record, r.versions.Show(slot, generation, changed), nil
+	return nv, r.versions.Show(slot, generation, changed), nil
 }
+
+// record is that of a view, good until the next one.
+func (r *records) record(nv *nodeView) []byte { return r.packer.Unpack(&r.spare, nv.packed) }
 
 // refresh brings the view of a snapshot node up to date. If the node has changed in nothing that
 // the policy reads, all answers about it hold again.
@@ -161,16 +172,17 @@ func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simul
 	if !in.Shares(r.strings) { // a worker, while the version's own instance was replaced
 		return guest.NodeRef{}, false, errors.New("the instance has an old table of strings")
 	}
-	record, version, err := r.node(slot, ni, simulated)
+	nv, version, err := r.node(slot, ni, simulated)
 	if err != nil {
 		return guest.NodeRef{}, false, err
 	}
-	if misleads = view.Misleads(record); misleads && !anyway {
+	if misleads = nv.misleads; misleads && !anyway {
 		return guest.NodeRef{}, true, nil
 	}
 	if in.Resident(slot, version) {
 		return in.Ref(slot), misleads, nil
 	}
+	record := r.record(nv)
 	r.copiedBytes += uint64(len(record))
 	r.meters.bytes.Add(float64(len(record)))
 	put := in.SetNode
