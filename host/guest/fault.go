@@ -33,8 +33,11 @@ type Fault struct {
 	Output string // the tail of what the guest wrote to stdout and stderr
 	Large  bool   // the pod or the event that the call was about is far larger than ordinary ones
 	// Long says that no call has failed, but all steps together took too much. The instance lives.
-	Long  bool
-	Panic string // the line in which a Go guest said why it ends, or ""
+	Long bool
+	// Foreign says that a pod of another namespace is the cause. The attempt is repeated whatever the
+	// failure policy, or a tenant could turn the policy off for others.
+	Foreign bool
+	Panic   string // the line in which a Go guest said why it ends, or ""
 }
 
 // Error is one line, with what a panic said.

@@ -197,9 +197,8 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 	}
 	s.noteNodes(set, nodes)
 	for _, cp := range policies {
-		if v := cp.Version; v != nil && (v.Points[abi.Filter] || v.Points[abi.Score]) {
-			cp.filters = v.Points[abi.Filter]
-			v.memo.open(&cp.known, &c.Scene, &v.views)
+		if cp.Version != nil {
+			cp.open(&c.Scene)
 		}
 	}
 	cs := &CycleState{Cycle: c, states: make([]uint32, len(c.Policies)), owned: make([]bool, len(c.Policies))}

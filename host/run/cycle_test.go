@@ -149,7 +149,7 @@ func TestGroupKeepsItsSet(t *testing.T) {
 	if cs := h.cycles.Begin(groupState(group), "berth", hosttest.Pod("b"), list); cs.Policies[0].Version != old {
 		t.Error("want the second pod on the first one's version")
 	}
-	if cs := h.cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("c"), list); cs.Policies[0].Version != next || !old.own.Closed {
+	if cs := h.cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("c"), list); cs.Policies[0].Version != next || !old.own.closed {
 		t.Error("want the next cycle on the new version, and the old one closed")
 	}
 }
@@ -194,7 +194,7 @@ func TestSwapRace(t *testing.T) {
 			cs := h.cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("p"), list)
 			v := cs.Policies[0].Version
 			v.mu.Lock()
-			if v.own.Closed {
+			if v.own.closed {
 				t.Error("want a live version")
 			}
 			v.mu.Unlock()
@@ -207,7 +207,7 @@ func TestSwapRace(t *testing.T) {
 	wg.Wait()
 	h.Close()
 	for i, v := range versions[:len(versions)-1] {
-		if !v.own.Closed {
+		if !v.own.closed {
 			t.Fatalf("want version %d closed", i)
 		}
 	}

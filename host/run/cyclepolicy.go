@@ -47,16 +47,29 @@ type CyclePolicy struct {
 
 // turn is how a policy's own instance stands with a cycle.
 type turn struct {
-	started bool
-	gen     uint64 // generation of the instance that holds the states
-	states  bool   // the guest holds states of this cycle
-	faults  int
-	charged bool // a fault counts for the policy's health
-	keeps   *int // session.kept that it is counted in, which may be a former's by now
+	isolated bool // see isolation
+	started  bool
+	gen      uint64 // generation of the instance that holds the states
+	states   bool   // the guest holds states of this cycle
+	faults   int
+	charged  bool // a fault counts for the policy's health
+	keeps    *int // session.kept that it is counted in, which may be a former's by now
 }
 
 // turn is a method of the session, since the same lock guards it.
 func (*session) turn(cp *CyclePolicy) *turn { return &cp.inSession }
+
+// open makes the policy ready for a cycle that nobody else knows yet.
+func (cp *CyclePolicy) open(c *world.Scene) {
+	shown := &cp.views
+	if cp.isolation.has(world.NamespaceOf(c.About()), c.Now) {
+		cp.inSession.isolated, shown = true, &cp.isolatedViews
+	}
+	if c.Pod != nil && (cp.Points[abi.Filter] || cp.Points[abi.Score]) {
+		cp.filters = cp.Points[abi.Filter]
+		cp.memo.open(&cp.known, c, shown)
+	}
+}
 
 // askedAt counts the nodes that weren't known at Filter, or at Score.
 func (cp *CyclePolicy) askedAt(p abi.Point) *atomic.Uint32 {
@@ -83,7 +96,7 @@ func (n *chunkSize) grow(times int32) { n.Store(min(max(1, n.Load())*times, MaxC
 func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	t := Part{Cp: cp, scene: c}.with(cp.lock(), abi.Unreserve)
 	defer t.end()
-	if t.turn.states && t.inst != nil && !t.inst.Dead() && t.gen == t.turn.gen {
+	if t.turn.states && t.lives(t.turn.gen) {
 		if err := t.inst.EndCycle(c.ID); err != nil {
 			t.charge(err)
 		}

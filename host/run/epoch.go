@@ -42,17 +42,20 @@ func (e *epochs) due(table *intern.Table, namespace string, now time.Time) bool 
 
 // renew begins an epoch before a cycle of a namespace, if one is due.
 func (s *session) renew(namespace string) error {
-	if s.age <= minEpoch || !s.views.crowded() {
+	if s.age <= minEpoch || !s.shown.crowded() {
 		return nil
 	}
-	table, now := s.views.table(), s.World.Clock()
-	needed := *s.kept > 0 && s.inst != nil && !s.inst.Dead()
+	table, now := s.shown.table(), s.World.Clock()
+	needed := *s.kept > 0 && s.lives(s.gen)
 	if !s.epochs.due(table, namespace, now) || needed && !s.part() {
 		return nil
 	}
-	s.epochs.last = now
 	if table.CrowdedFor(namespace) {
 		s.epochs.shares.Took(namespace, epochEvery)
+		if now.Sub(s.epochs.last) < epochEvery { // slowly, honest namespaces fill tables, too
+			s.endedBy(namespace)
+		}
 	}
+	s.epochs.last = now
 	return s.newInstance(context.Background())
 }

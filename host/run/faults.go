@@ -13,6 +13,7 @@ import (
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/policy"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // MaxFaults is after how many faults a policy has failed for the rest of a
@@ -48,7 +49,7 @@ func (v *Version) Failure(p abi.Point, said guest.Verdict, f *guest.Fault) (why 
 	default:
 		why = p.String() + ": error"
 	}
-	return why, v.Policy.OnFailure(p) == policy.Ignore
+	return why, v.Policy.OnFailure(p) == policy.Ignore && (f == nil || !f.Foreign)
 }
 
 // Judge is what the answer means for the pod: an error is left out where the policy is to
@@ -65,6 +66,9 @@ func (t *Talk) note(err error) *guest.Fault {
 	f, own := t.fault(t.point, t.scene.About(), err)
 	if own {
 		t.turn.faults++
+	}
+	if namespace := world.NamespaceOf(t.scene.About()); own && t.inst != nil && t.inst.Dead() && t.restarts.served == namespace {
+		t.endedBy(namespace)
 	}
 	return f
 }
@@ -105,6 +109,7 @@ func (t *Talk) lose() *guest.Fault {
 	if t.turn.faults > 0 {
 		return t.fail(f)
 	}
+	f.Foreign = t.culprit != "" && t.culprit != world.NamespaceOf(t.scene.About())
 	return t.Cp.giveUp(t.note(f))
 }
 

@@ -227,10 +227,10 @@ func (t *Talk) askPending(unseen func(pendingNode)) error {
 // show puts the view of a node into the instance.
 func (t *Talk) show(n pendingNode) (_ guest.NodeRef, misleads bool, _ error) {
 	if n.slot != noSlot {
-		return t.views.resident(t.inst, n.slot, n.node, false, false)
+		return t.shown.resident(t.inst, n.slot, n.node, false, false)
 	}
 	slot, _ := t.scene.World.Index.Slot(n.node.Node().Name)
-	return t.views.scratch(t.inst, slot, n.node, false)
+	return t.shown.scratch(t.inst, slot, n.node, false)
 }
 
 // verdicts asks for answers about nodes, one for each.
@@ -260,7 +260,7 @@ func (t *Talk) filterScratch(slot uint32, ni fwk.NodeInfo) (guest.Verdict, *gues
 	if f := t.enter(); f != nil {
 		return guest.Verdict{}, f
 	}
-	ref, misleads, err := t.views.scratch(t.inst, slot, ni, !t.scene.Simulated())
+	ref, misleads, err := t.shown.scratch(t.inst, slot, ni, !t.scene.Simulated())
 	if misleads {
 		return t.Cp.unseen(ni), nil
 	}

@@ -23,6 +23,7 @@ type former struct {
 	podCycle uint64
 	shown    *views
 	kept     *int
+	users    users
 }
 
 // part has the instance serve as a former one, so that another can be made. It is false if
@@ -31,9 +32,9 @@ func (s *session) part() bool {
 	if len(s.formers) >= maxFormers {
 		return false
 	}
-	s.formers = append(s.formers, &former{s.inst, s.gen, s.podCycle, s.views.part(), s.kept})
+	s.formers = append(s.formers, &former{s.inst, s.gen, s.podCycle, s.shown.part(), s.kept, s.users})
 	s.inst, s.kept = nil, new(int)
-	s.views.begin(s.Desc.Reads)
+	s.shown.begin(s.Desc.Reads)
 	return true
 }
 
@@ -49,12 +50,19 @@ func (s *session) visit(gen uint64) *former {
 	return nil
 }
 
+// lives says whether the instance of a generation does.
+func (s *session) lives(gen uint64) bool {
+	return gen == s.gen && s.inst != nil && !s.inst.Dead() ||
+		slices.ContainsFunc(s.formers, func(f *former) bool { return f.gen == gen && !f.inst.Dead() })
+}
+
 func (f *former) swap(s *session) {
 	s.inst, f.inst = f.inst, s.inst
 	s.gen, f.gen = f.gen, s.gen
 	s.podCycle, f.podCycle = f.podCycle, s.podCycle
 	s.shown, f.shown = f.shown, s.shown
 	s.kept, f.kept = f.kept, s.kept
+	s.users, f.users = f.users, s.users
 }
 
 // dismiss ends the former instances that nobody needs any more, or all.

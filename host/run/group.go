@@ -185,7 +185,9 @@ func (x *Cycles) BeginGroup(state fwk.PodGroupCycleState, profile string, handle
 			continue
 		}
 		if v, _ := e.AvailableTo(pods[0].Namespace, x.world.Clock()); v != nil && v.Retain() {
-			c.Policies = append(c.Policies, &CyclePolicy{Entry: e, Version: v})
+			cp := &CyclePolicy{Entry: e, Version: v}
+			cp.open(&c.Scene)
+			c.Policies = append(c.Policies, cp)
 		}
 	}
 	cs := &CycleState{Cycle: c, states: make([]uint32, len(c.Policies)), owned: make([]bool, len(c.Policies))}

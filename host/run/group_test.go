@@ -38,7 +38,7 @@ func TestGroupOfGroups(t *testing.T) {
 		t.Error("want the first child's pod, which may be committed, not ended")
 	}
 	h.cycles.Begin(groupState(framework.NewCycleState()), b.profile, hosttest.Pod("c"), list)
-	if !first.Done.Load() || !old.own.Closed {
+	if !first.Done.Load() || !old.own.closed {
 		t.Error("want another group to end the cycle and close the version")
 	}
 }

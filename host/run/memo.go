@@ -94,10 +94,10 @@ func (m *memo) open(o *opened, c *world.Scene, x *views) {
 	if k.verdicts == nil || k.verdicts.Crowded() {
 		k.verdicts = answers.NewVerdicts()
 	}
-	o.verdicts, o.versions, o.slots = k.verdicts, k.versions, slots
-	if k.limit > 0 && k.off == "" && !c.Simulated() && c.Pod != nil {
-		shown := x.lock()
-		defer x.mu.Unlock()
+	shown := x.lock()
+	defer x.mu.Unlock()
+	o.verdicts, o.versions, o.slots = k.verdicts, shown.versions, slots
+	if shown.memoised && k.limit > 0 && k.off == "" && !c.Simulated() {
 		if o.row = k.find(c, shown, slots); o.row != nil {
 			o.verdicts = o.row.verdicts
 		}

@@ -9,9 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
-	"github.com/berth-scheduler/berth/host/world"
 )
 
 // A policy is idle when no pod that it matches has come for RestAfter, or ever. Idle
@@ -143,9 +141,11 @@ func (v *Version) holds() uint64 {
 	}
 	defer s.unlock()
 	sum, _, _ := v.Aside.look()
-	sum += v.Module.CodeBytes() + v.pool.memory()
-	if s.inst != nil {
-		sum += s.inst.MemoryBytes() + v.memo.size()
+	sum += v.Module.CodeBytes() + v.pool.memory() + v.memo.size()
+	for _, s := range s.both() {
+		if s.inst != nil {
+			sum += s.inst.MemoryBytes()
+		}
 	}
 	return sum
 }
@@ -160,18 +160,15 @@ func (v *Version) rest() {
 		return
 	}
 	defer s.unlock()
-	if s.inst == nil || v.asked.Load() { // a cycle that began meanwhile may have a state in it
+	if s.inst == nil && s.isolated.inst == nil || v.asked.Load() { // a cycle that began meanwhile may have a state in it
 		return
 	}
-	_ = s.inst.Close()
-	s.inst = nil
+	for _, s := range s.both() {
+		s.vacate()
+	}
 	v.Resting.Store(true)
-	s.gen++ // states died with it
-	v.views.rest(v.Desc.Reads)
 	v.memo.rest()
 	v.pool.rest()
-	s.Result, s.refBuf, s.argBuf, s.pending, s.gone = guest.Result{}, nil, nil, nil, nil
-	s.reading = world.Reading{}
 	metrics.GuestMemory.WithLabelValues(v.Name).Set(0)
 }
 
@@ -203,7 +200,7 @@ func (v *Version) Rouse() {
 	v.asked.Store(true)
 	s := v.lock()
 	defer s.unlock()
-	if v.Resting.Load() && !s.Closed {
+	if v.Resting.Load() && !s.closed {
 		_ = s.live("")
 	}
 }

@@ -11,13 +11,14 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
-// session is a version's own instance, and what calls of it need. Whoever has it got it
+// session is a version's instance for cycles, and what calls of it need. Whoever has it got it
 // from version.lock, and nobody else has it until unlock.
 type session struct {
 	*Version
@@ -32,15 +33,38 @@ type session struct {
 	argBuf   []byte
 	pending  []pendingNode
 	cycles   int
-	shown    *views    // what inst was shown: views, but while a former one is visited
+	shown    *views    // what inst was shown
 	kept     *int      // cycles past Reserve whose states inst holds, unless it was lost
 	formers  []*former // instances for such cycles alone
 	group    uint64    // that the version last began a cycle of; 0 if that was of a pod by itself
 	memory   uint64    // of inst after the last gc
 	gone     []uint32  // slots of nodes that are gone, to be dropped
-	Closed   bool
+	users    users     // of inst
+	culprit  string    // the namespace whose pod ended the last instance
+	closed   bool
 	restarts restarts
 	epochs   epochs
+}
+
+// newSession makes one without an instance. Generations count from first.
+func newSession(v *Version, shown *views, memoised bool, first uint64) session {
+	shown.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: memoised, versions: new(answers.Versions)}
+	return session{Version: v, gen: first, shown: shown, kept: new(int), restarts: newRestarts(), epochs: newEpochs()}
+}
+
+// both are the sessions that the lock guards.
+func (s *session) both() [2]*session { return [2]*session{&s.own, &s.isolated} }
+
+// vacate gives back the instance and its views.
+func (s *session) vacate() {
+	if s.inst == nil {
+		return
+	}
+	_ = s.inst.Close()
+	s.gen++ // states died with it
+	s.shown.rest(s.Desc.Reads)
+	s.inst, s.Result, s.reading = nil, guest.Result{}, world.Reading{}
+	s.refBuf, s.argBuf, s.pending, s.gone = nil, nil, nil, nil
 }
 
 // lock waits for the version's own instance.
@@ -69,18 +93,18 @@ type pendingNode struct {
 // newInstance makes the instance of a version, configured. In place of another one
 // it begins with an empty intern table; after a rest the table is there, and new.
 func (s *session) newInstance(ctx context.Context) error {
-	if s.Closed {
+	if s.closed {
 		return errors.New("the version is closed")
 	}
-	table := s.views.table()
+	table := s.shown.table()
 	if s.inst != nil || table == nil {
-		table = s.views.begin(s.Desc.Reads)
+		table = s.shown.begin(s.Desc.Reads)
 	}
 	if s.inst != nil {
 		_ = s.inst.Close()
 		s.inst = nil
 	}
-	s.podCycle, s.age, s.gone = 0, 0, nil
+	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, users{}
 	s.gen++
 	inst, err := s.startInstance(ctx, guest.Options{
 		Strings: table,
@@ -153,6 +177,7 @@ func (s *session) live(namespace string) error {
 		}
 	}
 	s.restarts.served = namespace
+	s.users.add(namespace)
 	return nil
 }
 
@@ -168,6 +193,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	}
 	s.group = group
 	s.age++
+	s.endIsolation()
 	if err := s.renew(namespace); err != nil {
 		return err
 	}

@@ -40,6 +40,7 @@ func (x Part) talk(p abi.Point) *Talk { return x.with(x.Cp.lock(), p) }
 
 // with is talk for who has the session.
 func (x Part) with(s *session, p abi.Point) *Talk {
+	s = s.of(x, p)
 	turn := s.turn(x.Cp)
 	return &Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
 }
@@ -254,7 +255,7 @@ func (t *Talk) refs(nodes []fwk.NodeInfo) ([]guest.NodeRef, error) {
 		if !ok {
 			return nil, fmt.Errorf("node %q is not in the snapshot", ni.Node().Name)
 		}
-		ref, _, err := t.views.resident(t.inst, slot, ni, t.scene.Simulated(), true)
+		ref, _, err := t.shown.resident(t.inst, slot, ni, t.scene.Simulated(), true)
 		if err != nil {
 			return nil, err
 		}
@@ -280,7 +281,7 @@ func (t *Talk) setMoved() error {
 		return nil
 	}
 	t.podCycle = 0 // the next call wants the pod as it is
-	return t.views.setMoved(t.inst, t.scene, t.moves, t.Counts)
+	return t.shown.setMoved(t.inst, t.scene, t.moves, t.Counts)
 }
 
 // change tells a policy of a pod that is taken to be on a node, or to have left it. What
@@ -299,12 +300,12 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 		}
 		*t.state, *t.owned = handle, true
 	}
-	other, err := t.views.otherPod(pod)
+	other, err := t.shown.otherPod(pod)
 	if err != nil {
 		return nil, err
 	}
 	slot, _ := t.scene.World.Index.Slot(ni.Node().Name)
-	ref, _, err := t.views.scratch(t.inst, slot, ni, true)
+	ref, _, err := t.shown.scratch(t.inst, slot, ni, true)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/module"
@@ -82,8 +81,10 @@ type Version struct {
 
 	Making pace.Shares // that it took to make room for pods; for the scheduling goroutine
 
-	mu  sync.Mutex
-	own session // of who has mu; reached by lock only
+	mu            sync.Mutex
+	own, isolated session // of who has mu; reached by lock only
+	isolation     isolation
+	isolatedViews views
 }
 
 // Loaded is what a version is made of.
@@ -131,10 +132,8 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.Aside.v, v.Aside.Session.v, v.Aside.Session.Restarts = v, v, newRestarts()
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
 	v.meters = newMeters(v.Name)
-	versions := new(answers.Versions)
-	v.views.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: x.Memo > 0, versions: versions}
-	v.own = session{Version: v, shown: &v.views, kept: new(int), restarts: newRestarts(), epochs: newEpochs()}
-	v.memo.init(v.Name, x.Memo, versions)
+	v.own, v.isolated = newSession(v, &v.views, x.Memo > 0, 0), newSession(v, &v.isolatedViews, false, 1<<63)
+	v.memo.init(v.Name, x.Memo, v.views.records.versions)
 	v.Refs.Store(1)
 	return v
 }
@@ -183,11 +182,12 @@ func (v *Version) hidden(pod *v1.Pod, what string) {
 // noteGone remembers slots whose nodes are gone; the next cycle of the version
 // drops them.
 func (v *Version) noteGone(slots []uint32) {
-	v.views.drop(slots)
 	s := v.lock()
 	defer s.unlock()
-	if s.inst != nil {
-		s.gone = append(s.gone, slots...)
+	for _, s := range s.both() {
+		if s.shown.drop(slots); s.inst != nil {
+			s.gone = append(s.gone, slots...)
+		}
 	}
 }
 
@@ -227,13 +227,12 @@ func (v *Version) end() {
 func (v *Version) Close() {
 	s := v.lock()
 	defer s.unlock()
-	s.Closed = true
-	if s.inst != nil {
-		_ = s.inst.Close()
-		s.inst = nil
+	for _, s := range s.both() {
+		s.closed = true
+		s.vacate()
+		s.dismiss(true)
+		s.shown.close()
 	}
-	s.dismiss(true)
-	v.views.close()
 	v.memo.close()
 	v.pool.close()
 }

@@ -101,6 +101,7 @@ var cases = []struct {
 	{"Lower limits", testLowered},
 	{"Objects of a tenant", testTenant},
 	{"Faults of a tenant", testTenantFaults},
+	{"Crashes of a tenant", testIsolation},
 	{"Objects of a tenant, and preemption", testLargePreemption},
 	{"State that can't be copied", testStateless},
 	{"Failure policies", testFailures},

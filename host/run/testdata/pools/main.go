@@ -43,7 +43,7 @@ var (
 // Config implements berth.ConfigPlugin.
 func (p *pools) Config() berth.Properties {
 	return berth.Properties{
-		berth.Property("remembers", &p.remembers, berth.Enum("nothing", "filter", "score", "trap", "garbage")).Default("nothing").
+		berth.Property("remembers", &p.remembers, berth.Enum("nothing", "filter", "score", "trap", "crash", "garbage")).Default("nothing").
 			Doc("where it goes by how often it was called"),
 	}
 }
@@ -56,6 +56,8 @@ func (p *pools) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth.St
 		return odd
 	case p.remembers == "trap" && p.filtered > 100:
 		panic("asked too often")
+	case p.remembers == "crash" && pod.Priority() < 0:
+		panic("a pod that it can't take")
 	case p.remembers == "garbage": // which the host has collected in time
 		garbage = make([]byte, 3<<20)
 	}
