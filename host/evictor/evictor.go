@@ -121,7 +121,9 @@ func New(activate func(pods []*v1.Pod)) *Evictor {
 // Close ends what is under way and waits for it. Preemptors aren't activated
 // any more.
 func (e *Evictor) Close() {
+	e.mu.Lock() // Start must not add to wg during the wait
 	e.cancel()
+	e.mu.Unlock()
 	e.wg.Wait()
 }
 
@@ -136,10 +138,10 @@ func (e *Evictor) Start(p *Preemption) {
 	}
 	e.budgets.spend(p)
 	e.mu.Lock()
+	defer e.mu.Unlock()
 	for _, pod := range p.Pods {
 		e.records[pod.UID] = r
 	}
-	e.mu.Unlock()
 	if e.ctx.Err() != nil {
 		return
 	}

@@ -240,8 +240,8 @@ func (d *Desk) holdHearing(of sender) {
 	if d.world.Closed.Load() {
 		return
 	}
-	d.world.Closing.Add(1)
-	defer d.world.Closing.Done()
+	d.world.Closing.Begin()
+	defer d.world.Closing.End()
 	if d.Hearings.dismiss(of) {
 		return
 	}

@@ -8,7 +8,6 @@ package world
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,8 +32,8 @@ type World struct {
 	sources   sources
 	Offline   bool // no server is asked but by the clients that are given
 
-	Closed  atomic.Bool    // the scheduler has stopped: nothing begins any more
-	Closing sync.WaitGroup // what still goes on beside it
+	Closed  atomic.Bool // the scheduler has stopped: nothing begins any more
+	Closing Tasks       // what still goes on beside it
 	// Sampling chooses the nodes whose answers are looked into: of 64 bits of a hash, so many
 	// may be what they are; fewer must be 0.
 	Sampling uint
