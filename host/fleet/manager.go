@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/dynamic"
@@ -49,6 +50,7 @@ type Manager struct {
 	queue workqueue.TypedInterface[string]
 	turns chan struct{} // to load a policy
 	wg    sync.WaitGroup
+	open  world.Tasks // versions that need the engine
 
 	stamps   atomic.Uint64 // number versions
 	policies locked.Value[policies]
@@ -240,6 +242,10 @@ func (m *Manager) SetLeading(leading bool) {
 	}
 }
 
+// lastCalls is how long Close waits for versions that are still in use. Kubernetes' Scheduler.Run
+// returns while pods are still being queued, tried and bound.
+const lastCalls = 10 * time.Second
+
 // Close ends everything and waits for it.
 func (m *Manager) Close() {
 	m.cancel()
@@ -254,6 +260,11 @@ func (m *Manager) Close() {
 		if s.current != nil {
 			s.current.Release()
 		}
+	}
+	select {
+	case <-m.open.Idle():
+	case <-time.After(lastCalls):
+		m.Logger.Error(nil, "Policies are still in use when the scheduler stops")
 	}
 	if err := m.Engine.Close(); err != nil {
 		m.Logger.Error(err, "Close engine")

@@ -49,6 +49,7 @@ func (m *Manager) Build(ctx context.Context, key string, wasm []byte, digest str
 		return nil, err
 	}
 	v.World.Count(ctx, &v.Client)
+	m.open.Begin()
 	m.countLive(p.Name, 1)
 	m.Awake.Add(v)
 	m.Awake.RestIdle(m.Cycles.Running.Needed())
@@ -64,6 +65,7 @@ func (m *Manager) newVersion(key string, shared *SharedModule, p *policy.Policy,
 		Log:  m.saysTo(p.Name),
 		Lost: sync.OnceFunc(func() { go m.lost(v, shared) }), // a version's lock is held
 		Close: func() {
+			defer m.open.End()
 			m.Awake.Remove(v)
 			if m.countLive(p.Name, -1) == 0 {
 				go m.change(func(all *policies) effects { return all.unused(p.Name) }) // a policy that was removed before its last cycles ended
