@@ -331,9 +331,9 @@ func (h *Holds) DecideAll(name string, d Decision) {
 // Review ends the holds of policies that have no say any more: it is called
 // when a policy is swapped, gone, turned off or in quarantine, or a namespace has new labels.
 func (h *Holds) Review() {
-	set, now := h.cycles.Active.Load(), h.world.Clock()
 	var settled []*Waiting
 	t := h.table.Lock()
+	set, now := h.cycles.Active.Load(), h.world.Clock() // under the lock: an older set may lack a policy that holds a pod
 	for _, w := range t.pods {
 		if w.asked && !t.closed && t.review(w, set, now) {
 			settled = append(settled, w)
