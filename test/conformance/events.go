@@ -26,6 +26,9 @@ func (e Engine) waitingFor(t testing.TB, pending, labels int) (w *World, policy 
 		pods[i] = pod(fmt.Sprint("p-", i)).Namespace("team").Obj()
 	}
 	w.Create(pods...)
+	for _, p := range pods { // the queue also lists a pod as unschedulable that still waits at the gate
+		w.Pending(p)
+	}
 	w.rejected(pending)
 	return w, policy, own
 }
