@@ -11,11 +11,16 @@ import (
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/klog/v2"
 )
+
+// The fake API server panics if an informer is more events behind than this, by default 100.
+// Some cases write a thousand pods several times.
+func init() { watch.DefaultChanSize = 1 << 13 }
 
 // NewClient is a fake API server that holds objects.
 func NewClient(objects ...runtime.Object) *fake.Clientset {
