@@ -78,7 +78,10 @@ func (r *recorder) Eventf(regarding, _ runtime.Object, _, reason, _, note string
 func (r *recorder) WithLogger(klog.Logger) events.EventRecorderLogger { return r }
 
 // has says whether an event begins with a text and contains all others.
-func (r *recorder) has(prefix string, parts ...string) bool {
+func (r *recorder) has(prefix string, parts ...string) bool { return r.count(prefix, parts...) > 0 }
+
+// count is how many events begin with a text and contain all others.
+func (r *recorder) count(prefix string, parts ...string) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range r.lines {
@@ -87,10 +90,10 @@ func (r *recorder) has(prefix string, parts ...string) bool {
 			all = all && strings.Contains(l, p)
 		}
 		if all {
-			return true
+			n++
 		}
 	}
-	return false
+	return n
 }
 
 func (r *recorder) all() string {

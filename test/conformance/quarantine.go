@@ -33,7 +33,9 @@ func testQuarantine(t *testing.T, e Engine) {
 			p := pod(fmt.Sprint(ns, "-bad-", i)).Namespace(ns).Label("bad", "").Obj()
 			w.Create(p)
 			if failure == "Fail" {
-				w.Pending(p, "told to panic")
+				w.Pending(p)
+				// A pod that is tried again after its back-off may have the fault in a later pod's place.
+				w.Eventually("an event for each fault", func() bool { return w.Events.count(ns+"-bad-", "FailedScheduling", "told to panic") > i })
 			} else {
 				w.Bound(p)
 				w.Ignored(p, w.Named(ns)+" (filter: trap: unreachable (panic: told to panic))")
