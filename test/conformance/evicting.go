@@ -129,6 +129,7 @@ func victimsOnTwoNodes(t *testing.T, e Engine) {
 	w.Eventually("high is held for the slow one", func() bool {
 		return w.plugin().PreEnqueue(w.ctx, high).Message() == w.Named("room")+": waiting for 1 evicted pods to end"
 	})
+	w.Eventually("both are evicted", func() bool { return w.Events.count("", ": Preempted: ") >= 2 })
 	small := pod("small").Priority(0).Req(cpus(1)).Obj()
 	w.Create(small)
 	if n := w.Bound(small); n != "a2" {

@@ -69,7 +69,7 @@ func objects(nodes ...*v1.Node) (list []runtime.Object) {
 	return list
 }
 
-// relabel changes a node on the API server.
+// relabel changes a node on the API server, and waits until the scheduler's cache has the change.
 func (w *World) relabel(name, key, value string) {
 	w.Helper()
 	n, err := w.Client.CoreV1().Nodes().Get(w.ctx, name, metav1.GetOptions{})
@@ -81,6 +81,9 @@ func (w *World) relabel(name, key, value string) {
 	if _, err := w.Client.CoreV1().Nodes().Update(w.ctx, n, metav1.UpdateOptions{}); err != nil {
 		w.Fatal(err)
 	}
+	w.Eventually("the scheduler has the label of "+name, func() bool {
+		return w.Scheduler.Cache.Dump().Nodes[name].Node().Labels[key] == value
+	})
 }
 
 // testRequeue is C7: a pod that a policy rejected is tried again when what helps
