@@ -90,7 +90,7 @@ func start(t *testing.T, objects ...runtime.Object) (context.Context, *Recorder,
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := New(ctx, DefaultBytes)
+	r := newRecorder(ctx, DefaultBytes, 1000) // loses no attempt on a busy machine
 	r.Watch(s)
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())

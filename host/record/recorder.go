@@ -33,8 +33,10 @@ type Recorder struct {
 }
 
 // New returns a recorder that takes so much memory at most. It works until the context ends.
-func New(ctx context.Context, bytes int) *Recorder {
-	r := &Recorder{events: make(chan any, waiting), ring: locked.New(ring{most: bytes, latest: map[types.UID]int{}})}
+func New(ctx context.Context, bytes int) *Recorder { return newRecorder(ctx, bytes, waiting) }
+
+func newRecorder(ctx context.Context, bytes, backlog int) *Recorder {
+	r := &Recorder{events: make(chan any, backlog), ring: locked.New(ring{most: bytes, latest: map[types.UID]int{}})}
 	go r.run(ctx)
 	return r
 }
