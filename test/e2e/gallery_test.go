@@ -132,7 +132,7 @@ func (g *gallery) load(example string, edit func(spec map[string]any)) {
 	// What the policy may read takes the API server a moment, too: it is Failed
 	// meanwhile.
 	var last status
-	err = wait.PollUntilContextTimeout(g.ctx, 50*time.Millisecond, 45*time.Second, true, func(context.Context) (bool, error) {
+	err = wait.PollUntilContextTimeout(g.ctx, 50*time.Millisecond, patience, true, func(context.Context) (bool, error) {
 		last, _ = g.status(example)
 		return last.State == "Active", nil
 	})

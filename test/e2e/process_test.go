@@ -45,7 +45,7 @@ func (w *world) bound(set string) int {
 // it alone writes the status.
 func TestStandbyTakesOver(t *testing.T) {
 	w := newWorld(t)
-	election := "leaderElection: {leaderElect: true, resourceName: " + w.name + ", resourceNamespace: " + w.name + ", leaseDuration: 3s, renewDeadline: 2s, retryPeriod: 500ms}"
+	election := "leaderElection: {leaderElect: true, resourceName: " + w.name + ", resourceNamespace: " + w.name + ", leaseDuration: 12s, renewDeadline: 10s, retryPeriod: 500ms}"
 	first := w.start(lab.SchedulerOptions{Name: w.name + "-1", ConfigYAML: w.config(election)})
 	w.put("team-pools", poolsYAML(ruleOne), modules[v1])
 	w.active("team-pools", v1)

@@ -61,7 +61,7 @@ func (w *world) check(err error) {
 func (w *world) apply(manifests string) {
 	w.t.Helper()
 	var last error
-	err := wait.PollUntilContextTimeout(w.ctx, 100*time.Millisecond, 20*time.Second, true, func(ctx context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(w.ctx, 100*time.Millisecond, patience, true, func(ctx context.Context) (bool, error) {
 		last = cluster.Apply(ctx, []byte(manifests))
 		return last == nil, nil
 	})
