@@ -168,6 +168,9 @@ func (x *Cycles) BeginGroup(state fwk.PodGroupCycleState, profile string, handle
 	}
 	s := x.lock()
 	defer x.mu.Unlock()
+	if x.world.Closed.Load() {
+		return nil, ErrClosed
+	}
 	g := s.turn(state, profile, pods[0], nodes)
 	s.noteNodes(g.set, nodes)
 	if d, err := state.Read(StateKey); err == nil {
