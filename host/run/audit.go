@@ -64,7 +64,7 @@ func (cp *CyclePolicy) sample(c *world.Scene, slot uint32, ni fwk.NodeInfo) {
 		s.score = &score
 	}
 	var strings *intern.Table
-	if s.node, strings = cp.views.copied(slot, ni); s.node == nil || s.verdict == nil && s.score == nil {
+	if s.node, strings = cp.views.copied(slot, ni); s.node == nil || strings != row.strings || s.verdict == nil && s.score == nil {
 		return
 	}
 	if batch := cp.audit.add(s, strings, c.World.Clock()); batch != nil && cp.Retain() {

@@ -48,3 +48,21 @@ func TestEpochs(t *testing.T) {
 		}
 	}
 }
+
+// A cycle that begins a new table has its row from the old one. An audit of that pod's record with
+// the new strings would take the policy for impure.
+func TestAuditOverEpoch(t *testing.T) {
+	const nodes = 20
+	x := newCluster(t, settings{nodes: nodes, wasm: purePools, fit: true, memo: 8, fields: "limits: {memory: 32Mi}"})
+	v := x.versions[0]
+	table, long := v.views.table(), strings.Repeat("x", 4000)
+	for !table.CrowdedFor("") {
+		table.ID(fmt.Sprint(table.Len(), long))
+	}
+	v.own.age, x.host.world.Sampling = minEpoch, 64 // each answer is a sample
+	x.mustSchedule(hosttest.ClusterPod("a", "a"), nodes, 1)
+	x.host.world.Closing.Wait()
+	if why := v.memo.whyOff(); why != "" || v.views.table() == table {
+		t.Errorf("want a new table, and the answers kept, got %q", why)
+	}
+}

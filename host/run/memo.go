@@ -60,6 +60,7 @@ type row struct {
 	said     int               // bytes of them
 	memo     *memo
 	key      string
+	strings  *intern.Table // of key
 	owner    string        // the namespace whose pod came first
 	place    *list.Element // nil: dropped
 	self     weak.Pointer[row]
@@ -123,7 +124,7 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
 		k.used.MoveToFront(r.place)
 		return r
 	}
-	r = &row{Table: *answers.New(k.versions, slots+slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(record), owner: c.Pod.Namespace}
+	r = &row{Table: *answers.New(k.versions, slots+slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(record), strings: shown.strings, owner: c.Pod.Namespace}
 	size := rowBytes + len(record) + r.Bytes()
 	if !k.makeRoom(size, nil) {
 		return nil
