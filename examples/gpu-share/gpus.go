@@ -135,8 +135,12 @@ type reserved struct {
 // look works out what is free on a node. Reserve knows the GPUs of pods that are being bound.
 // Filter and Score don't, and take them for the tightest ones that fit.
 func (p *gpuShare) look(node berth.Node, known *reserved) {
-	p.free = p.free[:0]
-	for range min(node.Resource(p.resource).Allocatable()/p.perGPU, maxGPUs) {
+	all := node.Resource(p.resource)
+	p.free, p.unsure = p.free[:0], 0
+	if all.Requested() > all.Allocatable() { // by pods that name their node, of which there may be any number
+		return
+	}
+	for range min(all.Allocatable()/p.perGPU, maxGPUs) {
 		p.free = append(p.free, p.perGPU)
 	}
 	binding := false
@@ -170,6 +174,10 @@ func (p *gpuShare) lookAtBinding(node berth.Node, known *reserved) {
 				s, known.last = known.last, 0
 			}
 			pods[strings.Clone(pod.UID())] = s
+			if _, noted := pod.Annotation(index); s == 0 && !noted && pod.Started() == 0 {
+				p.unsure += p.each(share)
+				continue
+			}
 		}
 		if s == 0 {
 			s = p.tightest(share)

@@ -36,6 +36,7 @@ type gpuShare struct {
 
 	pods     int64 // of the workload, in all
 	free     gpus  // of the node that is looked at
+	unsure   int64 // what any of its GPUs may lack: see Reserve
 	reserved map[string]*reserved
 }
 
@@ -55,8 +56,9 @@ const (
 
 // Reasons.
 var (
-	full   = berth.Unschedulable("no GPU of the node has room for the pod")
-	uneven = berth.UnschedulableAndUnresolvable("a pod can have a part of one GPU or whole GPUs")
+	full    = berth.Unschedulable("no GPU of the node has room for the pod")
+	unknown = berth.Error("the GPUs of a new pod on the node aren't known yet") // so that the pod is tried again soon
+	uneven  = berth.UnschedulableAndUnresolvable("a pod can have a part of one GPU or whole GPUs")
 )
 
 // Config is the policy's config.
@@ -153,7 +155,8 @@ func (p *gpuShare) NormalizeScore(_ *berth.Cycle, _ berth.Pod, scores []int64) *
 	return nil
 }
 
-// Reserve chooses the pod's GPUs.
+// Reserve chooses the pod's GPUs. Another instance or version of the policy may have given GPUs to a
+// pod that is still being bound. The choice must be right whichever these are.
 func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	want := pod.Resource(p.resource).Request()
 	if want == 0 {
@@ -165,8 +168,11 @@ func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *bert
 		p.reserved[strings.Clone(node.Name())] = r
 	}
 	p.look(node, r)
+	p.free.take(^set(0), p.unsure)
 	chosen, _ := p.choose(want, node.Resource(berth.CPU).Free()-pod.Resource(berth.CPU).Request())
-	if chosen == 0 {
+	if chosen == 0 && p.unsure > 0 {
+		return unknown
+	} else if chosen == 0 {
 		return full
 	}
 	r.last, r.namespace = chosen, pod.Namespace()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -65,6 +66,7 @@ func TestFilter(t *testing.T) {
 		{"too few numbers", 1, node("n", 2, on("0,0", 2000)), noRoom},
 		{"no number", 600, node("n", 1, on("", 500)), noRoom},
 		{"no number and no room", 400, node("n", 2, on("0", 700), on("1", 500), on("", 600)), noRoom},
+		{"more is taken than there is", 1, node("n", 2, on("0", 900), on("0", 800), on("0", 700)), noRoom},
 		{"a pod has one and a half", 1000, node("n", 2, on("0", 1500)), noRoom},
 	}
 	for _, test := range tests {
@@ -216,7 +218,7 @@ func TestDroppedAnnotation(t *testing.T) {
 	h := berthtest.New(t, &policy, &gpuShare{}, nil)
 	a := pod("a", 0, 2000)
 	given(t, h, a, node("n", 4, on("0", 1)))
-	dropped := berthtest.Pod("other", "dropped").Request(resource, 1)
+	dropped := berthtest.Pod("other", "dropped").Request(resource, 1).Started(time.Unix(1, 0))
 	if got := given(t, h, pod("b", 0, 1000), node("n", 4, dropped, a)); got != "3" {
 		t.Errorf("want GPU 3, got %q", got)
 	}
@@ -225,10 +227,20 @@ func TestDroppedAnnotation(t *testing.T) {
 // Nor is a pod of the same namespace that has had no annotation before.
 func TestOldPodWithoutAnnotation(t *testing.T) {
 	h := berthtest.New(t, &policy, &gpuShare{}, nil)
-	old, a := pod("old", 0, 1), pod("a", 0, 2000)
+	old, a := pod("old", 0, 1).Started(time.Unix(1, 0)), pod("a", 0, 2000)
 	given(t, h, pod("first", 0, 1), node("n", 4))
 	given(t, h, a, node("n", 4, pod("first", 0, 1), old))
 	if got := given(t, h, pod("b", 0, 1000), node("n", 4, pod("first", 0, 1), old, a)); got != "3" {
 		t.Errorf("want GPU 3, got %q", got)
+	}
+}
+
+// A pod that another instance has reserved for may be on any GPU.
+func TestReservedElsewhere(t *testing.T) {
+	for gpu, want := range map[int64]string{500: "1", 700: "error: the GPUs of a new pod on the node aren't known yet"} {
+		h := berthtest.New(t, &policy, &gpuShare{}, nil)
+		if got := given(t, h, pod("p", 0, gpu), node("n", 2, on("0", 400), on("1", 200), pod("binding", 0, 300))); got != want {
+			t.Errorf("%d: want %q, got %q", gpu, want, got)
+		}
 	}
 }
