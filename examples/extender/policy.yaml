@@ -10,3 +10,5 @@ spec:
   failurePolicy: Fail # as an extender that is not ignorable
   match:
     schedulerNames: [berth]
+  limits:
+    fuel: {base: 100000000} # one call goes over all nodes
