@@ -14,15 +14,14 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
-	dynamicfake "k8s.io/client-go/dynamic/fake"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/policy"
+	"github.com/berth-scheduler/berth/host/simulator"
 )
 
 // otherObject is what a dump holds beside nodes and pods.
@@ -94,7 +93,7 @@ func (c *cluster) client(resources []schema.GroupVersionResource) (_ dynamic.Int
 		}
 	}
 	renew(objects[data.NodeMetricsResource], time.Now())
-	client := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), kinds)
+	client := simulator.FixedClient(kinds)
 	for gvr, list := range objects {
 		for _, u := range list {
 			if err := client.Tracker().Create(gvr, u, u.GetNamespace()); err != nil {

@@ -10,11 +10,13 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/dynamic"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
 	clientscheme "k8s.io/client-go/kubernetes/scheme"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/berth-scheduler/berth/host/data"
 )
@@ -60,13 +62,21 @@ func dynamicClient(objects []*unstructured.Unstructured) (dynamic.Interface, err
 	for _, o := range objects {
 		lists[resource(o)] = o.GetKind() + "List"
 	}
-	client := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), lists)
+	client := FixedClient(lists)
 	for _, o := range objects {
 		if err := client.Tracker().Create(resource(o), o, o.GetNamespace()); err != nil {
 			return nil, &badObject{o, err}
 		}
 	}
 	return &anyResource{Interface: client, known: lists}, nil
+}
+
+// FixedClient is a client for objects that don't change, given the kinds of their lists. Its watches
+// are silent: the fake client's own repeat all objects, and panic at more than 100.
+func FixedClient(lists map[schema.GroupVersionResource]string) *dynamicfake.FakeDynamicClient {
+	client := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), lists)
+	client.PrependWatchReactor("*", func(clienttesting.Action) (bool, watch.Interface, error) { return true, watch.NewFake(), nil })
+	return client
 }
 
 // anyResource has an empty list of each resource that isn't known. The fake client panics there.
