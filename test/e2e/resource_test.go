@@ -76,6 +76,12 @@ func TestCustomResource(t *testing.T) {
 		t.Errorf("want the scheduler's account refused, got %v", err)
 	}
 	after, err := resources.UpdateStatus(g.ctx, taken, metav1.UpdateOptions{})
+	for apierrors.IsConflict(err) { // the scheduler writes the status, too
+		after, err = resources.Get(g.ctx, "team-pools", metav1.GetOptions{})
+		g.check(err)
+		taken.SetResourceVersion(after.GetResourceVersion())
+		after, err = resources.UpdateStatus(g.ctx, taken, metav1.UpdateOptions{})
+	}
 	g.check(err)
 	if suspended, _, _ := unstructured.NestedBool(after.Object, "spec", "suspend"); suspended || after.GetGeneration() != taken.GetGeneration() {
 		t.Error("want a write of the status to leave the policy as it is")
