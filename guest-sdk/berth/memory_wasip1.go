@@ -92,7 +92,8 @@ func hostFree(p uint32) {
 }
 
 // littleGarbage is how many bytes aren't worth a collection, which takes as long as hundreds of calls.
-const littleGarbage = 64 << 10
+// Nor is an eighth of the heap.
+const littleGarbage = 1 << 20
 
 var (
 	heap      runtime.MemStats
@@ -100,7 +101,8 @@ var (
 )
 
 func collectGarbage() {
-	if runtime.ReadMemStats(&heap); heap.TotalAlloc-collected < littleGarbage && spareBlocks == nil {
+	runtime.ReadMemStats(&heap)
+	if heap.TotalAlloc-collected < max(littleGarbage, heap.HeapAlloc/8) && spareBlocks == nil {
 		return
 	}
 	spareBlocks, collected = nil, heap.TotalAlloc

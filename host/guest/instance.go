@@ -76,9 +76,10 @@ type Instance struct {
 	alloc, gc     engine.Func
 	clone, endCyc engine.Func
 
-	heap   heap
-	dead   bool
-	failed *Fault // why it is dead
+	heap    heap
+	started uint64 // bytes of memory before the first call
+	dead    bool
+	failed  *Fault // why it is dead
 
 	frame, refs, result, arg, pod, scratch region
 
@@ -173,6 +174,7 @@ func New(ctx context.Context, m engine.Module, opts Options) (_ *Instance, err e
 	if err := abi.CheckVersion(uint32(stack[0])); err != nil {
 		return nil, err
 	}
+	in.started = in.MemoryBytes()
 	return in, in.prepare()
 }
 
@@ -479,6 +481,13 @@ func (in *Instance) EndCycle(cycle uint64) error {
 	in.wasi.SetClock(in.now)
 	return in.run(in.endCyc, stack[:], in.opts.Budgets.Call, abi.Unreserve)
 }
+
+// gcGrowth is how much memory a guest may take after its start before it counts as littering.
+const gcGrowth = 8 << 20
+
+// Litters says whether the guest should be offered a collection as often as possible. Memory
+// never shrinks, so once it has grown, its size says nothing about the garbage in it.
+func (in *Instance) Litters() bool { return in.MemoryBytes() > in.started+in.heap.total+gcGrowth }
 
 // GC lets the guest collect its garbage.
 func (in *Instance) GC() error {

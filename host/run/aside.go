@@ -124,7 +124,7 @@ func (a *aside) Warm() error {
 // ready says whether the instance can be asked at once, which is under the queue's
 // lock: nothing has to be started or tidied first, and there is time left.
 func (s *asideSession) ready(now time.Time, policies int) bool {
-	if s.Inst == nil || s.Inst.Dead() || s.strings.Crowded() || s.calls >= 2*gcEvery || now.Before(s.Slow) {
+	if s.Inst == nil || s.Inst.Dead() || s.strings.Crowded() || s.calls >= 2*gcEvery || s.calls > 0 && s.Inst.Litters() || now.Before(s.Slow) {
 		return false
 	}
 	n := float64(max(policies, 1))
@@ -153,7 +153,7 @@ func (s *asideSession) tidy(namespace string) error {
 	if err := s.live(namespace); err != nil {
 		return err
 	}
-	if s.calls < gcEvery {
+	if s.calls < gcEvery && !s.Inst.Litters() {
 		return nil
 	}
 	s.calls = 0

@@ -271,3 +271,14 @@ func TestAvailable(t *testing.T) {
 		}
 	}
 }
+
+// Garbage is still collected in time when memory has grown, which never shrinks.
+func TestGarbage(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, fit: true, wasm: impurePools, fields: "config: {remembers: garbage}"})
+	inst := x.versions[0].own.inst
+	for i := range 100 {
+		if x.mustSchedule(hosttest.ClusterPod("a", "a"), 1, 1); inst.Dead() || inst.MemoryBytes() > 20<<20 {
+			t.Fatalf("cycle %d: want the first instance, within 20 MiB, got %d bytes", i, inst.MemoryBytes())
+		}
+	}
+}

@@ -55,7 +55,7 @@ func (p *pool) take(v *Version, c *world.Scene) *worker {
 		return w
 	}
 	w.restarts.served = c.Pod.Namespace
-	if w.cycles++; w.cycles%gcEvery == 0 && w.inst.GC() != nil || w.setPod(c) != nil {
+	if w.cycles++; (w.cycles%gcEvery == 0 || w.inst.Litters()) && w.inst.GC() != nil || w.setPod(c) != nil {
 		p.lose(w)
 		return nil
 	}

@@ -37,7 +37,6 @@ type session struct {
 	kept     *int      // cycles past Reserve whose states inst holds, unless it was lost
 	formers  []*former // instances for such cycles alone
 	group    uint64    // that the version last began a cycle of; 0 if that was of a pod by itself
-	memory   uint64    // of inst after the last gc
 	gone     []uint32  // slots of nodes that are gone, to be dropped
 	users    users     // of inst
 	culprit  string    // the namespace whose pod ended the last instance
@@ -115,16 +114,18 @@ func (s *session) newInstance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.inst = inst
-	s.Resting.Store(false)
+	if s.inst = inst; s == &s.own {
+		s.Resting.Store(false)
+	}
 	s.measure()
 	return nil
 }
 
 // measure notes how much memory the instance has.
 func (s *session) measure() {
-	s.memory = s.inst.MemoryBytes()
-	metrics.GuestMemory.WithLabelValues(s.Name).Set(float64(s.memory))
+	if s == &s.own {
+		metrics.GuestMemory.WithLabelValues(s.Name).Set(float64(s.inst.MemoryBytes()))
+	}
 }
 
 // An instance in place of one that faulted is started while a pod waits for it. That
@@ -164,7 +165,7 @@ func noRestart() error {
 // live makes sure that there is an instance to call for a namespace.
 func (s *session) live(namespace string) error {
 	if s.inst == nil || s.inst.Dead() {
-		if !s.Resting.Swap(false) { // else no fault is the cause
+		if s != &s.own || !s.Resting.Swap(false) { // else no fault is the cause
 			metrics.Instances.WithLabelValues(s.Name).Inc()
 			done, err := s.restarts.begin(namespace)
 			if err != nil {
@@ -188,14 +189,13 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	if s.restarts.Spent(namespace) {
 		return noRestart()
 	}
-	if group != 0 && s.group == group {
-		return s.live(namespace)
-	}
-	s.group = group
-	s.age++
-	s.endIsolation()
-	if err := s.renew(namespace); err != nil {
-		return err
+	if group == 0 || s.group != group {
+		s.group = group
+		s.age++
+		s.endIsolation()
+		if err := s.renew(namespace); err != nil {
+			return err
+		}
 	}
 	if err := s.live(namespace); err != nil {
 		return err
@@ -205,7 +205,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	}
 	s.gone = s.gone[:0]
 	s.cycles++
-	if s.cycles >= gcEvery || s.inst.MemoryBytes() > s.memory+gcGrowth {
+	if s.cycles >= gcEvery || s.inst.Litters() {
 		s.cycles = 0
 		if err := s.inst.GC(); err != nil { // no pod is to blame, and a new instance has no garbage
 			s.Log("", abi.LogError, "gc: "+err.Error())

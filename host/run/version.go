@@ -20,12 +20,8 @@ import (
 	"github.com/berth-scheduler/berth/host/world"
 )
 
-// gcEvery is after how many cycles a guest is asked to collect its garbage;
-// gcGrowth is the growth of its memory that asks earlier.
-const (
-	gcEvery  = 256
-	gcGrowth = 8 << 20
-)
+// gcEvery is after how many cycles a guest that doesn't litter may collect its garbage.
+const gcEvery = 256
 
 // NotAskedYet is the reason for which a pod stays out of the queue until a policy has been
 // asked about it, which takes a moment.

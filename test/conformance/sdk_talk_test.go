@@ -121,6 +121,9 @@ func (s *talk) between() {
 	s.Helper()
 	s.setPod("a pod with a name that is longer than the other's, so that its view moves, and longer, and longer still")
 	s.call(guest.Call{Point: abi.Filter, Cycle: 99, Nodes: []guest.NodeRef{s.node(9, "other")}}, nil)
+	if _, err := s.inst.SetNode(uint32(100+s.inst.Calls()), 1, make([]byte, 2<<20)); err != nil { // else there is too little to collect
+		s.Fatal(err)
+	}
 	if err := s.inst.GC(); err != nil {
 		s.Fatal(err)
 	}
