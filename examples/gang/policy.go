@@ -69,6 +69,7 @@ const (
 	gaveUp = "gave up" // the gang that gave its nodes back a moment ago
 	paused = "paused/" // and the gang: it lets others go first
 	since  = "since/"  // and the gang: when its first pod came
+	stuck  = "stuck/"  // and the gang: when it first kept its nodes because another gave up
 )
 
 // identity names a pod's gang: namespace and name; empty where it is in none.
@@ -257,17 +258,29 @@ func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomin
 	if best := p.choose(c, a); best.Node != "" {
 		return &best, nil
 	}
-	// One gang gives up at a time: what it held may be all that another lacks.
-	other, s := c.Stored(gaveUp)
-	if s != nil {
-		return nil, s
-	}
 	if held, s := c.Held(a.name); s != nil {
 		return nil, s
-	} else if held > 0 && (!other.Exists() || other.Text() == a.name) {
+	} else if held > 0 && !p.keepsNodes(c.Cycle, a.name) {
 		p.disband(c.Cycle, a.name)
 	}
 	return nil, noHelp
+}
+
+// moment is how long it takes until the nodes that a gang gave back are free.
+const moment = berth.Second
+
+// keepsNodes says whether a gang that is stuck goes on waiting. One gang gives up at a time: what it
+// held may be all that another lacks. That counts for one moment only, because a tenant's gangs
+// can give up without end.
+func (p *gang) keepsNodes(c *berth.Cycle, name string) bool {
+	if other, s := c.Stored(gaveUp); s != nil || !other.Exists() || other.Text() == name {
+		return false
+	}
+	if first, s := c.Stored(stuck + name); s != nil || first.Exists() {
+		return s == nil && berth.Duration(c.Now()-berth.Time(first.Int())) < moment
+	}
+	c.Store(stuck+name, c.Now(), berth.Duration(p.timeout)*berth.Second)
+	return true
 }
 
 // choose finds the node where the victims and their gangs hurt least.
@@ -333,7 +346,8 @@ func (p *gang) Unreserve(c *berth.Cycle, pod berth.Pod, _ berth.Node) {
 func (p *gang) disband(c *berth.Cycle, name string) {
 	c.RejectAll(name, apart)
 	c.Store(paused+name, true, berth.Duration(p.pause)*berth.Second)
-	c.Store(gaveUp, name, berth.Second)
+	c.Store(gaveUp, name, moment)
+	c.Forget(stuck + name)
 }
 
 // Permit holds the pod until enough of its gang have a node.

@@ -212,3 +212,28 @@ func TestLargeGang(t *testing.T) {
 		t.Errorf("want all allowed, got %d left", len(left))
 	}
 }
+
+// A gang keeps its nodes when another has just given up, but not again and again.
+func TestOthersGiveUp(t *testing.T) {
+	h := newHost(t)
+	placed, pod := worker("g", "a", "2"), worker("g", "b", "2")
+	full := node("n1", 1, placed)
+	h.SetNodes(full)
+	for _, start := range []time.Duration{0, 10 * time.Second} { // each try of the gang begins anew
+		h.SetNow(now.Add(start))
+		c := h.Cycle(placed)
+		c.PreFilter(node("n1", 2))
+		c.Permit(node("n1", 2))
+		for i, want := range []int{1, 1, 0} {
+			at := start + time.Duration(i)*time.Second/2
+			h.SetNow(now.Add(at))
+			h.Cycle(berthtest.Pod("evil", "x").Label("example.com/gang", at.String())).Unreserve(node("n2", 1))
+			c = h.Cycle(pod)
+			c.PreFilter(full)
+			c.PostFilter(berthtest.Fits(pod), full)
+			if got := h.Waiting(); len(got) != want {
+				t.Fatalf("after %v: want %d waiting pods, got %v", at, want, got)
+			}
+		}
+	}
+}
