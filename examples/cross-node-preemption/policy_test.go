@@ -5,9 +5,11 @@ package main
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
 	"github.com/berth-scheduler/berth/guest-sdk/berthtest"
 )
 
@@ -77,5 +79,30 @@ func TestObstacles(t *testing.T) {
 				t.Errorf("want %v, got %v", test.want, got)
 			}
 		})
+	}
+}
+
+// untried evicts all pods that the policy would try for the node "empty".
+type untried struct{ crossNode }
+
+func (*untried) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
+	o, _ := berth.StateOf[*obstacles](c.Cycle)
+	empty, _ := c.Node("empty")
+	return &berth.Nomination{Node: "empty", Victims: o.around(empty, pod)}, nil
+}
+
+// Of each zone only as many pods are kept as may be evicted: the least important, in whatever order they come.
+func TestManyObstacles(t *testing.T) {
+	pods := []*berthtest.PodBuilder{
+		loud("high", 5), loud("new", 2).Started(time.Unix(2, 0)), loud("low", 1), loud("old", 2).Started(time.Unix(1, 0)), loud("starting", 2),
+	}
+	for range pods {
+		pods = append(pods[1:], pods[0])
+		nodes := []*berthtest.NodeBuilder{node("empty", "a"), node("n1", "a", pods...), node("n2", "b", loud("elsewhere", 0))}
+		c := berthtest.New(t, &policy, &untried{}, map[string]any{"maxVictims": 3}).Cycle(quiet(10))
+		c.PreFilter(nodes...)
+		if diff := cmp.Diff([]string{"uid-default-new", "uid-default-starting", "uid-default-low"}, c.PostFilter(nil, nodes...).Victims); diff != "" {
+			t.Errorf("want (-), got (+):\n%s", diff)
+		}
 	}
 }

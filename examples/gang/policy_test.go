@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
 	"github.com/berth-scheduler/berth/guest-sdk/berthtest"
 )
 
@@ -235,5 +236,33 @@ func TestOthersGiveUp(t *testing.T) {
 				t.Fatalf("after %v: want %d waiting pods, got %v", at, want, got)
 			}
 		}
+	}
+}
+
+// A gang that is too large to evict doesn't keep a pod from other nodes. Each victim is named once.
+func TestTooManyVictims(t *testing.T) {
+	nodes := []*berthtest.NodeBuilder{
+		node("n1", 2, worker("huge", "h", "1")),
+		node("n2", 2, worker("x", "x0", "3").Priority(1), worker("x", "x1", "3").Priority(1)),
+		node("n3", 2, worker("y", "y0", "1").Priority(2)),
+		node("rest", 1, worker("x", "x2", "3").Priority(1)),
+	}
+	for i := range berth.MaxVictims {
+		nodes[3].Pod(worker("huge", strconv.Itoa(i), "1"))
+	}
+	pod := worker("g", "a", "1").Priority(10).Request("cpu", 2000)
+	c := newHost(t).Cycle(pod)
+	c.PreFilter(nodes...)
+	got := c.PostFilter(berthtest.Fits(pod), nodes[:3]...)
+	if diff := cmp.Diff([]string{"uid-default-x0", "uid-default-x1", "uid-default-x2"}, got.Victims); diff != "" {
+		t.Errorf("want (-), got (+):\n%s", diff)
+	}
+}
+
+// The work for one node doesn't grow with the size of a victim's gang.
+func TestWholeEnds(t *testing.T) {
+	a := &attempt{jobs: map[string][]berth.Victim{"huge": make([]berth.Victim, 2*berth.MaxVictims)}}
+	if got := len(a.whole([]berth.Victim{{UID: "a"}}, map[string]string{"a": "huge"})); got != berth.MaxVictims+1 {
+		t.Errorf("want %d victims, got %d", berth.MaxVictims+1, got)
 	}
 }

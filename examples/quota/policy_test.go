@@ -178,3 +178,18 @@ func TestLargeQuota(t *testing.T) {
 		}
 	}
 }
+
+// Ten nodes are compared, and the same loan can be taken back on each.
+func TestManyChoices(t *testing.T) {
+	var nodes []*berthtest.NodeBuilder
+	for i := range 20 { // each is better than those before
+		name := strconv.Itoa(i)
+		nodes = append(nodes, node(name).Allocatable("cpu", 1000).Pod(pod("blue", name).Priority(int32(-i))))
+	}
+	owner := pod("red", "new")
+	c := newHost(t, map[string]map[string]any{"red": spec("1", ""), "blue": spec("19", "")}).Cycle(owner)
+	c.PreFilter(nodes...)
+	if got := c.PostFilter(berthtest.Fits(owner), nodes...); got.Node != "9" {
+		t.Errorf("want node 9, got %q (%v)", got.Node, got.Verdict)
+	}
+}
