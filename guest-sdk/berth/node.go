@@ -27,7 +27,7 @@ func (n Node) Created() Time { return n.meta().time(abi.NodeMetaCreated) }
 
 // Incomplete says that a section has more than a policy can be shown, as the ports or
 // pods of a node that a tenant has filled with very many. It then lacks what the pods of
-// that namespace add, or is empty.
+// that namespace add, or some images, or is empty.
 func (n Node) Incomplete(s Section) bool { return incomplete(n.rec, nodeSections, s) }
 
 // Unschedulable says whether the node is cordoned.

@@ -11,6 +11,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
@@ -113,5 +114,32 @@ func TestMadeUpAddresses(t *testing.T) {
 	}
 	if Incomplete(shared) != 1<<abi.NodePorts || !bytes.Equal(shared[abi.RecordTable:], alone[abi.RecordTable:]) {
 		t.Errorf("a shared node: want the ports of %x, marked incomplete, got %x", alone, shared)
+	}
+}
+
+// Too many names of images hide only the names that have no room.
+func TestMadeUpImages(t *testing.T) {
+	e := NewEncoder(intern.New(1<<20, 1<<10), []string{"node.images"})
+	record := func(names ...string) []byte {
+		ni := framework.NewNodeInfo()
+		ni.SetNode(&v1.Node{})
+		for _, name := range names {
+			ni.ImageStates[name] = &fwk.ImageStateSummary{Size: 1, NumNodes: 1}
+		}
+		b, err := e.Node(nil, ni)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	for i := range 1 << 10 {
+		record("victim", fmt.Sprint("evil:", i))
+	}
+	shared, alone := record("evil:new", "victim"), record("victim")
+	if Incomplete(alone) != 0 {
+		t.Error("the victim's own node: want all images, got it marked incomplete")
+	}
+	if Incomplete(shared) != 1<<abi.NodeImages || !bytes.Equal(shared[abi.RecordTable:], alone[abi.RecordTable:]) {
+		t.Errorf("a shared node: want the images of %x, marked incomplete, got %x", alone, shared)
 	}
 }

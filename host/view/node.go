@@ -219,7 +219,6 @@ type image struct {
 }
 
 func (e *Encoder) nodeImages(states map[string]*fwk.ImageStateSummary) {
-	e.owner = ofImages
 	list, known := e.images[:0], true
 	ids := e.strings.RLock()
 	for name, s := range states {
@@ -234,9 +233,15 @@ func (e *Encoder) nodeImages(states map[string]*fwk.ImageStateSummary) {
 	e.images = list
 	if !known { // interned in the order of their names, as in sorted
 		slices.SortFunc(list, func(a, b image) int { return cmp.Compare(a.name, b.name) })
-		for i := range list {
-			list[i].id = e.id(list[i].name)
+		shown := list[:0]
+		for _, m := range list {
+			if m.id, known = e.strings.IDOf(ofImages, m.name); known {
+				shown = append(shown, m)
+			} else { // any tenant can use up the share: that must not hide the other images
+				e.lacks(abi.NodeImages)
+			}
 		}
+		list = shown
 	}
 	slices.SortFunc(list, func(a, b image) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.name, b.name)) })
 	off := e.listSection(abi.NodeImages, len(list), abi.NodeImageSize)
