@@ -43,8 +43,10 @@ type Encoder struct {
 	owner string // namespace whose share of the strings is used; "" for the cluster's own
 	full  bool   // a string didn't fit
 
-	trying bool // see Trial
-	tried  map[listOf][]byte
+	trying     bool // see Trial
+	tried      map[listOf][]byte
+	moved      map[*v1.Pod][]byte // records of OtherPod, until EndTrials
+	movedBytes int
 
 	pairs   []pair
 	amounts []amount
@@ -102,8 +104,15 @@ func (e *Encoder) OtherPod(dst []byte, pod *v1.Pod) ([]byte, error) {
 	if pod == nil {
 		return dst, errors.New("view of a pod: want a pod, got none")
 	}
+	if record, ok := e.moved[pod]; ok {
+		return append(dst, record...), nil
+	}
 	e.owner = pod.Namespace
-	return e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.podSections(pod, true) })
+	b, err := e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.podSections(pod, true) })
+	if err == nil {
+		e.keepMoved(pod, b[len(dst):])
+	}
+	return b, err
 }
 
 // Incomplete says which sections of a record lack entries because they have no room: bit i

@@ -34,7 +34,22 @@ func (e *Encoder) Trial(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
 }
 
 // EndTrials lets go of the pods of all trials.
-func (e *Encoder) EndTrials() { e.tried = nil }
+func (e *Encoder) EndTrials() { e.tried, e.moved = nil, nil }
+
+// maxMovedBytes is the room for the records of pods that trials add or remove.
+const maxMovedBytes = 4 << 20
+
+// keepMoved keeps a pod's record during trials. A search among 250 pods removes each up to 240 times.
+func (e *Encoder) keepMoved(pod *v1.Pod, record []byte) {
+	if e.tried == nil {
+		return
+	}
+	if e.moved == nil || e.movedBytes > maxMovedBytes {
+		e.moved, e.movedBytes = map[*v1.Pod][]byte{}, 0
+	}
+	e.moved[pod] = slices.Clone(record)
+	e.movedBytes += len(record)
+}
 
 // podList has write fill a field of the entry at off with a list that holds no offsets.
 func (e *Encoder) podList(pod *v1.Pod, off, field, stride uint32, write func(at uint32)) {

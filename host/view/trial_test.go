@@ -58,6 +58,20 @@ func TestTrial(t *testing.T) {
 	}
 }
 
+// A pod that trials remove again and again is encoded once, and kept no longer than they last.
+func TestMovedPod(t *testing.T) {
+	pod, e := limited("p", 20, "2"), NewEncoder(intern.New(intern.MaxBytes, intern.MaxCount), []string{"pod.resources"})
+	want, _ := e.OtherPod(nil, pod)
+	got, err := e.Trial(nil, nodeOf())
+	if allocs := testing.AllocsPerRun(10, func() { clear(got); got, _ = e.OtherPod(got[:0], pod) }); err != nil || allocs > 0 || !bytes.Equal(got, want) {
+		t.Errorf("want the same record without allocations, got %v of them, %v\n%x\n%x", allocs, err, want, got)
+	}
+	e.EndTrials()
+	if _, err := e.OtherPod(nil, pod); err != nil || len(e.moved) > 0 {
+		t.Errorf("after the trials: want no pod kept, got %d, %v", len(e.moved), err)
+	}
+}
+
 func TestPlacedLimits(t *testing.T) {
 	pod := limited("p", 30, "2")
 	var limits v1.ResourceList
