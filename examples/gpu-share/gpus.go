@@ -132,7 +132,7 @@ type reserved struct {
 	pods      map[string]set // of those before, by UID
 }
 
-// look works out what is free on a node. Reserve knows the GPUs of pods that are being bound.
+// look works out what is free on a node. Reserve knows the GPUs that it gave to pods being bound.
 // Filter and Score don't, and take them for the tightest ones that fit.
 func (p *gpuShare) look(node berth.Node, known *reserved) {
 	all := node.Resource(p.resource)

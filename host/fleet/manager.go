@@ -246,7 +246,7 @@ func (m *Manager) SetLeading(leading bool) {
 // returns while pods are still being queued, tried and bound.
 const lastCalls = 10 * time.Second
 
-// Close ends everything and waits for it.
+// Close ends everything and waits for it, for versions up to lastCalls.
 func (m *Manager) Close() {
 	m.cancel()
 	m.queue.ShutDown()

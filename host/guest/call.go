@@ -412,7 +412,7 @@ func (in *Instance) Configure(config []byte) error {
 	saved := in.reasons.prefix
 	in.reasons.prefix = ""
 	err := in.Call(&Call{Point: abi.Configure, NoPod: true, Arg: config, budget: in.opts.Budgets.Life}, &out)
-	in.reasons = reasonCache{prefix: saved}
+	in.reasons, in.started = reasonCache{prefix: saved}, in.MemoryBytes()
 	if err != nil {
 		return err
 	}

@@ -77,7 +77,7 @@ type Instance struct {
 	clone, endCyc engine.Func
 
 	heap    heap
-	started uint64 // bytes of memory before the first call
+	started uint64 // bytes of memory when it was ready for calls
 	dead    bool
 	failed  *Fault // why it is dead
 
@@ -487,7 +487,9 @@ const gcGrowth = 8 << 20
 
 // Litters says whether the guest should be offered a collection as often as possible. Memory
 // never shrinks, so once it has grown, its size says nothing about the garbage in it.
-func (in *Instance) Litters() bool { return in.MemoryBytes() > in.started+in.heap.total+gcGrowth }
+func (in *Instance) Litters() bool {
+	return in.gc != nil && in.MemoryBytes() > in.started+in.heap.total+gcGrowth
+}
 
 // GC lets the guest collect its garbage.
 func (in *Instance) GC() error {

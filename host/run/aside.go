@@ -124,11 +124,19 @@ func (a *aside) Warm() error {
 // ready says whether the instance can be asked at once, which is under the queue's
 // lock: nothing has to be started or tidied first, and there is time left.
 func (s *asideSession) ready(now time.Time, policies int) bool {
-	if s.Inst == nil || s.Inst.Dead() || s.strings.Crowded() || s.calls >= 2*gcEvery || s.calls > 0 && s.Inst.Litters() || now.Before(s.Slow) {
+	if s.Inst == nil || s.Inst.Dead() || s.strings.Crowded() || s.calls >= 2*s.gcEvery() || now.Before(s.Slow) {
 		return false
 	}
 	n := float64(max(policies, 1))
 	return !s.budget.Spent(now, LockBurst.Seconds()/n, LockShare/n)
+}
+
+// gcEvery is after how many calls the guest may collect its garbage, for which a pod has to wait.
+func (s *asideSession) gcEvery() int {
+	if s.Inst.Litters() {
+		return gcEvery / 32
+	}
+	return gcEvery
 }
 
 // pay notes how long a call held up the queue, and whether it failed, which takes longer than
@@ -153,7 +161,7 @@ func (s *asideSession) tidy(namespace string) error {
 	if err := s.live(namespace); err != nil {
 		return err
 	}
-	if s.calls < gcEvery && !s.Inst.Litters() {
+	if s.calls < s.gcEvery() {
 		return nil
 	}
 	s.calls = 0

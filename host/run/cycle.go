@@ -196,15 +196,15 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 		Cycles: x, Set: set, group: group, Policies: policies, without: without,
 	}
 	s.noteNodes(set, nodes)
+	if group != nil {
+		joinPolicies(policies, state.GetPodGroupSchedulingCycle())
+	}
 	for _, cp := range policies {
 		if cp.Version != nil {
 			cp.open(&c.Scene)
 		}
 	}
 	cs := &CycleState{Cycle: c, states: make([]uint32, len(c.Policies)), owned: make([]bool, len(c.Policies))}
-	if group != nil {
-		joinPolicies(policies, state.GetPodGroupSchedulingCycle())
-	}
 	state.Write(StateKey, cs)
 	x.last.set(state, cs)
 	if x.Active.Load() != set { // a swap didn't see it: see lastState

@@ -35,7 +35,8 @@ type CyclePolicy struct {
 	reasons   []string // different ones that it gave
 	silenced  bool     // it gave more
 
-	inSession turn // see session.turn
+	beganIsolated bool
+	inSession     turn // see session.turn
 
 	failed atomic.Pointer[guest.Fault] // the policy has failed for the rest of the cycle, on every instance
 	alone  atomic.Bool                 // after a fault in a chunk each node is asked alone
@@ -61,9 +62,14 @@ func (*session) turn(cp *CyclePolicy) *turn { return &cp.inSession }
 
 // open makes the policy ready for a cycle that nobody else knows yet.
 func (cp *CyclePolicy) open(c *world.Scene) {
+	if cp.group != nil { // where the group's state is
+		cp.beganIsolated = cp.group.cp.beganIsolated
+	} else {
+		cp.beganIsolated = cp.isolation.has(world.NamespaceOf(c.About()), c.Now)
+	}
 	shown := &cp.views
-	if cp.isolation.has(world.NamespaceOf(c.About()), c.Now) {
-		cp.inSession.isolated, shown = true, &cp.isolatedViews
+	if cp.inSession.isolated = cp.beganIsolated; cp.beganIsolated {
+		shown = &cp.isolatedViews
 	}
 	if c.Pod != nil && (cp.Points[abi.Filter] || cp.Points[abi.Score]) {
 		cp.filters = cp.Points[abi.Filter]
@@ -97,6 +103,7 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	t := Part{Cp: cp, scene: c}.with(cp.lock(), abi.Unreserve)
 	defer t.end()
 	if t.turn.states && t.lives(t.turn.gen) {
+		t.restarts.served = world.NamespaceOf(c.About())
 		if err := t.inst.EndCycle(c.ID); err != nil {
 			t.charge(err)
 		}

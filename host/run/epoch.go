@@ -27,6 +27,7 @@ const (
 // tenant can't use up the new tables that others need.
 type epochs struct {
 	last   time.Time
+	by     string      // the namespace that had crowded the last table, if any
 	shares pace.Shares // an epoch counts as epochEvery
 }
 
@@ -50,12 +51,13 @@ func (s *session) renew(namespace string) error {
 	if !s.epochs.due(table, namespace, now) || needed && !s.part() {
 		return nil
 	}
+	again := s.epochs.by == namespace && now.Sub(s.epochs.last) < epochEvery // slowly, honest namespaces fill tables, too
+	s.epochs.last, s.epochs.by = now, ""
 	if table.CrowdedFor(namespace) {
-		s.epochs.shares.Took(namespace, epochEvery)
-		if now.Sub(s.epochs.last) < epochEvery { // slowly, honest namespaces fill tables, too
+		s.epochs.by = namespace
+		if s.epochs.shares.Took(namespace, epochEvery); again {
 			s.endedBy(namespace)
 		}
 	}
-	s.epochs.last = now
 	return s.newInstance(context.Background())
 }

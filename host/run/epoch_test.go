@@ -26,10 +26,12 @@ func TestEpochs(t *testing.T) {
 	}{
 		{"its pods are on nodes", 0, "evil", "victim", 4, 1},
 		{"a minute later", time.Minute, "evil", "victim", 4, 1},
-		{"its pods are scheduled", 0, "evil", "evil", 20, 1},
-		{"another namespace needs room", time.Minute, "victim", "victim", 2, 2},
-		{"the cluster needs room", 0, "", "victim", 2, 2},
-		{"it has the instance to itself", time.Minute, "alone", "alone", 20, 16},
+		{"its pods are scheduled", 0, "evil", "evil", 20, 16},
+		{"another namespace needs room", 0, "victim", "victim", 2, 2},
+		{"the cluster needs room", 0, "", "evil", 2, 2},
+		{"a third one needs room", 0, "third", "third", 1, 1},
+		{"others use the new table", 0, "third", "victim", 1, 0},
+		{"the third one again, which isolates it", 0, "third", "third", 4, 1},
 	} {
 		now = now.Add(c.later)
 		pod, before := hosttest.ClusterPod("a", "a"), v.own.gen

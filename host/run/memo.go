@@ -41,10 +41,9 @@ type rowStore struct {
 	off       string // why nothing is kept any more
 	strings   *intern.Table
 	rows      map[string]*row
-	used      list.List      // of *row, the last used first
-	bytes     int            // of rows
-	owners    map[string]int // the same by namespace
-	versions  *answers.Versions
+	used      list.List         // of *row, the last used first
+	bytes     int               // of rows
+	owners    map[string]int    // the same by namespace
 	verdicts  *answers.Verdicts // of cycles without a row
 }
 
@@ -80,9 +79,9 @@ type opened struct {
 }
 
 // init says how much the memo may keep.
-func (m *memo) init(policy string, limit int, versions *answers.Versions) {
+func (m *memo) init(policy string, limit int) {
 	m.kept = rowStore{
-		memo: m, limit: limit, versions: versions, rows: map[string]*row{}, owners: map[string]int{},
+		memo: m, limit: limit, rows: map[string]*row{}, owners: map[string]int{},
 		held: metrics.MemoBytes.WithLabelValues(policy), evictions: metrics.MemoEvictions.WithLabelValues(policy),
 	}
 }
@@ -124,7 +123,7 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
 		k.used.MoveToFront(r.place)
 		return r
 	}
-	r = &row{Table: *answers.New(k.versions, slots+slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(record), strings: shown.strings, owner: c.Pod.Namespace}
+	r = &row{Table: *answers.New(shown.versions, slots+slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(record), strings: shown.strings, owner: c.Pod.Namespace}
 	size := rowBytes + len(record) + r.Bytes()
 	if !k.makeRoom(size, nil) {
 		return nil

@@ -141,13 +141,7 @@ func (v *Version) holds() uint64 {
 	}
 	defer s.unlock()
 	sum, _, _ := v.Aside.look()
-	sum += v.Module.CodeBytes() + v.pool.memory() + v.memo.size()
-	for _, s := range s.both() {
-		if s.inst != nil {
-			sum += s.inst.MemoryBytes()
-		}
-	}
-	return sum
+	return sum + s.memory() + v.Module.CodeBytes() + v.pool.memory() + v.memo.size()
 }
 
 // rest gives back what the version holds, unless it is being asked. The code goes with

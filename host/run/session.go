@@ -121,12 +121,17 @@ func (s *session) newInstance(ctx context.Context) error {
 	return nil
 }
 
-// measure notes how much memory the instance has.
-func (s *session) measure() {
-	if s == &s.own {
-		metrics.GuestMemory.WithLabelValues(s.Name).Set(float64(s.inst.MemoryBytes()))
+// memory is what the instances of both sessions take, in bytes.
+func (s *session) memory() (sum uint64) {
+	for _, s := range s.both() {
+		if s.inst != nil {
+			sum += s.inst.MemoryBytes()
+		}
 	}
+	return sum
 }
+
+func (s *session) measure() { metrics.GuestMemory.WithLabelValues(s.Name).Set(float64(s.memory())) }
 
 // An instance in place of one that faulted is started while a pod waits for it. That
 // may take RestartBurst for the namespace whose pods make it fail, and in the long run this
@@ -182,9 +187,8 @@ func (s *session) live(namespace string) error {
 	return nil
 }
 
-// startCycle does what belongs between cycles. The cycles of a pod group are one
-// in this: their states live till its end, and so does the instance. One that cycles
-// past Reserve need goes on for these alone.
+// startCycle does what belongs between cycles. No epoch begins within a pod group, whose
+// states live till its end. An instance that cycles past Reserve need goes on for these alone.
 func (s *session) startCycle(group uint64, namespace string) error {
 	if s.restarts.Spent(namespace) {
 		return noRestart()

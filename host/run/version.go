@@ -129,7 +129,7 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
 	v.meters = newMeters(v.Name)
 	v.own, v.isolated = newSession(v, &v.views, x.Memo > 0, 0), newSession(v, &v.isolatedViews, false, 1<<63)
-	v.memo.init(v.Name, x.Memo, v.views.records.versions)
+	v.memo.init(v.Name, x.Memo)
 	v.Refs.Store(1)
 	return v
 }

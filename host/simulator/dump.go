@@ -102,7 +102,7 @@ func (c *anyResource) Resource(gvr schema.GroupVersionResource) dynamic.Namespac
 		if c.empty == nil {
 			c.empty = map[schema.GroupVersionResource]dynamic.Interface{}
 		}
-		c.empty[gvr] = dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{gvr: "List"})
+		c.empty[gvr] = FixedClient(map[schema.GroupVersionResource]string{gvr: "List"})
 	}
 	return c.empty[gvr].Resource(gvr)
 }
