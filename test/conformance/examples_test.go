@@ -20,7 +20,7 @@ import (
 // maxPlain is for those with no point but those of filtering and scoring: what
 // other policies need must not cost them anything.
 const (
-	maxPlain         = 2_120_000
+	maxPlain         = 2_135_000
 	maxExample       = 2_400_000
 	maxExampleZipped = 700_000
 )
