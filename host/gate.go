@@ -88,6 +88,10 @@ func (h *Host) openGate(why string) {
 		return
 	}
 	h.world.Logger.Info("Start gate open", "why", why, "pods", len(pods))
+	if h.keys.enabled.Load() && h.cycles.Active.Load().KeyGiver() != nil {
+		h.world.Closing.Go(func() { h.desk.ActivateInOrder(pods) })
+		return
+	}
 	h.desk.Activate(pods)
 }
 

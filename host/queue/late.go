@@ -259,9 +259,7 @@ func (x *questions) renew(pods []*v1.Pod) {
 func (x *questions) add(q Question) (busy bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.book.open == nil {
-		x.book.open, x.book.pods = map[asker][]*Question{}, map[types.UID]*Question{}
-	}
+	x.book.init()
 	_, busy = x.book.open[q.asker()]
 	if q.pod != nil || !busy {
 		x.book.put(q)
@@ -269,8 +267,21 @@ func (x *questions) add(q Question) (busy bool) {
 	return busy
 }
 
-// put adds a question to the open ones of its asker, in place of an earlier one about
-// the same pod.
+// keep notes a question that has its answer.
+func (x *questions) keep(q *Question) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.book.init()
+	x.book.link(q)
+}
+
+func (b *book) init() {
+	if b.open == nil {
+		b.open, b.pods = map[asker][]*Question{}, map[types.UID]*Question{}
+	}
+}
+
+// put adds a question to the open ones of its asker.
 func (b *book) put(asked Question) {
 	q := &asked
 	b.open[q.asker()] = append(b.open[q.asker()], q)
@@ -278,6 +289,11 @@ func (b *book) put(asked Question) {
 		return
 	}
 	q.V.Aside.CountLate()
+	b.link(q)
+}
+
+// link has a question found by its pod, in place of an earlier one.
+func (b *book) link(q *Question) {
 	first := b.pods[q.pod.UID]
 	for o := first; o != nil; o = o.other {
 		if o.V.Name == q.V.Name && o.point == q.point {

@@ -4,8 +4,10 @@ package conformance
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -63,6 +65,27 @@ func testGate(t *testing.T, e Engine) {
 		w.Eventually("the pod is ready", func() bool { return len(w.Scheduler.SchedulingQueue.PodsInActiveQ()) == 1 })
 		if got := w.Filter(p, 0).Nodes["n1"]; got != "Unschedulable: gate-list: told to reject" {
 			t.Errorf("want the policy in force when the gate opens, got %q", got)
+		}
+	})
+	t.Run("in the order of their keys", func(t *testing.T) {
+		const pods = 300
+		client := NewClient(configMap("gate-keys", "1", "{}", goGuest(t, queueing)))
+		show := hide(client)
+		w := e.NewWorld(t, Setting{Client: client, Sort: true, Args: "policyNamespace: " + policyNamespace})
+		queue := w.Scheduler.SchedulingQueue
+		for i := range pods {
+			queue.Add(w.ctx, pod(fmt.Sprint("p", i)).Priority(int32(pods-i)).Obj())
+		}
+		show()
+		defer time.AfterFunc(patience, queue.Close).Stop()
+		for i := range pods {
+			next, err := queue.Pop(w.logger)
+			if next == nil {
+				t.Fatalf("want %d pods, got %d: %v", pods, i, err)
+			}
+			if got := next.GetPriority(); int(got) != i+1 {
+				t.Fatalf("want the pod with key %d next, got %d", i+1, got)
+			}
 		}
 	})
 	t.Run("deadline", func(t *testing.T) {

@@ -68,9 +68,9 @@ func (q *queueing) fail(at string) (answered bool) {
 }
 
 // QueueKey implements berth.QueueKeyPlugin.
-func (q *queueing) QueueKey(*berth.Cycle, berth.Pod) int64 {
+func (q *queueing) QueueKey(_ *berth.Cycle, pod berth.Pod) int64 {
 	q.fail("key ")
-	return 0
+	return int64(pod.Priority())
 }
 
 // PreEnqueue implements berth.PreEnqueuePlugin.
