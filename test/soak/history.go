@@ -24,14 +24,16 @@ const stampsKey = "soak.example.com/stamps"
 // history is what the API server told of the soak's pods. It is safe for
 // concurrent use.
 type history struct {
-	mu   sync.Mutex
-	pods map[types.UID]*record
+	mu      sync.Mutex
+	pods    map[types.UID]*record
+	members map[string]int // by gang: how many pods there ever were
 }
 
 // record is what is known of one pod.
 type record struct {
 	name    string
 	kind    string // what kind of pod it is
+	gang    string
 	node    string // the first that it was seen on
 	moved   string // the second one, which there mustn't be
 	stamps  string // with which it was first seen on a node
@@ -69,12 +71,13 @@ func (h *history) watch(ctx context.Context, client kubernetes.Interface, namesp
 
 func (h *history) of(p *corev1.Pod) *record {
 	if h.pods == nil {
-		h.pods = map[types.UID]*record{}
+		h.pods, h.members = map[types.UID]*record{}, map[string]int{}
 	}
 	r := h.pods[p.UID]
 	if r == nil {
-		r = &record{name: p.Name, kind: p.Labels[kindLabel], seen: time.Now()}
+		r = &record{name: p.Name, kind: p.Labels[kindLabel], gang: p.Labels[gangLabel], seen: time.Now()}
 		h.pods[p.UID] = r
+		h.members[r.gang]++
 	}
 	return r
 }
@@ -112,12 +115,18 @@ func (h *history) deleting(uid types.UID) {
 	}
 }
 
+// lacksNode says whether a pod has none although it should. A gang rightly waits if the API server
+// or the soak stopped while its pods were being created.
+func (h *history) lacksNode(r *record) bool {
+	return r.node == "" && (r.kind != kindGang || h.members[r.gang] >= gangSize)
+}
+
 // waiting is how many pods neither have a node nor were deleted.
 func (h *history) waiting() (n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, r := range h.pods {
-		if r.node == "" && !r.gone && !r.ours {
+		if h.lacksNode(r) && !r.gone && !r.ours {
 			n++
 		}
 	}
@@ -134,7 +143,7 @@ func (h *history) count(result *Result, sent map[int64]bool) {
 			r.created = true // the answer to its creation was lost, but it is there
 		}
 		result.Pods++
-		if !r.ours && (r.gone || r.node == "") {
+		if !r.ours && (r.gone || h.lacksNode(r)) {
 			result.PodsLost++
 			result.problem("pod %s is lost: node %q, gone %t; last: %s", r.name, r.node, r.gone, r.why)
 		}

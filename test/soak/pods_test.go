@@ -37,3 +37,17 @@ func TestDeleteGang(t *testing.T) {
 		t.Errorf("want 2 pods to wait, got %d", waiting)
 	}
 }
+
+// The pods of a gang are lost only if all of them were created.
+func TestPartOfGang(t *testing.T) {
+	s := &soak{}
+	for i, want := range []int{0, 0, gangSize} {
+		p := s.pod(kindGang)
+		p.UID, p.Labels[gangLabel] = types.UID(p.Name), "one"
+		s.history.made(p)
+		var r Result
+		if s.history.count(&r, nil); r.PodsLost != want || s.history.waiting() != want {
+			t.Errorf("%d pods: want %d waiting and lost, got %d and %d", i+1, want, s.history.waiting(), r.PodsLost)
+		}
+	}
+}
