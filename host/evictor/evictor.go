@@ -33,8 +33,6 @@ import (
 )
 
 const (
-	// calls is how many victims are evicted at once.
-	calls = 16
 	// margin is how much longer than their grace period victims may take before
 	// the preemptor is tried again all the same.
 	margin = 30 * time.Second
@@ -88,7 +86,6 @@ type Evictor struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	activate func(pods []*v1.Pod)
-	slots    chan struct{}
 	budgets  budgets
 	retry    time.Duration // firstRetry, but in tests
 	hold     time.Duration // LongestHold, but in tests
@@ -96,6 +93,7 @@ type Evictor struct {
 	mu       sync.Mutex // guards what follows
 	records  map[types.UID]*record
 	failures map[types.UID]int // in a row, by preemptor
+	lanes    map[string]*lane  // by the preemptors' namespace
 }
 
 // record is a preemption from its start until its pods are bound or gone, or
@@ -113,8 +111,8 @@ type record struct {
 func New(activate func(pods []*v1.Pod)) *Evictor {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Evictor{
-		ctx: ctx, cancel: cancel, activate: activate, slots: make(chan struct{}, calls), retry: firstRetry, hold: LongestHold,
-		records: map[types.UID]*record{}, failures: map[types.UID]int{},
+		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, hold: LongestHold,
+		records: map[types.UID]*record{}, failures: map[types.UID]int{}, lanes: map[string]*lane{},
 	}
 }
 
@@ -153,6 +151,8 @@ func (e *Evictor) run(r *record) {
 	if err := clearNominations(e.ctx, r.Preemption); err != nil {
 		r.Logger.Error(err, "Clear nominations", "policy", r.Policy)
 	}
+	slots, leave := e.enter(r.Pods[0].Namespace)
+	defer leave()
 	var (
 		wg      sync.WaitGroup
 		longest time.Duration
@@ -161,8 +161,8 @@ func (e *Evictor) run(r *record) {
 		longest = max(longest, grace(v.Pod))
 		wg.Go(func() {
 			select {
-			case e.slots <- struct{}{}:
-				defer func() { <-e.slots }()
+			case slots <- struct{}{}:
+				defer func() { <-slots }()
 			case <-e.ctx.Done():
 				return
 			}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package evictor
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+)
+
+// stalling is a handle with which no eviction ends before the test does.
+type stalling struct {
+	*stage
+	begun atomic.Int32
+}
+
+func (s *stalling) GetWaitingPod(types.UID) fwk.WaitingPod {
+	s.begun.Add(1)
+	<-s.Context().Done()
+	return nil
+}
+
+// Evictions for one namespace are bounded, and those for another don't wait behind them.
+func TestEvictionsOfOthers(t *testing.T) {
+	a := testPod("a", "n1", 1)
+	s := newStage(t, a)
+	slow := &stalling{stage: s}
+	for i := range 2 * calls {
+		pod := testPod(fmt.Sprint("p", i), "", 10)
+		pod.Namespace = "tenant"
+		s.evictor.Start(&Preemption{Handle: slow, Pods: []*v1.Pod{pod}, Victims: []Victim{{Pod: testPod("own", "n2", 1), Node: "n2"}}})
+	}
+	s.until("the tenant's evictions", func() bool { return slow.begun.Load() >= calls })
+	s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	s.until("the other preemptor", func() bool { return slices.Contains(s.activated, "high") })
+	if n := slow.begun.Load(); n != calls {
+		t.Errorf("want %d evictions at once for the tenant, got %d", calls, n)
+	}
+}
