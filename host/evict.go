@@ -141,9 +141,13 @@ func (q *postFilter) remaining(m fwk.NodeToStatusReader) int {
 func (b *Berth) remainingOf(pods []*v1.Pod, nodes fwk.NodeInfoLister) int {
 	n := 0
 	for _, pod := range pods {
-		n = max(n, b.host.evictor.Remaining(pod.UID, func(node string, uid types.UID) bool {
-			ni, err := nodes.Get(node)
-			return err == nil && world.PodOn(ni, uid) != nil
+		n = max(n, b.host.evictor.Remaining(pod, func(node string, uid types.UID) *v1.Pod {
+			if ni, err := nodes.Get(node); err == nil {
+				if p := world.PodOn(ni, uid); p != nil {
+					return p.GetPod()
+				}
+			}
+			return nil
 		}))
 	}
 	return n

@@ -100,11 +100,12 @@ type Evictor struct {
 // have been told that no victim is left.
 type record struct {
 	*Preemption
-	left    map[types.UID]string // victims that aren't gone yet, and their nodes
-	seen    map[types.UID]string // the same, but for those that the snapshot may still hold
-	working bool                 // evictions are under way
-	open    bool                 // its pods may be tried
-	failed  string               // why an eviction failed
+	left    map[types.UID]string  // victims that aren't gone yet, and their nodes
+	seen    map[types.UID]string  // the same, but for those that the snapshot may still hold
+	spared  map[types.UID]*v1.Pod // victims that weren't deleted, as the snapshot had them
+	working bool                  // evictions are under way
+	open    bool                  // its pods may be tried
+	failed  string                // why an eviction failed
 }
 
 // New returns an Evictor. activate moves pods to the active queue.
@@ -127,7 +128,7 @@ func (e *Evictor) Close() {
 
 // Start begins a preemption and returns at once. From now on its pods are held.
 func (e *Evictor) Start(p *Preemption) {
-	r := &record{Preemption: p, left: map[types.UID]string{}, seen: map[types.UID]string{}, working: true}
+	r := &record{Preemption: p, left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]*v1.Pod{}, working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
 		if v.Violates != "" {
@@ -206,6 +207,7 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 		delete(r.left, v.Pod.UID)
 		delete(r.seen, v.Pod.UID) // it is there to stay
 	case gone, cancelled:
+		r.spared[v.Pod.UID] = v.Pod
 		delete(r.left, v.Pod.UID)
 	}
 }
@@ -296,21 +298,22 @@ func (e *Evictor) Knows(uid types.UID) bool {
 }
 
 // Remaining is the number of a preemptor's victims that a snapshot still holds:
-// as long as there are any, it must not choose others.
-func (e *Evictor) Remaining(uid types.UID, holds func(node string, victim types.UID) bool) int {
+// as long as there are any, it must not choose others. find returns the snapshot's pod, or nil.
+func (e *Evictor) Remaining(pod *v1.Pod, find func(node string, victim types.UID) *v1.Pod) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r := e.records[uid]
+	r := e.records[pod.UID]
 	if r == nil {
 		return 0
 	}
 	for victim, node := range r.seen {
-		if !holds(node, victim) {
+		// A victim that was called back and placed again is another copy, and there to stay.
+		if now, then := find(node, victim), r.spared[victim]; now == nil || then != nil && now != then {
 			delete(r.seen, victim)
 		}
 	}
 	if len(r.seen) == 0 && r.open && r.failed == "" {
-		delete(e.records, uid)
+		delete(e.records, pod.UID)
 	}
 	return len(r.seen)
 }

@@ -89,13 +89,13 @@ func TestRemaining(t *testing.T) {
 	s := newStage(t, a)
 	s.preempt("n1", Victim{Pod: a, Node: "n1"})
 	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
-	there := true
-	holds := func(node string, uid types.UID) bool { return there && node == "n1" && uid == "a" }
-	if n := s.evictor.Remaining("high", holds); n != 1 {
+	there := map[string]*v1.Pod{"n1/a": a.DeepCopy()}
+	holds := func(node string, uid types.UID) *v1.Pod { return there[node+"/"+string(uid)] }
+	if n := s.evictor.Remaining(testPod("high", "", 10), holds); n != 1 {
 		t.Errorf("want the victim that the snapshot holds, got %d", n)
 	}
-	there = false
-	if n := s.evictor.Remaining("high", holds); n != 0 {
+	clear(there)
+	if n := s.evictor.Remaining(testPod("high", "", 10), holds); n != 0 {
 		t.Errorf("want none, got %d", n)
 	}
 	if len(s.evictor.records) != 0 {
@@ -236,7 +236,7 @@ func TestFailure(t *testing.T) {
 		if held(s) {
 			t.Errorf("%s: want it free", verb)
 		}
-		if n := s.evictor.Remaining("high", func(string, types.UID) bool { return true }); n != 0 {
+		if n := s.evictor.Remaining(testPod("high", "", 10), func(string, types.UID) *v1.Pod { return a }); n != 0 {
 			t.Errorf("%s: want the pod that stays no obstacle, got %d", verb, n)
 		}
 		if got := <-s.recorder.Events; !strings.Contains(got, "PreemptionFailed policy room: evict pod default/a: the API server is ill") {
