@@ -306,6 +306,9 @@ func (e *Evictor) Remaining(pod *v1.Pod, find func(node string, victim types.UID
 	if r == nil {
 		return 0
 	}
+	if overdue := r.open && len(r.left) > 0; overdue && len(r.Nodes) > 0 && pod.Status.NominatedNodeName == "" {
+		return 0 // the room isn't kept for it any more, and a victim's owner may take years
+	}
 	for victim, node := range r.seen {
 		// A victim that was called back and placed again is another copy, and there to stay.
 		if now, then := find(node, victim), r.spared[victim]; now == nil || then != nil && now != then {

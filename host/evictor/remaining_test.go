@@ -4,6 +4,7 @@ package evictor
 
 import (
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -26,5 +27,35 @@ func TestVictimReturns(t *testing.T) {
 	}
 	if n := s.remaining(p, a.DeepCopy()); n != 0 {
 		t.Errorf("want no wait for a victim that was placed again, got %d", n)
+	}
+}
+
+// A victim that doesn't end binds its preemptor only as long as that has its nomination.
+func TestNominationLost(t *testing.T) {
+	a := testPod("a", "n1", 1)
+	for _, c := range []struct {
+		name, wanted, nominated string
+		hold                    time.Duration
+		want                    int
+	}{
+		{"kept", "n1", "n1", 0, 1},
+		{"lost", "n1", "", 0, 0},
+		{"not written yet", "n1", "", LongestHold, 1},
+		{"never had one", "", "", 0, 1},
+	} {
+		s := newStage(t, a)
+		s.keep()
+		s.evictor.hold = c.hold
+		pod := testPod("high", "", 10)
+		pod.Status.NominatedNodeName = c.nominated
+		p := &Preemption{Handle: s, Pods: []*v1.Pod{pod}, Victims: []Victim{{Pod: a, Node: "n1"}}}
+		if c.wanted != "" {
+			p.Nodes = []string{c.wanted}
+		}
+		s.evictor.Start(p)
+		s.until("the preemptor", func() bool { return c.hold > 0 || len(s.activated) == 1 })
+		if n := s.remaining(p, a); n != c.want {
+			t.Errorf("%s: want %d victims to wait for, got %d", c.name, c.want, n)
+		}
 	}
 }
