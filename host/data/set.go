@@ -86,9 +86,13 @@ func (s *set) put(obj any, gone bool) {
 	if gone || !s.selector.Matches(labels.Set(o.meta.GetLabels())) && !isIncomplete(r) { // which has no labels
 		o = nil
 	}
+	// Without the lock: it takes long to compare large objects, and only the informer's goroutine puts.
+	old := s.get(key.Namespace, key.Name)
+	if old == nil && o == nil || old != nil && o != nil && old.same(o) {
+		return
+	}
 	s.mu.Lock()
-	old := s.objects[key]
-	if s.closed || old == nil && o == nil || old != nil && o != nil && old.same(o) {
+	if s.closed {
 		s.mu.Unlock()
 		return
 	}
