@@ -5,6 +5,7 @@ package data
 import (
 	"sync"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 )
@@ -23,25 +24,36 @@ type room struct {
 	most  int
 	all   int
 	by    map[string]int // namespace
-	sizes map[types.NamespacedName]int
+	sizes map[types.NamespacedName]taken
+}
+
+// taken is the size of an object in the last version that the informer took in, if only as deleted.
+type taken struct {
+	size    int
+	version string
 }
 
 func newRoom(most int) *room {
-	return &room{most: most, by: map[string]int{}, sizes: map[types.NamespacedName]int{}}
+	return &room{most: most, by: map[string]int{}, sizes: map[types.NamespacedName]taken{}}
 }
 
 // resize notes what an object takes now, 0 if it is gone. It is false if there is no room
 // for so much.
-func (r *room) resize(object types.NamespacedName, size int) bool {
+func (r *room) resize(o metav1.Object, size int) bool {
 	const times = 2
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	others, own := r.all-r.sizes[object], r.by[object.Namespace]-r.sizes[object]
+	object := types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}
+	last := r.sizes[object]
+	if size == 0 && last.version != o.GetResourceVersion() {
+		return true // it is back already: the set hears of changes later than fit
+	}
+	others, own := r.all-last.size, r.by[object.Namespace]-last.size
 	fits := size == 0 || own+size <= times*(r.most-others-size)
 	if !fits {
 		size = 0
 	}
-	r.all, r.by[object.Namespace], r.sizes[object] = others+size, own+size, size
+	r.all, r.by[object.Namespace], r.sizes[object] = others+size, own+size, taken{size, o.GetResourceVersion()}
 	if size == 0 {
 		delete(r.sizes, object)
 	}
@@ -54,7 +66,7 @@ func (r *room) resize(object types.NamespacedName, size int) bool {
 // fit is an object as there is room for it.
 func (r *room) fit(obj any) any {
 	u, ok := obj.(*unstructured.Unstructured)
-	if !ok || r.resize(types.NamespacedName{Namespace: u.GetNamespace(), Name: u.GetName()}, sizeOf(u.Object)) {
+	if !ok || r.resize(u, sizeOf(u.Object)) {
 		return obj
 	}
 	return &unstructured.Unstructured{Object: map[string]any{

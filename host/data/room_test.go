@@ -63,3 +63,19 @@ func TestRoom(t *testing.T) {
 	eventually(t, "no objects of the tenant", func() bool { return len(l.List(quotaName, "tenant")) == 0 })
 	create("tenant")
 }
+
+// The informer may take in a new object before the set hears that the old one of its name is gone.
+func TestRoomOfReplaced(t *testing.T) {
+	s, old, again := testSet(), quota("tenant", "a", 1, nil), quota("tenant", "a", 1, nil)
+	again.SetResourceVersion("2")
+	s.put(s.room.fit(old), false)
+	s.room.fit(again)
+	s.put(old, true)
+	s.put(again, false)
+	if want := sizeOf(again.Object); s.room.all != want {
+		t.Errorf("want %d bytes counted, got %d", want, s.room.all)
+	}
+	if s.put(again, true); s.room.all != 0 || len(s.room.sizes)+len(s.room.by) != 0 {
+		t.Errorf("want nothing counted, got %+v", s.room)
+	}
+}

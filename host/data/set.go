@@ -81,7 +81,7 @@ func (s *set) put(obj any, gone bool) {
 	}
 	key := types.NamespacedName{Namespace: o.meta.GetNamespace(), Name: o.meta.GetName()}
 	if gone {
-		s.room.resize(key, 0)
+		s.room.resize(o.meta, 0)
 	}
 	if gone || !s.selector.Matches(labels.Set(o.meta.GetLabels())) && !isIncomplete(r) { // which has no labels
 		o = nil
