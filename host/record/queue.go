@@ -122,6 +122,10 @@ func (l *listener) move(pairs []any) {
 	var pod, event string
 	for i := 0; i+1 < len(pairs); i += 2 {
 		switch v := pairs[i+1].(type) {
+		case fwk.EntityKeyType:
+			if v != fwk.PodKeyType {
+				return // nobody would take the cause of a pod group
+			}
 		case klog.ObjectRef:
 			if pairs[i] == "entity" {
 				pod = v.String()
