@@ -38,15 +38,9 @@ type gone struct {
 	size int
 }
 
-// memoryFactor is what an object takes in memory, as a multiple of its protobuf. [measured]
-const memoryFactor = 3
-
-// leastBytes is what a pod with one container takes, however little it says.
-const leastBytes = 2 << 10
-
-// maxPod is the most bytes of protobuf that are kept of a deleted pod. A few pods of a megabyte
+// maxPod is the most bytes of memory that are kept of a deleted pod. A few pods of a megabyte
 // would else take the place of everybody's past.
-const maxPod = 16 << 10
+const maxPod = 64 << 10
 
 // Follow has the record keep what is needed to replay the attempts. It is called before the
 // informers start.
@@ -72,12 +66,12 @@ func (h *history) deleted(object any) {
 	switch o := object.(type) {
 	case *v1.Pod:
 		x := podObject(o)
-		if x.Cut = x.Pod.Size() > maxPod; x.Cut {
+		if x.Cut = memoryOf(x.Pod) > maxPod; x.Cut {
 			x.Pod = outline(x.Pod)
 		}
-		h.add(x, x.Pod.Size())
+		h.add(x)
 	case *v1.Node:
-		h.add(nodeObject(o), o.Size())
+		h.add(nodeObject(o))
 	}
 }
 
@@ -86,14 +80,15 @@ func (h *history) updated(before, after any) {
 	a, b := before.(*v1.Node), after.(*v1.Node)
 	if a.Spec.Unschedulable != b.Spec.Unschedulable || !maps.Equal(a.Labels, b.Labels) ||
 		!equality.Semantic.DeepEqual(a.Spec.Taints, b.Spec.Taints) || !equality.Semantic.DeepEqual(a.Status.Allocatable, b.Status.Allocatable) {
-		h.add(nodeObject(a), a.Size())
+		h.add(nodeObject(a))
 	}
 }
 
-func (h *history) add(o Object, size int) {
+func (h *history) add(o Object) {
+	size := memoryOf(&o)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	o.Until, size = time.Now(), max(memoryFactor*size, leastBytes)
+	o.Until = time.Now()
 	h.gone = append(h.gone, gone{o, size})
 	h.size += size
 	drop := 0

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package record
+
+import (
+	"runtime"
+	"strconv"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+// Deleted pods stay within the record's memory, also those that are far smaller as protobuf.
+func TestHistoryMemory(t *testing.T) {
+	const most = 4 << 20
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	for _, volumes := range []int{0, 100, 1100} {
+		p := pod("p", "1").Obj()
+		for i := range volumes {
+			p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: strconv.Itoa(i), VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{}}})
+		}
+		h, before := &history{bytes: most}, heap()
+		for h.since.IsZero() {
+			h.deleted(p.DeepCopy())
+		}
+		if got := heap() - before; got > most*3/2 {
+			t.Errorf("%d volumes: want about %d bytes at most, got %d for %d pods", volumes, most, got, len(h.gone))
+		}
+		runtime.KeepAlive(h)
+	}
+}
