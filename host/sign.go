@@ -22,7 +22,7 @@ import (
 // signKey names Berth's part of a pod's batching signature.
 const signKey = "berth.dev/PodHash()"
 
-// maxSigned is the most that a pod may have in all to be signed, in bytes: the hash
+// maxSigned is the most that a pod's template may have to be signed, in bytes: the hash
 // of so much takes about a millisecond.
 const maxSigned = 256 << 10
 
@@ -48,7 +48,7 @@ func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fw
 		if why := e.Version.Unsignable(); why != "" {
 			return nil, fwk.NewStatus(fwk.Unschedulable, e.Name+": "+why)
 		}
-		if !matched && (run.Heavy(pod) || pod.Size() > maxSigned) {
+		if !matched && slowToSign(pod) {
 			return nil, fwk.NewStatus(fwk.Unschedulable, "the pod is too large to be compared with others")
 		}
 		matched = true
@@ -74,6 +74,20 @@ func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fw
 		return nil, fwk.AsStatus(err)
 	}
 	return append([]fwk.SignFragment{{Key: signKey, Value: hash}}, keys...), nil
+}
+
+// slowToSign says whether podHash would take long. It doesn't ask for the whole pod's Size, which
+// prints all quantities: one like 1234567890123456789012e99999 takes seconds.
+func slowToSign(pod *v1.Pod) bool {
+	if run.Heavy(pod) || view.Tamed(pod) != pod {
+		return true
+	}
+	t := view.TemplateOf(pod)
+	size := pod.ObjectMeta.Size() + t.Spec.Size()
+	for _, v := range t.Volumes {
+		size += len(v.Name) + len(v.Claim) + len(v.Image)
+	}
+	return size > maxSigned
 }
 
 // askSignPod asks a policy for its key. A policy that can't be asked, or fails,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -53,5 +54,22 @@ func TestSignLarge(t *testing.T) {
 		if _, s := b.SignPod(t.Context(), pod); !strings.Contains(s.Message(), "too large") {
 			t.Errorf("%s: want it not signed, got %v", pod.Name, s)
 		}
+	}
+}
+
+// The queue isn't locked while a quantity of 100,000 digits is printed, which takes seconds.
+func TestSignManyDigits(t *testing.T) {
+	v := runtest.Version(t, "p", "", abi.Filter)
+	v.Desc.Pure = true
+	_, b, _ := testHost(runtest.Entry(v))
+	q := resource.MustParse("1234567890123456789012e99999")
+	limit, volume := hosttest.Pod("limit"), hosttest.Pod("volume")
+	limit.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Limits: v1.ResourceList{v1.ResourceMemory: q}}}}
+	volume.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(q)}}}}
+	if _, s := b.SignPod(t.Context(), limit); !strings.Contains(s.Message(), "too large") {
+		t.Errorf("want a pod with such a limit not signed, got %v", s)
+	}
+	if _, s := b.SignPod(t.Context(), volume); !s.IsSuccess() || *volume.Spec.Volumes[0].EmptyDir.SizeLimit != q { // it would keep its text
+		t.Errorf("want a pod signed without printing the size of its volume, got %v", s)
 	}
 }
