@@ -220,7 +220,7 @@ func slim(obj runtime.Object) (runtime.Object, []string) {
 		left = append(left, "metadata.annotations")
 	}
 	m.SetManagedFields(nil) // never shown
-	if s, ok := m.(interface{ Size() int }); ok && s.Size() > MaxEventBytes {
+	if s, ok := m.(interface{ Size() int }); ok && (manyDigits(to) || s.Size() > MaxEventBytes) {
 		for field, part := range map[string]string{"Spec": "spec", "Status": "status"} {
 			if f := to.Elem().FieldByName(field); f.IsValid() {
 				f.SetZero()
