@@ -77,9 +77,6 @@ const maxGPUs = 64
 // set is a set of a node's GPUs, as bits.
 type set uint64
 
-// Clone makes it a cycle's state.
-func (s set) Clone() berth.State { return s }
-
 // String is "0,1" for the first two.
 func (s set) String() (text string) {
 	for left := uint64(s); left != 0; left &= left - 1 {
@@ -125,11 +122,20 @@ func (p *gpuShare) annotated(pod berth.NodePod, share int64) set {
 	return s
 }
 
+// claim is what Reserve gave to a pod, and the state of the pod's cycle.
+type claim struct {
+	gpus      set
+	namespace berth.ID
+	bound     bool
+}
+
+// Clone shares the claim with the node's record.
+func (c *claim) Clone() berth.State { return c }
+
 // reserved are the GPUs of a node's pods for the moment until they are written to the pods.
 type reserved struct {
-	last      set            // of the latest pod, whose UID isn't known yet
-	namespace berth.ID       // of the latest pod
-	pods      map[string]set // of those before, by UID
+	last *claim            // of the latest pod, whose UID isn't known yet
+	pods map[string]*claim // of those before, by UID
 }
 
 // look works out what is free on a node. Reserve knows the GPUs that it gave to pods being bound.
@@ -143,6 +149,9 @@ func (p *gpuShare) look(node berth.Node, known *reserved) {
 	for range min(all.Allocatable()/p.perGPU, maxGPUs) {
 		p.free = append(p.free, p.perGPU)
 	}
+	if known != nil {
+		p.identify(node, known)
+	}
 	binding := false
 	for pod := range node.Pods().All() {
 		if share := pod.Requests().Get(p.resource); share > 0 {
@@ -153,15 +162,34 @@ func (p *gpuShare) look(node berth.Node, known *reserved) {
 	}
 	if binding {
 		p.lookAtBinding(node, known)
-	} else if known != nil {
-		known.pods = nil
 	}
 }
 
-// lookAtBinding takes what pods have that are being bound, or have no valid annotation. Between two
-// calls of Reserve for a node it gets one pod, so a new one of that namespace is that of the last call.
+// identify finds the pod of the last claim, since reading its UID in Reserve would turn the answer
+// cache off. Another instance may place pods of the namespace, too. So the pod must still be on
+// its way, and the only new one.
+func (p *gpuShare) identify(node berth.Node, known *reserved) {
+	pods, last := map[string]*claim{}, known.last
+	var fresh []string
+	for pod := range node.Pods().All() {
+		if share := pod.Requests().Get(p.resource); share <= 0 || p.annotated(pod, share) != 0 {
+			continue
+		}
+		uid := strings.Clone(pod.UID())
+		c, seen := known.pods[uid]
+		pods[uid] = c
+		if !seen && last != nil && pod.Namespace() == last.namespace && pod.Started() == 0 {
+			fresh = append(fresh, uid)
+		}
+	}
+	if len(fresh) == 1 && !last.bound {
+		pods[fresh[0]] = last
+	}
+	*known = reserved{pods: pods}
+}
+
+// lookAtBinding takes what pods have that are being bound, or have no valid annotation.
 func (p *gpuShare) lookAtBinding(node berth.Node, known *reserved) {
-	pods := map[string]set{}
 	for pod := range node.Pods().All() {
 		share := pod.Requests().Get(p.resource)
 		if share <= 0 || p.annotated(pod, share) != 0 {
@@ -169,11 +197,9 @@ func (p *gpuShare) lookAtBinding(node berth.Node, known *reserved) {
 		}
 		s := set(0)
 		if known != nil {
-			var seen bool
-			if s, seen = known.pods[pod.UID()]; !seen && pod.Namespace() == known.namespace {
-				s, known.last = known.last, 0
+			if c := known.pods[pod.UID()]; c != nil {
+				s = c.gpus
 			}
-			pods[strings.Clone(pod.UID())] = s
 			if _, noted := pod.Annotation(index); s == 0 && !noted && pod.Started() == 0 {
 				p.unsure += p.each(share)
 				continue
@@ -186,9 +212,6 @@ func (p *gpuShare) lookAtBinding(node berth.Node, known *reserved) {
 			s = p.free.emptiest(p.count(share))
 		}
 		p.free.take(s, p.each(share))
-	}
-	if known != nil {
-		known.pods = pods
 	}
 }
 

@@ -46,6 +46,7 @@ var (
 	_ berth.NormalizeScorePlugin = &gpuShare{}
 	_ berth.ReservePlugin        = &gpuShare{}
 	_ berth.PreBindPlugin        = &gpuShare{}
+	_ berth.PostBindPlugin       = &gpuShare{}
 )
 
 // Ways to pack.
@@ -175,20 +176,31 @@ func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *bert
 	} else if chosen == 0 {
 		return full
 	}
-	r.last, r.namespace = chosen, pod.Namespace()
-	c.SetState(chosen)
+	r.last = &claim{gpus: chosen, namespace: pod.Namespace()}
+	c.SetState(r.last)
 	return nil
 }
 
-// Unreserve has nothing to do: the pod isn't on the node any more.
-func (p *gpuShare) Unreserve(*berth.Cycle, berth.Pod, berth.Node) {}
+// Unreserve takes the GPUs back. Another instance may give the pod other ones.
+func (p *gpuShare) Unreserve(c *berth.Cycle, _ berth.Pod, _ berth.Node) {
+	if chosen, ok := berth.StateOf[*claim](c); ok {
+		chosen.gpus = 0
+	}
+}
 
 // PreBind writes the numbers of the GPUs to the pod, for the device plugin and for later pods.
 func (p *gpuShare) PreBind(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status {
-	if chosen, ok := berth.StateOf[set](c); ok {
-		c.PatchAnnotations(indexKey, chosen.String())
+	if chosen, ok := berth.StateOf[*claim](c); ok {
+		c.PatchAnnotations(indexKey, chosen.gpus.String())
 	}
 	return nil
+}
+
+// PostBind notes that a new pod without the annotation may be another pod from now on.
+func (p *gpuShare) PostBind(c *berth.Cycle, _ berth.Pod, _ berth.Node) {
+	if chosen, ok := berth.StateOf[*claim](c); ok {
+		chosen.bound = true
+	}
 }
 
 func main() {}

@@ -244,3 +244,40 @@ func TestReservedElsewhere(t *testing.T) {
 		}
 	}
 }
+
+// Of two new pods, either may be the one that this instance reserved for.
+func TestTwoNewPods(t *testing.T) {
+	h := berthtest.New(t, &policy, &gpuShare{}, nil)
+	a, b := pod("a", 0, 100), pod("b", 0, 950)
+	given(t, h, a, node("n", 2))
+	if got := given(t, h, pod("p", 0, 500), node("n", 2, b, a)); got == "1" {
+		t.Error("want a GPU with room or none, got the GPU of b")
+	}
+}
+
+// A namespace's pods can move to another instance. None of them is taken for the last pod of this one.
+func TestNamespaceMoves(t *testing.T) {
+	a, b, n := pod("a", 0, 1000), pod("b", 0, 1000), node("n", 4)
+	for name, then := range map[string]func(*berthtest.Host, *berthtest.Cycle) *berthtest.NodeBuilder{
+		"bound": func(_ *berthtest.Host, c *berthtest.Cycle) *berthtest.NodeBuilder {
+			c.PostBind(n)
+			return node("n", 4, on("0", 1000), b)
+		},
+		"unreserved": func(_ *berthtest.Host, c *berthtest.Cycle) *berthtest.NodeBuilder {
+			c.Unreserve(n)
+			return node("n", 4, b)
+		},
+		"reserved again": func(h *berthtest.Host, c *berthtest.Cycle) *berthtest.NodeBuilder {
+			h.Cycle(b).Reserve(node("n", 4, a))
+			c.Unreserve(n)
+			return node("n", 4, a, b)
+		},
+	} {
+		h := berthtest.New(t, &policy, &gpuShare{}, nil)
+		c := h.Cycle(a)
+		c.Reserve(n)
+		if got := given(t, h, pod("p", 0, 1000), then(h, c)); !strings.HasSuffix(got, "aren't known yet") {
+			t.Errorf("%s: want no GPU, got %q", name, got)
+		}
+	}
+}
