@@ -9,7 +9,7 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 var policy = berth.Policy{
 	Name:    "quota",
 	Version: "1.0.0",
-	Reads:   []berth.Section{berth.PodIdentity, berth.PodResources, berth.NodePods},
+	Reads:   []berth.Section{berth.PodIdentity, berth.PodResources, berth.NodePods, berth.NodeResources},
 	Resources: []berth.Resource{{
 		Name:   quotas,
 		Fields: []string{"spec"},
@@ -45,6 +45,7 @@ var (
 type amount struct {
 	resource       berth.ID
 	min, max, used int64
+	oversized      int64 // the part of used by pods that are larger than their node, and never run
 }
 
 // quota is a namespace's.
@@ -163,10 +164,11 @@ func parse(resource, text string) (int64, bool) {
 	return value, ok
 }
 
-// add counts what a pod asks for, sign times.
-func (q *quota) add(requests berth.Quantities, sign int64) {
-	for i := range q.amounts {
-		q.amounts[i].used += sign * requests.Get(q.amounts[i].resource)
+// add counts a request on a node, sign times.
+func (a *amount) add(request int64, node berth.Node, sign int64) {
+	a.used += sign * request
+	if request > node.Resource(a.resource).Allocatable() {
+		a.oversized += sign * request
 	}
 }
 
@@ -175,7 +177,9 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *b
 	u, _ := berth.StateOf[*usage](c)
 	for other := range node.Pods().All() {
 		if q := u.of(other.Namespace()); q != nil {
-			q.add(other.Requests(), 1)
+			for i, a := range q.amounts {
+				q.amounts[i].add(other.Requests().Get(a.resource), node, 1)
+			}
 		}
 	}
 	return nil
@@ -206,12 +210,16 @@ func (p *elastic) check(c *berth.Cycle, pod berth.Pod) *berth.Status {
 }
 
 // spare says whether the minimums of all quotas together leave so much of a
-// resource unused.
+// resource unused. Pods that name their node pass no check, so another namespace
+// counts only with pods that can run, and up to its maximum.
 func (u *usage) spare(resource berth.ID, want int64) bool {
 	var left float64 // huge minimums would overflow an integer
 	for i := range u.quotas {
 		for _, a := range u.quotas[i].amounts {
 			if a.resource == resource {
+				if i != u.own {
+					a.used = min(a.used-a.oversized, a.max)
+				}
 				left += float64(a.min) - float64(a.used)
 			}
 		}
@@ -220,23 +228,23 @@ func (u *usage) spare(resource berth.ID, want int64) bool {
 }
 
 // AddPod counts a pod that would be on a node.
-func (p *elastic) AddPod(c *berth.Cycle, _, other berth.Pod, _ berth.Node) *berth.Status {
-	return p.change(c, other, 1)
+func (p *elastic) AddPod(c *berth.Cycle, _, other berth.Pod, node berth.Node) *berth.Status {
+	return p.change(c, other, node, 1)
 }
 
 // RemovePod takes off a pod that would be gone.
-func (p *elastic) RemovePod(c *berth.Cycle, _, other berth.Pod, _ berth.Node) *berth.Status {
-	return p.change(c, other, -1)
+func (p *elastic) RemovePod(c *berth.Cycle, _, other berth.Pod, node berth.Node) *berth.Status {
+	return p.change(c, other, node, -1)
 }
 
-func (p *elastic) change(c *berth.Cycle, other berth.Pod, sign int64) *berth.Status {
+func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign int64) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
 	q := u.of(other.Namespace())
 	if q == nil {
 		return nil
 	}
 	for i := range q.amounts {
-		q.amounts[i].used += sign * other.Resource(q.amounts[i].resource).Request()
+		q.amounts[i].add(other.Resource(q.amounts[i].resource).Request(), node, sign)
 	}
 	return nil
 }
@@ -306,7 +314,9 @@ func (u *usage) giveBack(other berth.NodePod) bool {
 		over = over || a.used > a.min && other.Requests().Get(a.resource) > 0
 	}
 	if over {
-		q.add(other.Requests(), -1)
+		for i, a := range q.amounts {
+			q.amounts[i].used -= other.Requests().Get(a.resource)
+		}
 	}
 	return over
 }

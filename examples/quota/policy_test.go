@@ -193,3 +193,28 @@ func TestManyChoices(t *testing.T) {
 		t.Errorf("want node 9, got %q (%v)", got.Node, got.Verdict)
 	}
 }
+
+// Pods that name their node pass no check. They don't use up what others may borrow.
+func TestPodsThatNameTheirNode(t *testing.T) {
+	huge := pod("evil", "huge").Request("cpu", 1<<60)
+	for most, n := range map[string]*berthtest.NodeBuilder{"": node("n").Pod(huge), "2": node("n", pods("evil", 20))} {
+		h := newHost(t, map[string]map[string]any{"red": spec("0", ""), "blue": spec("2", ""), "evil": spec("1", most)})
+		for namespace, want := range map[string]berthtest.Code{"red": berthtest.Success, "evil": berthtest.Unschedulable} {
+			if got := h.Cycle(pod(namespace, "new")).PreFilter(n).Code; got != want {
+				t.Errorf("max %q, %s: want %v, got %v", most, namespace, want, got)
+			}
+		}
+	}
+}
+
+// Evicting a pod that is larger than its node leaves no more to borrow.
+func TestRemoveHugePod(t *testing.T) {
+	huge := pod("evil", "huge").Request("cpu", 1<<60)
+	n := node("n").Pod(huge)
+	c := newHost(t, map[string]map[string]any{"red": spec("0", ""), "evil": spec("0", "")}).Cycle(pod("red", "new"))
+	c.PreFilter(n)
+	c.RemovePod(huge, n)
+	if got := c.Filter(n)[0].Code; got != berthtest.Unschedulable {
+		t.Errorf("want nothing to borrow, got %v", got)
+	}
+}
