@@ -260,7 +260,12 @@ func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomin
 	}
 	if held, s := c.Held(a.name); s != nil {
 		return nil, s
-	} else if held > 0 && !p.keepsNodes(c.Cycle, a.name) {
+	} else if held == 0 {
+		return nil, noHelp
+	}
+	if keeps, s := p.keepsNodes(c.Cycle, a.name); s != nil {
+		return nil, s
+	} else if !keeps {
 		p.disband(c.Cycle, a.name)
 	}
 	return nil, noHelp
@@ -272,15 +277,15 @@ const moment = berth.Second
 // keepsNodes says whether a gang that is stuck goes on waiting. One gang gives up at a time: what it
 // held may be all that another lacks. That counts for one moment only, because a tenant's gangs
 // can give up without end.
-func (p *gang) keepsNodes(c *berth.Cycle, name string) bool {
+func (p *gang) keepsNodes(c *berth.Cycle, name string) (bool, *berth.Status) {
 	if other, s := c.Stored(gaveUp); s != nil || !other.Exists() || other.Text() == name {
-		return false
+		return false, s
 	}
 	if first, s := c.Stored(stuck + name); s != nil || first.Exists() {
-		return s == nil && berth.Duration(c.Now()-berth.Time(first.Int())) < moment
+		return berth.Duration(c.Now()-berth.Time(first.Int())) < moment, s
 	}
 	c.Store(stuck+name, c.Now(), berth.Duration(p.timeout)*berth.Second)
-	return true
+	return true, nil
 }
 
 // choose finds the node where the victims and their gangs hurt least.

@@ -266,3 +266,22 @@ func TestWholeEnds(t *testing.T) {
 		t.Errorf("want %d victims, got %d", berth.MaxVictims+1, got)
 	}
 }
+
+// A read that fails doesn't make a gang give up.
+func TestFailedRead(t *testing.T) {
+	for _, key := range []string{gaveUp, stuck + "default/g"} {
+		h := newHost(t)
+		placed, pod := worker("g", "a", "2"), worker("g", "b", "2")
+		c := h.Cycle(placed)
+		c.PreFilter(node("n1", 2))
+		c.Permit(node("n1", 2))
+		h.SetStored(gaveUp, "default/other")
+		h.SetNotReady(key, true)
+		full := node("n1", 1, placed)
+		c = h.Cycle(pod)
+		c.PreFilter(full)
+		if got := c.PostFilter(berthtest.Fits(pod), full); got.Code != berthtest.Error || len(h.Waiting()) != 1 {
+			t.Errorf("%s: want an error and a waiting pod, got %v and %v", key, got.Verdict, h.Waiting())
+		}
+	}
+}
