@@ -146,6 +146,9 @@ func (a *aggregates) wait(ctx context.Context) {
 
 // drop ends the use of a version. The last one ends the counting.
 func (a *aggregates) drop(w *World, names []string) {
+	if len(names) == 0 {
+		return
+	}
 	t := a.change()
 	defer a.changed(w)
 	for _, name := range names {

@@ -174,3 +174,22 @@ func TestRequestsAmongMadeUpOnes(t *testing.T) {
 		t.Errorf("want 8 GPUs, got %v", got)
 	}
 }
+
+// A policy without aggregates doesn't wait for those of others.
+func TestNoAggregatesNoLock(t *testing.T) {
+	w, _ := testWorld(&hosttest.Handle{})
+	c := testClient(t, "p", "")
+	w.Aggregates.changing.Lock()
+	defer w.Aggregates.changing.Unlock()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		w.Count(t.Context(), c)
+		w.Uncount(c)
+	}()
+	select {
+	case <-done:
+	case <-time.After(10 * time.Second):
+		t.Fatal("want no lock taken, got a wait")
+	}
+}
