@@ -4,15 +4,15 @@ package host
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/component-base/featuregate"
-	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 
-	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/points"
 	"github.com/berth-scheduler/berth/host/policy"
 )
 
@@ -38,16 +38,15 @@ func (h *Host) unasked(p *policy.Policy, served [64]bool) (why string, never boo
 		return fmt.Sprintf("plugin %s isn't enabled in profile %s", Name, strings.Join(matched, ", ")), true
 	}
 	var reasons []string
-	points := map[string][]string{} // by reason
+	names := map[string][]string{} // by reason
 	never = true
-	for i := range abi.Points {
-		at := abi.Points[i].Point
-		if !served[at] {
+	for _, at := range points.Table() {
+		if !served[at.Point] {
 			continue
 		}
 		reason := ""
 		for _, p := range plugins {
-			if reason = missing(p, at); reason == "" {
+			if reason = missing(p, &at); reason == "" {
 				never = false
 				break
 			}
@@ -55,64 +54,29 @@ func (h *Host) unasked(p *policy.Policy, served [64]bool) (why string, never boo
 		if reason == "" {
 			continue
 		}
-		if points[reason] == nil {
+		if names[reason] == nil {
 			reasons = append(reasons, reason)
 		}
-		points[reason] = append(points[reason], at.String())
+		names[reason] = append(names[reason], at.Point.String())
 	}
 	for i, r := range reasons {
-		reasons[i] = strings.Join(points[r], ", ") + ": not called: " + r
+		reasons[i] = strings.Join(names[r], ", ") + ": not called: " + r
 	}
 	return strings.Join(reasons, "; "), never && len(reasons) > 0
 }
 
 // missing is what a profile lacks for a point to be asked; "" if it has all, or if that
 // isn't known.
-func missing(p *config.Plugins, at abi.Point) string {
+func missing(p *config.Plugins, at *points.Info) string {
 	if p == nil {
 		return ""
 	}
-	type need struct {
-		plugin, point string
-		set           config.PluginSet
+	if at.Gate != "" && !utilfeature.DefaultFeatureGate.Enabled(featuregate.Feature(at.Gate)) {
+		return fmt.Sprintf("the feature gate %s is off", at.Gate)
 	}
-	begins := need{Name, "preFilter", p.PreFilter} // an attempt, in which the others take part
-	var needs []need
-	var gate featuregate.Feature
-	switch at {
-	case abi.PreEnqueue:
-		needs = []need{{Name, "preEnqueue", p.PreEnqueue}}
-	case abi.PreFilter, abi.AddPod, abi.RemovePod:
-		needs = []need{begins}
-	case abi.Filter:
-		needs = []need{begins, {Name, "filter", p.Filter}}
-	case abi.PostFilter:
-		needs = []need{{Name, "postFilter", p.PostFilter}}
-	case abi.PreScore, abi.Score, abi.NormalizeScore:
-		needs = []need{begins, {Name, "preScore", p.PreScore}, {Name, "score", p.Score}}
-	case abi.Reserve, abi.Unreserve:
-		needs = []need{begins, {Name, "reserve", p.Reserve}}
-	case abi.Permit:
-		needs = []need{begins, {Name, "permit", p.Permit}}
-	case abi.PreBindPreFlight, abi.PreBind:
-		needs = []need{begins, {Name, "preBind", p.PreBind}}
-	case abi.Bind:
-		needs = []need{begins, {Name, "bind", p.Bind}}
-	case abi.PostBind:
-		needs = []need{begins, {Name, "postBind", p.PostBind}}
-	case abi.PodGroupPostFilter:
-		gate, needs = features.GenericWorkload, []need{{Name, "podGroupPostFilter", p.PodGroupPostFilter}}
-	case abi.GeneratePlacements:
-		gate, needs = features.TopologyAwareWorkloadScheduling, []need{{PlacementName, "placementGenerate", p.PlacementGenerate}}
-	case abi.ScorePlacement, abi.NormalizePlacementScore:
-		gate, needs = features.TopologyAwareWorkloadScheduling, []need{{Name, "placementScore", p.PlacementScore}}
-	}
-	if gate != "" && !utilfeature.DefaultFeatureGate.Enabled(gate) {
-		return fmt.Sprintf("the feature gate %s is off", gate)
-	}
-	for _, n := range needs {
-		if !enables(n.set, n.plugin) {
-			return fmt.Sprintf("plugin %s isn't enabled at %s", n.plugin, n.point)
+	for name := range strings.FieldsSeq(at.EnabledAt) {
+		if set := reflect.ValueOf(p).Elem().FieldByName(points.GoName(name)); !enables(set.Interface().(config.PluginSet), at.Plugin) {
+			return fmt.Sprintf("plugin %s isn't enabled at %s", at.Plugin, name)
 		}
 	}
 	return ""

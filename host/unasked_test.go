@@ -3,6 +3,8 @@
 package host
 
 import (
+	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -10,9 +12,22 @@ import (
 	tf "k8s.io/kubernetes/pkg/scheduler/testing/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/points"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/store"
 )
+
+// The table names only gates and extension points that the scheduler has.
+func TestNamesOfTheTable(t *testing.T) {
+	for _, i := range points.Table() {
+		missing(&config.Plugins{}, &i) // panics for an unknown gate
+		for name := range strings.FieldsSeq(i.EnabledAt) {
+			if _, ok := reflect.TypeFor[config.Plugins]().FieldByName(points.GoName(name)); !ok {
+				t.Errorf("%s: want an extension point of a profile, got %q", i.Point, name)
+			}
+		}
+	}
+}
 
 // A policy that the scheduler's configuration keeps from being asked says so in its
 // status.

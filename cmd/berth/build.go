@@ -17,6 +17,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/buildtags"
 	"github.com/berth-scheduler/berth/host/module"
+	"github.com/berth-scheduler/berth/host/points"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/weave"
 )
@@ -93,17 +94,17 @@ func buildPolicy(ctx context.Context, dir string, opts buildOptions, io streams)
 	if noPoints != nil && !errors.Is(noPoints, abi.NoPoints) {
 		return nil, sdkError(noPoints, nil)
 	}
-	var points []string
+	var has []string
 	if d != nil {
-		points = d.Points
+		has = d.Points
 	}
-	odd, err := oddMethods(ctx, dir, opts.tags, points)
+	odd, err := oddMethods(ctx, dir, opts.tags, has)
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range odd {
-		if p := pointOf(m.name); noPoints != nil && p != "" && m.name != methodOf(p) {
-			return nil, fmt.Errorf("%s: method %s: want %s, as extension point %s has it, got a plugin that is never asked", m.at, m.name, methodOf(p), p)
+		if p := pointOf(m.name); noPoints != nil && p != "" && m.name != points.GoName(p) {
+			return nil, fmt.Errorf("%s: method %s: want %s, as extension point %s has it, got a plugin that is never asked", m.at, m.name, points.GoName(p), p)
 		}
 	}
 	if noPoints != nil || len(odd) > 0 {

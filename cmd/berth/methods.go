@@ -127,14 +127,6 @@ func pointOf(method string) string {
 	return ""
 }
 
-// methodOf is what a plugin's method for a point is called.
-func methodOf(point string) (name string) {
-	for part := range strings.SplitSeq(point, "_") {
-		name += strings.ToUpper(part[:1]) + part[1:]
-	}
-	return name
-}
-
 // checkMethods has the SDK look at the types of a plugin's methods, in a module that is
 // built for that and thrown away: with reflection it is too large for a cluster.
 func checkMethods(ctx context.Context, dir string, opts buildOptions, odd []oddMethod, io streams) error {

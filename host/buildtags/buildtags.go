@@ -25,6 +25,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/points"
 )
 
 // sdk is the package whose own methods and interfaces don't count.
@@ -40,13 +43,20 @@ type Family struct {
 }
 
 // Families are the parts of the SDK that can be left out.
-var Families = []Family{
-	{"queue", []string{"PreEnqueue", "QueueingHint", "QueueKey", "SignPod"}},
-	{"preemption", []string{"PostFilter"}},
-	{"group_preemption", []string{"PodGroupPostFilter"}},
-	{"binding", []string{"Reserve", "Unreserve", "Permit", "PreBindPreFlight", "PreBind", "Bind", "PostBind"}},
-	{"placement", []string{"GeneratePlacementsBegin", "ScorePlacementBegin", "NormalizePlacementScore"}},
-}
+var Families = func() (all []Family) {
+	for _, i := range points.Table() {
+		method := points.GoName(i.Point.String())
+		if slices.Contains(abi.Points[i.Point].Phases, abi.Chunk) {
+			method += "Begin"
+		}
+		if n := slices.IndexFunc(all, func(f Family) bool { return f.Name == i.Family }); n >= 0 {
+			all[n].Methods = append(all[n].Methods, method)
+		} else if i.Family != "" {
+			all = append(all, Family{i.Family, []string{method}})
+		}
+	}
+	return all
+}()
 
 // For returns the tags for a main package, as go build's -tags takes them: those
 // given, and one for each family that it can't use. The pattern names the package,
@@ -61,11 +71,7 @@ func For(ctx context.Context, dir, pattern, given string) (string, error) {
 		tags = append(tags, given)
 	}
 	for _, f := range Families {
-		used := false
-		for _, m := range f.Methods {
-			used = used || methods[m]
-		}
-		if !used {
+		if !slices.ContainsFunc(f.Methods, func(m string) bool { return methods[m] }) {
 			tags = append(tags, Prefix+f.Name)
 		}
 	}

@@ -3,9 +3,8 @@
 package metrics
 
 import (
-	"strings"
-
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/points"
 )
 
 // renamed are the points that kube-scheduler's metrics call otherwise than the ABI
@@ -26,9 +25,5 @@ func ExtensionPoint(p abi.Point) string {
 	if name, ok := renamed[p]; ok {
 		return name
 	}
-	words := strings.Split(p.String(), "_")
-	for i, w := range words {
-		words[i] = strings.ToUpper(w[:1]) + w[1:]
-	}
-	return strings.Join(words, "")
+	return points.GoName(p.String())
 }

@@ -9,7 +9,7 @@ import "github.com/berth-scheduler/berth/abi"
 func bound() []Info {
 	return []Info{
 		{
-			Point: abi.Reserve, Plugin: berth, Method: "Reserve", Instance: Scheduling,
+			Point: abi.Reserve, Family: "binding", EnabledAt: "preFilter reserve", State: Needs,
 			Use:      "choose a GPU of the node",
 			Called:   "when the pod got a node. For a pod group, also in simulations",
 			Parallel: onePod,
@@ -25,7 +25,7 @@ func bound() []Info {
 			Ignore:  "The pod keeps the node.",
 		},
 		{
-			Point: abi.Unreserve, Plugin: berth, Method: "Unreserve", Instance: Scheduling,
+			Point: abi.Unreserve, Family: "binding", EnabledAt: "preFilter reserve", Outside: true,
 			Use:      "release the GPU",
 			Called:   "when the pod lost its node after reserve, in reverse order of the policies",
 			Parallel: "one pod at a time until permit, then in parallel with other pods",
@@ -37,7 +37,7 @@ func bound() []Info {
 			Ignore:  "The failure is reported. Other policies are still called.",
 		},
 		{
-			Point: abi.Permit, Plugin: berth, Method: "Permit", Instance: Scheduling,
+			Point: abi.Permit, Family: "binding", EnabledAt: "preFilter permit", State: Needs,
 			Use:      "let a pod wait for the rest of its group",
 			Called:   "after reserve. For a pod group, when the whole group has nodes",
 			Parallel: onePod,
@@ -54,7 +54,7 @@ func bound() []Info {
 			Ignore:  "The pod is bound.",
 		},
 		{
-			Point: abi.PreBindPreFlight, Plugin: berth, Method: "PreBindPreFlight", Instance: Scheduling,
+			Point: abi.PreBindPreFlight, Family: "binding", EnabledAt: "preFilter preBind", State: Needs, Outside: true,
 			Use:      "leave out pre_bind for pods that don't need it",
 			Called:   "before pre_bind, if the feature gate NominatedNodeNameForExpectation is on",
 			Parallel: binding,
@@ -68,7 +68,7 @@ func bound() []Info {
 			Ignore:  "Pre_bind isn't called.",
 		},
 		{
-			Point: abi.PreBind, Plugin: berth, Method: "PreBind", Instance: Scheduling,
+			Point: abi.PreBind, Family: "binding", EnabledAt: "preFilter preBind", State: Needs, Outside: true,
 			Use:      "write the chosen GPU to the pod",
 			Called:   "before the pod is bound, after all waiting",
 			Parallel: binding,
@@ -83,7 +83,7 @@ func bound() []Info {
 			Ignore:  "The pod is bound without the patch of this policy.",
 		},
 		{
-			Point: abi.Bind, Plugin: berth, Method: "Bind", Instance: Scheduling,
+			Point: abi.Bind, Family: "binding", EnabledAt: "preFilter bind", State: Needs, Outside: true,
 			Use:      "bind the pod and add labels in one step",
 			Called:   "to bind the pod. The first policy that doesn't answer skip decides",
 			Parallel: binding,
@@ -97,7 +97,7 @@ func bound() []Info {
 			Ignore:  "The next policy is called, and then the scheduler's own binder.",
 		},
 		{
-			Point: abi.PostBind, Plugin: berth, Method: "PostBind", Instance: Scheduling,
+			Point: abi.PostBind, Family: "binding", EnabledAt: "preFilter postBind", Outside: true,
 			Use:      "count placed pods",
 			Called:   "after the pod was bound",
 			Parallel: binding,
@@ -109,7 +109,7 @@ func bound() []Info {
 			Ignore:  "The failure is reported. The pod stays bound.",
 		},
 		{
-			Point: abi.SignPod, Plugin: berth, Method: "SignPod", Instance: Queue,
+			Point: abi.SignPod, Instance: Queue, Family: "queue",
 			Use:      "keep pods apart that only look equal",
 			Called:   "when a pod is new or changed, if the feature gate OpportunisticBatching is on. Only for policies that give equal pods equal answers",
 			Parallel: "one call at a time",

@@ -4,12 +4,11 @@ package points
 
 import "github.com/berth-scheduler/berth/abi"
 
-// grouped holds the points of a pod group's cycle, which is under the gates
-// GenericWorkload and, for placements, TopologyAwareWorkloadScheduling.
+// grouped holds the points of a pod group's cycle.
 func grouped() []Info {
 	return []Info{
 		{
-			Point: abi.PodGroupPostFilter, Plugin: berth, Method: "PodGroupPostFilter", Instance: Scheduling,
+			Point: abi.PodGroupPostFilter, Family: "group_preemption", Gate: workload, EnabledAt: "podGroupPostFilter", State: Sets,
 			Use:      "evict pods to make room for a group",
 			Called:   "when the group as a whole finds no nodes. The module asks for simulations, as in post_filter",
 			Parallel: oneGroup,
@@ -24,7 +23,7 @@ func grouped() []Info {
 			Ignore:  "The next policy is called, and then the scheduler's own preemption.",
 		},
 		{
-			Point: abi.GeneratePlacements, Plugin: placement, Method: "GeneratePlacements", Instance: Scheduling,
+			Point: abi.GeneratePlacements, Plugin: placement, Family: "placement", Gate: topology, EnabledAt: "placementGenerate", State: Sets,
 			Use:      "keep a group within one rack",
 			Called:   "at the start of an attempt for a group. The first policy that doesn't answer skip decides",
 			Parallel: oneGroup,
@@ -39,7 +38,7 @@ func grouped() []Info {
 			Ignore:  "The next policy is called, and then the scheduler's own plugin.",
 		},
 		{
-			Point: abi.ScorePlacement, Plugin: berth, Method: "ScorePlacement", Instance: Scheduling,
+			Point: abi.ScorePlacement, Family: "placement", Gate: topology, EnabledAt: "placementScore",
 			Use:      "prefer the rack with the most free room",
 			Called:   "for each set of nodes that the group fits",
 			Parallel: inParallel,
@@ -52,7 +51,8 @@ func grouped() []Info {
 			Ignore:  noSetScores,
 		},
 		{
-			Point: abi.NormalizePlacementScore, Plugin: berth, Method: "PlacementScoreExtensions.NormalizePlacementScore", Instance: Scheduling,
+			Point: abi.NormalizePlacementScore, Method: "PlacementScoreExtensions.NormalizePlacementScore",
+			Family: "placement", Gate: topology, EnabledAt: "placementScore", State: Sets,
 			Use:      "compare the free room of all racks",
 			Called:   "when all sets of nodes have a score",
 			Parallel: otherPlugins,

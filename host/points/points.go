@@ -1,31 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package points explains the extension points: when each is called, what a status
-// means there, what happens if no policy applies, and what a pod gets when a policy
-// fails. berth points prints it, and docs/points.md holds it. It imports nothing but
-// the ABI, so that a command needn't hold a scheduler.
+// Package points is the host's table of the extension points: how policies are asked at each,
+// what it needs of a profile and of the SDK, and the words for berth points and docs/points.md.
+// It imports nothing but the ABI, so that a command needn't hold a scheduler.
 package points
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/berth-scheduler/berth/abi"
 )
 
 // Info is a row of the table.
 type Info struct {
-	Point    abi.Point
-	Plugin   string // the framework plugin that has the method: Berth, BerthQueueSort or BerthPlacement
-	Method   string // of the framework's interface
+	Point     abi.Point
+	Plugin    string // the framework plugin that has the method; Berth if left out
+	Method    string // of the framework's interface; the point's GoName if left out
+	Instance  string // of the module; Scheduling if left out
+	Family    string // the part of the Go SDK that has it, if a build tag can leave that out
+	Gate      string // the feature gate that it needs
+	EnabledAt string // where a profile must enable the plugin, separated by spaces; preFilter begins a cycle
+	State     State
+	Outside   bool // the call can come after the scheduling cycle has ended
+
 	Use      string // an example of what a policy does there
 	Called   string // when
 	Parallel string // what runs at the same time
-	Instance string // of the module: Scheduling or Queue
 	Codes    []Code // in the order of abi.Points
 	Default  Default
 	Fail     string // what a failure leads to with failurePolicy Fail
 	Ignore   string // and with Ignore
 }
+
+// State is what a point has to do with a policy's state in a cycle.
+type State uint8
+
+// Other points read the state at most.
+const (
+	Sets  State = iota + 1 // the state that the policy sets is the cycle's from then on
+	Needs                  // in addition, the point fails if the state is lost
+)
 
 // Code is what a status code means at a point.
 type Code struct {
@@ -46,11 +62,13 @@ const (
 	Queue      = "queue"
 )
 
-// Plugins.
+// Plugins and feature gates.
 const (
 	berth     = "Berth"
 	queueSort = "BerthQueueSort"
 	placement = "BerthPlacement"
+	workload  = "GenericWorkload"
+	topology  = "TopologyAwareWorkloadScheduling"
 )
 
 // Texts of more than one row.
@@ -84,7 +102,20 @@ var Unavailable = []struct{ Method, Why string }{
 // Table is the table, in the order of abi.Points, without the two calls of a
 // policy's life.
 func Table() []Info {
-	return slices.Concat(queue(), scheduled(), bound(), grouped())
+	rows := slices.Concat(queue(), scheduled(), bound(), grouped())
+	for n := range rows {
+		i := &rows[n]
+		i.Plugin, i.Method, i.Instance = cmp.Or(i.Plugin, berth), cmp.Or(i.Method, GoName(i.Point.String())), cmp.Or(i.Instance, Scheduling)
+	}
+	return rows
+}
+
+// GoName is PreFilter for pre_filter and for preFilter.
+func GoName(point string) (name string) {
+	for part := range strings.SplitSeq(point, "_") {
+		name += strings.ToUpper(part[:1]) + part[1:]
+	}
+	return name
 }
 
 // Of is the row of a point.
@@ -111,11 +142,7 @@ func (i *Info) Actions() (kinds []string) {
 }
 
 // Snapshot says whether the scheduler's snapshot may be read at the point.
-func (i *Info) Snapshot() bool {
-	return i.Instance == Scheduling && !slices.Contains([]abi.Point{
-		abi.Unreserve, abi.PreBindPreFlight, abi.PreBind, abi.Bind, abi.PostBind,
-	}, i.Point)
-}
+func (i *Info) Snapshot() bool { return i.Instance == Scheduling && !i.Outside }
 
 // Reads are the names of what the import read gives at the point, in addition to what the
 // module has in its memory.
@@ -124,7 +151,7 @@ func (i *Info) Reads() (names []string) {
 		switch {
 		case r.Cycle && !i.Snapshot():
 		case r.Read == abi.ReadNodeStatus && i.Point != abi.PostFilter:
-		case r.Read == abi.ReadGroupPods && i.Point < abi.PodGroupPostFilter:
+		case r.Read == abi.ReadGroupPods && i.Gate != workload && i.Gate != topology:
 		case r.Read == abi.ReadAssignments && i.Point != abi.ScorePlacement:
 		default:
 			names = append(names, r.Name)

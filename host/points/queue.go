@@ -8,7 +8,7 @@ import "github.com/berth-scheduler/berth/abi"
 func queue() []Info {
 	return []Info{
 		{
-			Point: abi.PreEnqueue, Plugin: berth, Method: "PreEnqueue", Instance: Queue,
+			Point: abi.PreEnqueue, Instance: Queue, Family: "queue", EnabledAt: "preEnqueue",
 			Use:      "keep a pod out of the queue until its tenant has a quota",
 			Called:   "each time a pod is about to enter the queue",
 			Parallel: queueCalls,
@@ -22,7 +22,7 @@ func queue() []Info {
 			Ignore:  "The pod enters the queue.",
 		},
 		{
-			Point: abi.QueueingHint, Plugin: berth, Method: "EventsToRegister (QueueingHintFn)", Instance: Queue,
+			Point: abi.QueueingHint, Method: "EventsToRegister (QueueingHintFn)", Instance: Queue, Family: "queue",
 			Use:      "try a rejected pod again only if a change can help it",
 			Called:   "after an event that the policy asked for, or a change of data that it reads, for each pod that the policy rejected",
 			Parallel: "one call at a time, a moment after the event",
@@ -36,7 +36,7 @@ func queue() []Info {
 			Ignore:  "The pod is tried again.",
 		},
 		{
-			Point: abi.QueueKey, Plugin: queueSort, Method: "PreEnqueue", Instance: Queue,
+			Point: abi.QueueKey, Plugin: queueSort, Method: "PreEnqueue", Instance: Queue, Family: "queue",
 			Use:      "let the team with the smallest share go first",
 			Called:   "each time a pod is about to enter the queue, for the policy with the lowest order only",
 			Parallel: queueCalls,

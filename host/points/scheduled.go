@@ -8,7 +8,7 @@ import "github.com/berth-scheduler/berth/abi"
 func scheduled() []Info {
 	return []Info{
 		{
-			Point: abi.PreFilter, Plugin: berth, Method: "PreFilter", Instance: Scheduling,
+			Point: abi.PreFilter, EnabledAt: "preFilter", State: Sets,
 			Use:      "work out once what filter needs for each node",
 			Called:   "once per attempt to schedule a pod. For a pod group, once for each pod and each set of nodes",
 			Parallel: onePod,
@@ -24,7 +24,7 @@ func scheduled() []Info {
 			Ignore:  leftOut,
 		},
 		{
-			Point: abi.AddPod, Plugin: berth, Method: "PreFilterExtensions.AddPod", Instance: Scheduling,
+			Point: abi.AddPod, Method: "PreFilterExtensions.AddPod", EnabledAt: "preFilter",
 			Use:      "keep a count per node right while the scheduler simulates preemption",
 			Called:   "when the scheduler simulates adding a pod to a node",
 			Parallel: parallelCopies,
@@ -37,7 +37,7 @@ func scheduled() []Info {
 			Ignore:  "The policy isn't consulted about this node.",
 		},
 		{
-			Point: abi.RemovePod, Plugin: berth, Method: "PreFilterExtensions.RemovePod", Instance: Scheduling,
+			Point: abi.RemovePod, Method: "PreFilterExtensions.RemovePod", EnabledAt: "preFilter",
 			Use:      "keep a count per node right while the scheduler simulates preemption",
 			Called:   "when the scheduler simulates removing a pod from a node",
 			Parallel: parallelCopies,
@@ -50,7 +50,7 @@ func scheduled() []Info {
 			Ignore:  "The policy isn't consulted about this node.",
 		},
 		{
-			Point: abi.Filter, Plugin: berth, Method: "Filter", Instance: Scheduling,
+			Point: abi.Filter, EnabledAt: "preFilter filter",
 			Use:      "reject the nodes of other teams",
 			Called:   "for nodes that may fit, until enough are found. The module gets several nodes in one call. Nodes are checked again during preemption",
 			Parallel: inParallel,
@@ -65,7 +65,7 @@ func scheduled() []Info {
 			Ignore:  "Every node fits.",
 		},
 		{
-			Point: abi.PostFilter, Plugin: berth, Method: "PostFilter", Instance: Scheduling,
+			Point: abi.PostFilter, Family: "preemption", EnabledAt: "postFilter",
 			Use:      "evict pods by your own rules",
 			Called:   "when no node fits. It isn't called for pods of a pod group, or while evicted pods are still shutting down. The module asks the scheduler for nodes and simulations, and gets the answers in further calls",
 			Parallel: onePod,
@@ -80,7 +80,7 @@ func scheduled() []Info {
 			Ignore:  "The next policy is called, and then the scheduler's own preemption.",
 		},
 		{
-			Point: abi.PreScore, Plugin: berth, Method: "PreScore", Instance: Scheduling,
+			Point: abi.PreScore, EnabledAt: "preFilter preScore score", State: Sets,
 			Use:      "work out once what score needs for each node",
 			Called:   "once per attempt, if at least two nodes fit",
 			Parallel: onePod,
@@ -94,7 +94,7 @@ func scheduled() []Info {
 			Ignore:  noScores,
 		},
 		{
-			Point: abi.Score, Plugin: berth, Method: "Score", Instance: Scheduling,
+			Point: abi.Score, EnabledAt: "preFilter preScore score",
 			Use:      "prefer cheap nodes",
 			Called:   "for each node that fits, if there are at least two. The module gets several nodes in one call",
 			Parallel: inParallel,
@@ -107,7 +107,7 @@ func scheduled() []Info {
 			Ignore:  noScores,
 		},
 		{
-			Point: abi.NormalizeScore, Plugin: berth, Method: "ScoreExtensions.NormalizeScore", Instance: Scheduling,
+			Point: abi.NormalizeScore, Method: "ScoreExtensions.NormalizeScore", EnabledAt: "preFilter preScore score",
 			Use:      "compare the prices of all nodes",
 			Called:   "when all nodes have a score",
 			Parallel: otherPlugins,

@@ -2,7 +2,7 @@
 
 package run
 
-import "github.com/berth-scheduler/berth/abi"
+import "github.com/berth-scheduler/berth/host/points"
 
 // rule is how policies are asked at a point.
 type rule struct {
@@ -13,25 +13,16 @@ type rule struct {
 	sets    bool // the state that the policy sets is the cycle's from then on
 }
 
-// Rules has a row for each point at which there is something to say.
-var Rules = [64]rule{
-	abi.PreEnqueue:              {queue: true},
-	abi.QueueKey:                {queue: true},
-	abi.QueueingHint:            {queue: true},
-	abi.SignPod:                 {queue: true},
-	abi.PreFilter:               {sets: true},
-	abi.PreScore:                {sets: true},
-	abi.Reserve:                 {needs: true, sets: true},
-	abi.Unreserve:               {Outside: true, told: true},
-	abi.Permit:                  {needs: true, sets: true},
-	abi.PreBindPreFlight:        {Outside: true, needs: true, sets: true},
-	abi.PreBind:                 {Outside: true, needs: true, sets: true},
-	abi.Bind:                    {Outside: true, needs: true, sets: true},
-	abi.PostBind:                {Outside: true, told: true},
-	abi.PodGroupPostFilter:      {sets: true},
-	abi.GeneratePlacements:      {sets: true},
-	abi.NormalizePlacementScore: {sets: true},
-}
+// Rules is the table of points as calls look it up.
+var Rules = func() (rules [64]rule) {
+	for _, i := range points.Table() {
+		rules[i.Point] = rule{
+			queue: i.Instance == points.Queue, Outside: i.Outside, needs: i.State == points.Needs, sets: i.State >= points.Sets,
+			told: len(i.Codes) == 1, // it can only agree
+		}
+	}
+	return rules
+}()
 
 // has says whether a version has a point for which the rule says something.
 func (v *Version) has(says func(r *rule) bool) bool {
