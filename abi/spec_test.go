@@ -143,10 +143,10 @@ func itemName(i Item) string {
 
 func pointTable() string {
 	var b strings.Builder
-	b.WriteString("| point | name | phases | items | what it is for |\n|---|---|---|---|---|\n")
+	b.WriteString("| point | name | what it is for |\n|---|---|---|\n")
 	for i := range Points {
 		p := &Points[i]
-		fmt.Fprintf(&b, "| %d | `%s` | %s | %s | %s |\n", p.Point, p.Name, words(p.Phases), itemName(p.Item), p.Doc)
+		fmt.Fprintf(&b, "| %d | `%s` | %s |\n", p.Point, p.Name, p.Doc)
 	}
 	return b.String()
 }
