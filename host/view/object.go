@@ -286,6 +286,9 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 			return err
 		}
 		q := v.Interface().(resource.Quantity)
+		if wild(&q) { // it may take seconds to print
+			q = *resource.NewQuantity(whole(&q), resource.DecimalSI)
+		}
 		return w.any(at, abi.Quantity{Text: q.String(), Value: whole(&q), Milli: milli(&q)}, nil, inner, depth)
 	}
 	if of == nil {
