@@ -55,10 +55,14 @@ func (in *Instance) SetNode(slotIndex uint32, version uint64, record []byte) (No
 	return in.Ref(slotIndex), nil
 }
 
-// PassNode is SetNode for the next call only.
+// PassNode is SetNode for the next call only. Version 0 is a modified copy.
 func (in *Instance) PassNode(slotIndex uint32, version uint64, record []byte) (NodeRef, error) {
 	ptr, err := in.pass(record)
-	return NodeRef{ptr, uint32(len(record)), slotIndex, 0, version}, err
+	ref := NodeRef{ptr, uint32(len(record)), slotIndex, 0, version}
+	if version == 0 {
+		ref.flags = abi.NodeRefScratch
+	}
+	return ref, err
 }
 
 // passing is room for the views of one call, in blocks that hold the largest one. Tenants decide how

@@ -151,12 +151,12 @@ type guestModule struct {
 
 // The policy of testdata/pools, declared pure and not: compiled once.
 var (
-	purePools   = sync.OnceValues(func() (*guestModule, error) { return loadGuest("-X main.pure=yes", engine.NewWazero()) })
-	impurePools = sync.OnceValues(func() (*guestModule, error) { return loadGuest("", engine.NewWazero()) })
+	purePools   = sync.OnceValues(func() (*guestModule, error) { return loadGuest("pools", "-X main.pure=yes", engine.NewWazero()) })
+	impurePools = sync.OnceValues(func() (*guestModule, error) { return loadGuest("pools", "", engine.NewWazero()) })
 )
 
-func loadGuest(flags string, e engine.Engine) (*guestModule, error) {
-	wasm, err := hosttest.BuildGuest("./testdata/pools", flags)
+func loadGuest(name, flags string, e engine.Engine) (*guestModule, error) {
+	wasm, err := hosttest.BuildGuest("./testdata/"+name, flags)
 	if err != nil {
 		return nil, err
 	}

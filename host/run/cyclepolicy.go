@@ -3,6 +3,7 @@
 package run
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -35,8 +36,9 @@ type CyclePolicy struct {
 	reasons   []string // different ones that it gave
 	silenced  bool     // it gave more
 
+	avoids        neighbours
 	beganIsolated bool
-	inSession     turn // see session.turn
+	inSession     turn // see CyclePolicy.turn
 
 	failed atomic.Pointer[guest.Fault] // the policy has failed for the rest of the cycle, on every instance
 	alone  atomic.Bool                 // after a fault in a chunk each node is asked alone
@@ -48,7 +50,7 @@ type CyclePolicy struct {
 
 // turn is how a policy's own instance stands with a cycle.
 type turn struct {
-	isolated bool // see isolation
+	isolated bool // see isolationTime
 	started  bool
 	gen      uint64 // generation of the instance that holds the states
 	states   bool   // the guest holds states of this cycle
@@ -57,8 +59,8 @@ type turn struct {
 	keeps    *int // session.kept that it is counted in, which may be a former's by now
 }
 
-// turn is a method of the session, since the same lock guards it.
-func (*session) turn(cp *CyclePolicy) *turn { return &cp.inSession }
+// turn is for who has the session, since the same lock guards it.
+func (cp *CyclePolicy) turn(*session) *turn { return &cp.inSession }
 
 // open makes the policy ready for a cycle that nobody else knows yet.
 func (cp *CyclePolicy) open(c *world.Scene) {
@@ -67,6 +69,7 @@ func (cp *CyclePolicy) open(c *world.Scene) {
 	} else {
 		cp.beganIsolated = cp.isolation.has(world.NamespaceOf(c.About()), c.Now)
 	}
+	cp.avoids = slices.DeleteFunc(cp.avoided.all(c.Now), func(n neighbour) bool { return n.of != world.NamespaceOf(c.About()) })
 	shown := &cp.views
 	if cp.inSession.isolated = cp.beganIsolated; cp.beganIsolated {
 		shown = &cp.isolatedViews
@@ -126,7 +129,7 @@ type groupPart struct {
 // handle is that of what the policy keeps for the group, 0 for nothing: it dies with its
 // instance.
 func (g *groupPart) handle(s *session) uint32 {
-	if g == nil || !s.turn(g.cp).states || s.turn(g.cp).gen != s.gen || s.inst.Dead() {
+	if g == nil || !g.cp.turn(s).states || g.cp.turn(s).gen != s.gen || s.inst.Dead() {
 		return 0
 	}
 	return *g.state

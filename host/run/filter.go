@@ -116,7 +116,7 @@ func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict
 		t := x.talk(abi.Filter)
 		defer t.end()
 		cp.askedAt(abi.Filter).Add(1)
-		return t.filterScratch(slot, ni)
+		return t.filterScratch(ni)
 	}
 	var verdict guest.Verdict
 	known := func() bool {
@@ -205,7 +205,7 @@ func (t *Talk) askPending(unseen func(pendingNode)) error {
 	t.refBuf = t.refBuf[:0]
 	seen := t.pending[:0]
 	for j, n := range t.pending {
-		ref, misleads, err := t.show(n)
+		ref, misleads, err := t.show(n.slot, n.node)
 		if err != nil {
 			return err
 		}
@@ -222,15 +222,6 @@ func (t *Talk) askPending(unseen func(pendingNode)) error {
 		return nil
 	}
 	return t.verdicts(t.refBuf)
-}
-
-// show puts the view of a node into the instance.
-func (t *Talk) show(n pendingNode) (_ guest.NodeRef, misleads bool, _ error) {
-	if n.slot != noSlot {
-		return t.shown.resident(t.inst, n.slot, n.node, false, false)
-	}
-	slot, _ := t.scene.World.Index.Slot(n.node.Node().Name)
-	return t.shown.scratch(t.inst, slot, n.node, false)
 }
 
 // verdicts asks for answers about nodes, one for each.
@@ -256,11 +247,11 @@ func (cp *CyclePolicy) keepVerdict(slot uint32, view uint64, r *guest.Result, j 
 
 // filterScratch evaluates a node info that isn't the snapshot's, or a state
 // that AddPod or RemovePod changed: nothing of it is kept.
-func (t *Talk) filterScratch(slot uint32, ni fwk.NodeInfo) (guest.Verdict, *guest.Fault) {
+func (t *Talk) filterScratch(ni fwk.NodeInfo) (guest.Verdict, *guest.Fault) {
 	if f := t.enter(); f != nil {
 		return guest.Verdict{}, f
 	}
-	ref, misleads, err := t.shown.scratch(t.inst, slot, ni, !t.scene.Simulated())
+	ref, misleads, err := t.show(noSlot, ni)
 	if misleads {
 		return t.Cp.unseen(ni), nil
 	}
@@ -277,16 +268,23 @@ func (t *Talk) filterScratch(slot uint32, ni fwk.NodeInfo) (guest.Verdict, *gues
 	return t.Cp.bounded(t.Result.Verdicts[0]), nil
 }
 
-const unseenReason = "the node's data exceeds the policy's limit of 1 MiB"
+const (
+	unseenReason  = "the node's data exceeds the policy's limit of 1 MiB"
+	avoidedReason = "the policy fails on pods of another namespace on the node"
+)
 
 // unseen is the verdict for a node whose view misleads: it has many times the pods that
-// it may run. An error would end the attempt of every pod.
+// it may run, or those of a neighbour. An error would end the attempt of every pod.
 func (cp *CyclePolicy) unseen(ni fwk.NodeInfo) guest.Verdict {
 	cp.Version.hidden(nil, "node "+ni.Node().Name)
-	if cp.ForgivesError(abi.Filter, guest.Verdict{Code: abi.Error, Reasons: []string{abi.Filter.String() + ": " + unseenReason}}) {
+	reason := unseenReason
+	if cp.avoids.on(abi.Filter, ni) {
+		reason = avoidedReason
+	}
+	if cp.ForgivesError(abi.Filter, guest.Verdict{Code: abi.Error, Reasons: []string{abi.Filter.String() + ": " + reason}}) {
 		return guest.Verdict{}
 	}
-	return cp.bounded(guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + unseenReason}})
+	return cp.bounded(guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + reason}})
 }
 
 // bounded replaces the reasons of a verdict for which the policy has given too

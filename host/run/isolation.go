@@ -3,42 +3,19 @@
 package run
 
 import (
-	"maps"
-	"sync/atomic"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
-// isolationTime is how long a namespace stays away from the instance that all others share.
+// isolationTime is how long a namespace stays away from the instance that all others share, after its
+// pods ended one. With an instance go all known answers, and the states of all pods on their way to a
+// node. These namespaces therefore share a second session, which keeps no answers.
 const isolationTime = time.Hour
-
-// isolation has the namespaces whose pods ended an instance that others used, too. With an instance
-// go all known answers, and the states of all pods on their way to a node. These namespaces
-// therefore share a second session, which keeps no answers.
-//
-// Any goroutine may ask. A session adds.
-type isolation struct {
-	until atomic.Pointer[map[string]time.Time]
-	last  time.Time // of them
-}
-
-func (x *isolation) has(namespace string, now time.Time) bool {
-	until := x.until.Load()
-	return until != nil && now.Before((*until)[namespace])
-}
-
-func (x *isolation) add(namespace string, now time.Time) {
-	until := map[string]time.Time{}
-	if old := x.until.Load(); old != nil {
-		until = maps.Clone(*old)
-		maps.DeleteFunc(until, func(_ string, t time.Time) bool { return !now.Before(t) })
-	}
-	x.last = now.Add(isolationTime)
-	until[namespace] = x.last
-	x.until.Store(&until)
-}
 
 // users are the namespaces that an instance has worked for.
 type users struct {
@@ -62,15 +39,15 @@ func (s *session) endedBy(namespace string) {
 	if !known && !s.users.several {
 		return
 	}
-	if s.isolation.add(namespace, now); !known {
+	if s.isolation.add(namespace, now, isolationTime); !known {
 		s.Log(namespace, abi.LogWarning, "pods of namespace "+namespace+" restarted the policy: they use a separate instance for an hour")
 	}
 }
 
-// of is the session for a policy's part in a cycle. A pod on its way to a node follows its
+// session is the one for a policy's part in a cycle. A pod on its way to a node follows its
 // namespace into isolation, unless it still has a state here.
-func (s *session) of(x Part, p abi.Point) *session {
-	turn := s.turn(x.Cp)
+func (x Part) session(s *session, p abi.Point) *session {
+	turn := x.Cp.turn(s)
 	if Rules[p].Outside && (!turn.states || !s.lives(turn.gen)) {
 		turn.isolated = turn.isolated || s.isolation.has(world.NamespaceOf(x.scene.About()), s.World.Clock())
 	}
@@ -82,7 +59,29 @@ func (s *session) of(x Part, p abi.Point) *session {
 
 // endIsolation gives the second instance back when nobody needs it any more.
 func (s *session) endIsolation() {
-	if x := &s.isolated; x != s && x.inst != nil && *x.kept == 0 && !s.World.Clock().Before(s.isolation.last) {
+	if x := &s.isolated; x != s && x.inst != nil && *x.kept == 0 && len(s.isolation.all(s.World.Clock())) == 0 {
 		x.vacate()
 	}
+}
+
+// tenants is what the status says of namespaces that are isolated or avoided.
+func (v *Version) tenants() string {
+	const named = 5
+	now, said := v.World.Clock(), []string(nil)
+	say := func(what string, namespaces []string) {
+		slices.Sort(namespaces)
+		if namespaces = slices.Compact(namespaces); len(namespaces) > named {
+			namespaces = append(namespaces[:named], fmt.Sprintf("%d more", len(namespaces)-named))
+		}
+		if len(namespaces) > 0 {
+			said = append(said, what+": "+strings.Join(namespaces, ", "))
+		}
+	}
+	var avoided []string
+	for _, n := range v.avoided.all(now) {
+		avoided = append(avoided, n.namespace)
+	}
+	say("isolated namespaces", v.isolation.all(now))
+	say("fails on placed pods of namespaces", avoided)
+	return strings.Join(said, "; ")
 }

@@ -160,7 +160,7 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	cs.changed = true
 	cs.note(pod, ni, by)
 	for i, cp := range cs.Policies {
-		if cp.skip || cp.rejected != nil { // there is no state to change; Filter says so
+		if cp.skip || cp.rejected != nil || cp.avoids.hide(p, pod) { // there is no state to change; Filter says so
 			continue
 		}
 		if s := cs.Ask(i, p, func(t *Talk) (*fwk.Status, error) { return t.change(pod, ni) }); s != nil {

@@ -211,6 +211,18 @@ func (x *views) scratch(in *guest.Instance, slot uint32, ni fwk.NodeInfo, trial 
 	return ref, view.Misleads(record), err
 }
 
+// partial writes a node of which pods are left out, for one call of an instance.
+func (x *views) partial(in *guest.Instance, slot uint32, ni fwk.NodeInfo) (guest.NodeRef, error) {
+	r := x.lock()
+	defer x.mu.Unlock()
+	record, err := r.encoder.Part(r.buf[:0], ni)
+	if err != nil {
+		return guest.NodeRef{}, guest.Unfit(err)
+	}
+	r.buf = record
+	return in.PassNode(slot, 0, record)
+}
+
 // setPod makes a cycle's pod the one that an instance's calls are about.
 func (x *views) setPod(in *guest.Instance, c *world.Scene) error {
 	r := x.lock()

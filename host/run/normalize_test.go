@@ -44,8 +44,8 @@ func TestNormalizeMax(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for reversed, want := range map[bool][]int64{false: c.max, true: c.reversed} {
 				got := slices.Clone(c.raw)
-				if err := normalizeMax(got, scoreList(c.raw...), reversed); (err == nil) != (want != nil) {
-					t.Fatalf("reversed %t: got error %v", reversed, err)
+				if i := normalizeMax(got, reversed); (i < 0) != (want != nil) {
+					t.Fatalf("reversed %t: got score %d refused", reversed, i)
 				}
 				if diff := cmp.Diff(want, got); want != nil && diff != "" {
 					t.Errorf("reversed %t: -want +got\n%s", reversed, diff)
@@ -69,8 +69,8 @@ func TestNormalizeMaxAsInTree(t *testing.T) {
 				t.Fatal(s)
 			}
 			got := slices.Clone(raw)
-			if err := normalizeMax(got, list, reversed); err != nil {
-				t.Fatal(err)
+			if i := normalizeMax(got, reversed); i >= 0 {
+				t.Fatalf("score %d was refused", i)
 			}
 			if diff := cmp.Diff(list, scoreList(got...)); diff != "" {
 				t.Fatalf("%v, reversed %t: -want +got\n%s", raw, reversed, diff)
@@ -237,8 +237,8 @@ func TestNormalizeMaxExact(t *testing.T) {
 				given = append(given, q*highest/abi.MaxScore, q*highest/abi.MaxScore+1)
 			}
 			raw := slices.Clone(given)
-			if err := normalizeMax(raw, nil, false); err != nil {
-				t.Fatal(err)
+			if i := normalizeMax(raw, false); i >= 0 {
+				t.Fatalf("score %d was refused", i)
 			}
 			for i, s := range given {
 				if want := s * abi.MaxScore / highest; raw[i] != want {

@@ -31,8 +31,9 @@ type Awake struct {
 
 // idleness is since when nobody has asked a version.
 type idleness struct {
-	rounds int
-	calls  int // of its instance beside the cycles, at the last round
+	rounds  int
+	calls   int    // of its instance beside the cycles, at the last round
+	tenants string // as it was said then
 }
 
 // Add has a version looked after, as one that nobody has asked yet.
@@ -43,7 +44,7 @@ func (a *Awake) Add(v *Version) {
 		a.versions = map[*Version]*idleness{}
 	}
 	_, calls, _ := v.Aside.look()
-	a.versions[v] = &idleness{1, calls}
+	a.versions[v] = &idleness{rounds: 1, calls: calls}
 }
 
 // Remove forgets a version.
@@ -89,6 +90,9 @@ func (a *Awake) round() (news []*Version) {
 			x.rounds++
 		}
 		x.calls = calls
+		if said := v.tenants(); said != x.tenants {
+			x.tenants, news = said, append(news, v)
+		}
 		if old := v.use.Load(); old < now {
 			v.use.Store(now)
 			if old != unknown || now != useful {

@@ -25,7 +25,7 @@ func restingPools(t testing.TB, dir string) func() (*guestModule, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return func() (*guestModule, error) { return loadGuest("-X main.pure=yes", cache) }
+	return func() (*guestModule, error) { return loadGuest("pools", "-X main.pure=yes", cache) }
 }
 
 // awakeNow says whether a version holds anything that it could give back.

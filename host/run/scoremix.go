@@ -125,8 +125,8 @@ func (ps *policyScores) normalize(c *world.Scene, raw []int64, scores fwk.NodeSc
 	x, how := Part{Cp: ps.cp, scene: c, state: &ps.state}, cmp.Or(ps.cp.Desc.Normalize, abi.NormalizeNone)
 	switch how {
 	case abi.NormalizeMax, abi.NormalizeReversed:
-		if err := normalizeMax(raw, scores, how == abi.NormalizeReversed); err != nil {
-			return x.Blame(abi.NormalizeScore, guest.Wrong("%w", err))
+		if i := normalizeMax(raw, how == abi.NormalizeReversed); i >= 0 {
+			return x.blameScore(scores[i].Name, fmt.Errorf("raw score: want at least 0 to scale by the highest, got %d", raw[i]))
 		}
 		return nil
 	case abi.NormalizeCustom:
@@ -136,10 +136,26 @@ func (ps *policyScores) normalize(c *world.Scene, raw []int64, scores fwk.NodeSc
 	}
 	for i, score := range raw {
 		if score < abi.MinScore || score > abi.MaxScore {
-			return x.Blame(abi.NormalizeScore, guest.Wrong("node %q: %w (normalize: %s)", scores[i].Name, guest.ScoreInRange(score), how))
+			return x.blameScore(scores[i].Name, fmt.Errorf("%w (normalize: %s)", guest.ScoreInRange(score), how))
 		}
 	}
 	return nil
+}
+
+// normalizable says whether normalize takes a raw score.
+func normalizable(how string, score int64) bool {
+	return how == abi.NormalizeCustom || score >= 0 && (score <= abi.MaxScore || how == abi.NormalizeMax || how == abi.NormalizeReversed)
+}
+
+// blameScore is Blame for the score of a node.
+func (x Part) blameScore(node string, err error) *guest.Fault {
+	t, index := x.talk(abi.NormalizeScore), &x.scene.World.Index
+	defer t.end()
+	if slot, ok := index.Slot(node); ok {
+		_, ni := index.At(index.After(slot, 0))
+		t.nodes = append(t.nodes, ni)
+	}
+	return t.fail(guest.Wrong("node %q: %w", node, err))
 }
 
 // normalize has the policy do it.
@@ -156,16 +172,16 @@ func (x Part) normalize(raw []int64) *guest.Fault {
 }
 
 // normalizeMax scales so that the highest becomes 100, as the in-tree plugins
-// do; reversed takes that from 100. All zero stays 0, reversed 100.
-func normalizeMax(raw []int64, scores fwk.NodeScoreList, reversed bool) error {
+// do; reversed takes that from 100. All zero stays 0, reversed 100. With a negative score it
+// does nothing and returns its place, else -1.
+func normalizeMax(raw []int64, reversed bool) (negative int) {
 	var highest uint64
 	for _, s := range raw {
 		highest = max(highest, uint64(s))
 	}
 	switch {
 	case highest > math.MaxInt64:
-		i := slices.IndexFunc(raw, func(s int64) bool { return s < 0 })
-		return fmt.Errorf("node %q: raw score: want at least 0 to scale by the highest, got %d", scores[i].Name, raw[i])
+		return slices.IndexFunc(raw, func(s int64) bool { return s < 0 })
 	case highest == abi.MaxScore || highest == 0:
 	case highest < 1<<(fractionBits/2):
 		factor := abi.MaxScore<<fractionBits/highest + 1
@@ -184,7 +200,7 @@ func normalizeMax(raw []int64, scores fwk.NodeScoreList, reversed bool) error {
 			raw[i] = abi.MaxScore - s
 		}
 	}
-	return nil
+	return -1
 }
 
 // fractionBits is how exact a factor is that stands for a division, which is slower. Its

@@ -32,6 +32,7 @@ type session struct {
 	refBuf   []guest.NodeRef
 	argBuf   []byte
 	pending  []pendingNode
+	nodes    []fwk.NodeInfo // that were shown in the talk that is under way
 	cycles   int
 	shown    *views    // what inst was shown
 	kept     *int      // cycles past Reserve whose states inst holds, unless it was lost
@@ -63,7 +64,7 @@ func (s *session) vacate() {
 	s.gen++ // states died with it
 	s.shown.rest(s.Desc.Reads)
 	s.inst, s.Result, s.reading = nil, guest.Result{}, world.Reading{}
-	s.refBuf, s.argBuf, s.pending, s.gone = nil, nil, nil, nil
+	s.refBuf, s.argBuf, s.pending, s.nodes, s.gone = nil, nil, nil, nil, nil
 }
 
 // lock waits for the version's own instance.

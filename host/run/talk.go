@@ -8,9 +8,11 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -40,8 +42,8 @@ func (x Part) talk(p abi.Point) *Talk { return x.with(x.Cp.lock(), p) }
 
 // with is talk for who has the session.
 func (x Part) with(s *session, p abi.Point) *Talk {
-	s = s.of(x, p)
-	turn := s.turn(x.Cp)
+	s = x.session(s, p)
+	turn := x.Cp.turn(s)
 	return &Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
 }
 
@@ -50,6 +52,8 @@ func (t *Talk) end() {
 	if t.former != nil {
 		t.former.swap(t.session)
 	}
+	clear(t.nodes)
+	t.nodes = t.nodes[:0]
 	t.dismiss(false)
 	t.unlock()
 }
@@ -125,6 +129,7 @@ func (x Part) onWorker(p abi.Point, chunk func(t *Talk) error) bool {
 	if w == nil {
 		return false
 	}
+	w.nodes = w.nodes[:0]
 	if chunk(&Talk{session: &w.session, Part: x, point: p}) != nil {
 		v.pool.lose(w)
 		return false
@@ -255,7 +260,7 @@ func (t *Talk) refs(nodes []fwk.NodeInfo) ([]guest.NodeRef, error) {
 		if !ok {
 			return nil, fmt.Errorf("node %q is not in the snapshot", ni.Node().Name)
 		}
-		ref, _, err := t.shown.resident(t.inst, slot, ni, t.scene.Simulated(), true)
+		ref, _, err := t.show(slot, ni)
 		if err != nil {
 			return nil, err
 		}
@@ -304,13 +309,15 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	slot, _ := t.scene.World.Index.Slot(ni.Node().Name)
-	ref, _, err := t.shown.scratch(t.inst, slot, ni, true)
+	ref, _, err := t.show(noSlot, ni)
 	if err != nil {
 		return nil, err
 	}
 	t.refBuf = append(t.refBuf[:0], ref)
 	if err := t.call(&guest.Call{Nodes: t.refBuf, Arg: other}); err != nil {
+		alone := framework.NewNodeInfo(pod) // it was shown, too
+		alone.SetNode(ni.Node())
+		t.nodes = append(t.nodes, alone)
 		return nil, err
 	}
 	return t.Judge(), nil
@@ -318,7 +325,13 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 
 // About asks about the node that the pod was given: ni, or with nil the copy.
 func (t *Talk) About(ni fwk.NodeInfo) (*fwk.Status, error) {
-	ref, err := t.given(ni)
+	slot := noSlot
+	if ni == nil {
+		ni = t.scene.Node
+	} else if own, ok := t.scene.SlotOf(ni); ok {
+		slot = own
+	}
+	ref, _, err := t.show(slot, ni)
 	if err != nil {
 		return nil, err
 	}
@@ -329,20 +342,26 @@ func (t *Talk) About(ni fwk.NodeInfo) (*fwk.Status, error) {
 	return t.Judge(), nil
 }
 
-// given is the view of the node that the pod was given: the resident one, unless this is
-// not the node's state as the snapshot of a cycle of its own has it.
-func (t *Talk) given(ni fwk.NodeInfo) (guest.NodeRef, error) {
-	slot := t.scene.Slot
-	if ni == nil {
-		ni = t.scene.Node
-	} else {
-		var ok bool
-		if slot, ok = t.scene.SlotOf(ni); ok {
-			ref, _, err := t.shown.resident(t.inst, slot, ni, false, true)
-			return ref, err
-		}
-		slot, _ = t.scene.World.Index.Slot(ni.Node().Name)
+// show puts the view of a node into the instance, and says whether it misleads. Filter and Score
+// aren't asked about such a node. With noSlot the node isn't as the snapshot has it.
+func (t *Talk) show(slot uint32, ni fwk.NodeInfo) (ref guest.NodeRef, misleads bool, err error) {
+	c, p, avoids := t.scene, t.point, t.Cp.avoids
+	resident, anyway, avoided := slot != noSlot, p != abi.Filter && p != abi.Score, avoids.on(p, ni)
+	if avoided && !anyway {
+		return ref, true, nil
 	}
-	ref, _, err := t.shown.scratch(t.inst, slot, ni, false)
-	return ref, err
+	if Rules[p].Outside {
+		slot = c.Slot
+	} else if !resident {
+		slot, _ = c.World.Index.Slot(ni.Node().Name)
+	}
+	t.nodes = append(t.nodes, ni)
+	switch {
+	case avoided:
+		ref, err = t.shown.partial(t.inst, slot, view.WithPods(ni, func(pod *v1.Pod) bool { return !avoids.hide(p, pod) }))
+		return ref, true, err
+	case resident:
+		return t.shown.resident(t.inst, slot, ni, c.Simulated(), anyway)
+	}
+	return t.shown.scratch(t.inst, slot, ni, p == abi.AddPod || p == abi.RemovePod || p == abi.Filter && !c.Simulated())
 }

@@ -78,8 +78,9 @@ type Version struct {
 	Making pace.Shares // that it took to make room for pods; for the scheduling goroutine
 
 	mu            sync.Mutex
-	own, isolated session // of who has mu; reached by lock only
-	isolation     isolation
+	own, isolated session          // of who has mu; reached by lock only
+	isolation     expiring[string] // namespaces; see isolationTime
+	avoided       expiring[neighbour]
 	isolatedViews views
 }
 
@@ -148,7 +149,7 @@ func (v *Version) Remarks(quarantined bool) (failing bool, list []string) {
 	if v.use.Load() == useless && !v.asked.Load() && v.Policy.Mode != policy.Shadow {
 		list = append(list, NoPodYet)
 	}
-	for _, said := range []string{v.memo.whyOff(), v.Lease.Trouble()} {
+	for _, said := range []string{v.tenants(), v.memo.whyOff(), v.Lease.Trouble()} {
 		if said != "" {
 			list = append(list, said)
 		}

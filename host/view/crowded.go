@@ -41,12 +41,27 @@ func withoutHeaviest(ni fwk.NodeInfo, weight func(*v1.Pod) int) fwk.NodeInfo {
 			heaviest = namespace
 		}
 	}
-	others := framework.NewNodeInfo()
-	others.SetNode(ni.Node())
+	return WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace != heaviest })
+}
+
+// WithPods is a copy of a node with some of its pods.
+func WithPods(ni fwk.NodeInfo, keep func(*v1.Pod) bool) *framework.NodeInfo {
+	part := framework.NewNodeInfo()
+	part.SetNode(ni.Node())
+	part.ImageStates = ni.GetImageStates()
 	for _, p := range ni.GetPods() {
-		if p.GetPod().Namespace != heaviest {
-			others.AddPodInfo(p)
+		if keep(p.GetPod()) {
+			part.AddPodInfo(p)
 		}
 	}
-	return others
+	return part
+}
+
+// Part is Node for what WithPods left of one: the record says that it lacks pods.
+func (e *Encoder) Part(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
+	e.owner = ""
+	return e.record(dst, abi.NodeRecord, abi.NodeSections, nil, "node", ni.Node(), func() {
+		e.nodeSections(ni, false)
+		e.lacks(abi.NodePods)
+	})
 }

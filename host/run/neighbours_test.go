@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/engine"
+	"github.com/berth-scheduler/berth/host/hosttest"
+)
+
+var brittle = sync.OnceValues(func() (*guestModule, error) { return loadGuest("brittle", "", engine.NewWazero()) })
+
+// neighbourhood has 20 nodes with honest pods. The policy has worked for another namespace.
+func neighbourhood(t *testing.T, failure string) *cluster {
+	x := newCluster(t, settings{nodes: 20, wasm: brittle, fields: "failurePolicy: " + failure})
+	x.versions[0].own.restarts.Most = time.Hour // on a busy machine, too
+	for i := range x.nodes {
+		x.nodes[i] = hosttest.Nodes(fmt.Sprint("n", i))[0]
+		x.place(i, "daemons", "never")
+	}
+	x.mustSchedule(hosttest.PodOn("", "third", "p", nil), 20, 1)
+	return x
+}
+
+func (x *cluster) place(node int, namespace, fails string) *v1.Pod {
+	pod := hosttest.PodOn("", namespace, fmt.Sprint(namespace, node), map[string]string{"fails": fails})
+	x.nodes[node].(*framework.NodeInfo).AddPod(pod)
+	return pod
+}
+
+// Placed pods on which a policy fails cost other namespaces one attempt and these nodes, however many they are.
+func TestNeighbours(t *testing.T) {
+	const rejected = "Unschedulable: pools-0: " + avoidedReason
+	for _, c := range []struct{ at, failure, want string }{
+		{"pre_filter", "Fail", rejected}, {"filter", "Fail", rejected}, {"score", "Fail", "0"}, {"range", "Fail", "0"},
+		{"pre_filter", "Ignore", "0"}, {"filter", "Ignore", "0"}, {"score", "Ignore", "0"},
+	} {
+		t.Run(c.at+"/"+c.failure, func(t *testing.T) {
+			x, want := neighbourhood(t, c.failure), outcome{}
+			v, victim := x.versions[0], hosttest.PodOn("", "victim", "p", nil)
+			for i := range x.nodes {
+				if want[fmt.Sprint("n", i)] = "50"; i%2 == 1 {
+					x.place(i, "evil", c.at)
+					want[fmt.Sprint("n", i)] = c.want
+				}
+			}
+			if got, err := x.schedule(victim, 20, 4); err == nil && !strings.HasPrefix(got["n1"], "Error") {
+				t.Fatal("want the first attempt ended, not the policy ignored")
+			}
+			for range 2 * QuarantineAfter {
+				if diff := cmp.Diff(want, x.mustSchedule(victim, 20, 4)); diff != "" {
+					t.Fatalf("-want +got\n%s", diff)
+				}
+			}
+			if _, said := v.Remarks(false); !slices.Contains(said, "fails on placed pods of namespaces: evil") {
+				t.Errorf("want the namespace named, and none isolated, got %q", said)
+			}
+			if left := v.avoided.all(hosttest.Now.Add(avoidTime)); len(left) > 0 {
+				t.Errorf("want an end to it, got %v", left)
+			}
+		})
+	}
+}
+
+func TestNeighbourInPreemption(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	without := x.nodes[0].Snapshot()
+	bad := x.place(0, "evil", "remove_pod")
+	for _, works := range []bool{false, true} {
+		state := framework.NewCycleState()
+		x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "victim", "p", nil), x.nodes)
+		cs := StateOf(state.Clone())
+		if got := cs.Change(abi.RemovePod, bad, without, -1); got.IsSuccess() != works || works && cs.Filter(without) != nil {
+			t.Errorf("want the node usable without the pod: %t, got %v", works, got)
+		}
+	}
+}
+
+// A namespace can't pass its own faults on to the pods of others.
+func TestNoNeighbour(t *testing.T) {
+	for name, labels := range map[string]map[string]string{"a pending pod": {"touchy": ""}, "a placed pod": nil} {
+		x := neighbourhood(t, "Fail")
+		if labels == nil {
+			x.place(3, "evil", "filter")
+		}
+		_, _ = x.schedule(hosttest.PodOn("", "evil", "p", labels), 20, 1)
+		if got := x.versions[0].tenants(); got != "isolated namespaces: evil" {
+			t.Errorf("%s: want its own namespace isolated, got %q", name, got)
+		}
+	}
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Command brittle is a policy that fails on pods with the label "fails", at the point that the label
+// names. A pending pod with the label "touchy" makes it fail on any placed pod.
+package main
+
+import "github.com/berth-scheduler/berth/guest-sdk/berth"
+
+func main() {}
+
+func init() {
+	berth.Register(&berth.Policy{Name: "brittle", Version: "1", Reads: []berth.Section{berth.PodLabels, berth.NodePods}}, brittle{})
+}
+
+type brittle struct{}
+
+var fails, touchy = berth.NewSymbol("fails"), berth.NewSymbol("touchy")
+
+func has(node berth.Node, point string) bool {
+	for p := range node.Pods().All() {
+		if at, _ := p.Label(fails); at.String() == point {
+			return true
+		}
+	}
+	return false
+}
+
+func crashIf(bad bool) *berth.Status {
+	if bad {
+		panic("a pod that it can't take")
+	}
+	return nil
+}
+
+func (brittle) PreFilterBegin(*berth.Cycle, berth.Pod) *berth.Status { return nil }
+func (brittle) PreFilterEnd(*berth.Cycle, berth.Pod) *berth.Status   { return nil }
+
+func (brittle) PreFilterNode(_ *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
+	return crashIf(has(node, "pre_filter"))
+}
+
+func (brittle) AddPod(_ *berth.Cycle, _, _ berth.Pod, _ berth.Node) *berth.Status { return nil }
+
+func (brittle) RemovePod(_ *berth.Cycle, _, other berth.Pod, _ berth.Node) *berth.Status {
+	at, _ := other.Label(fails)
+	return crashIf(at.String() == "remove_pod")
+}
+
+func (brittle) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
+	return crashIf(has(node, "filter") || pod.HasLabel(touchy) && node.Pods().Len() > 0)
+}
+
+func (brittle) Score(_ *berth.Cycle, _ berth.Pod, node berth.Node) (int64, *berth.Status) {
+	if has(node, "range") {
+		return 101, nil
+	}
+	return 50, crashIf(has(node, "score"))
+}
