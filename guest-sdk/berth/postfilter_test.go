@@ -91,8 +91,8 @@ func TestPreemption(t *testing.T) {
 		"no candidates":                       {pod(), nil, none},
 		"never":                               {pod().NeverPreempts(), []*berthtest.NodeBuilder{full("a", 1, 1)}, berthtest.PostFilterResult{Verdict: berthtest.Verdict{Code: berthtest.Unschedulable, Reason: "the pod's preemption policy is Never"}}},
 		"nominated to a node that is no more": {pod().NominatedNode("gone"), []*berthtest.NodeBuilder{full("a", 1, 1)}, berthtest.PostFilterResult{Node: "a", Victims: uid("a0", "a1"), ViolatePDBs: true}},
-		"nominated, and victims terminating": {pod().NominatedNode("b"), []*berthtest.NodeBuilder{full("a", 1, 1), berthtest.Node("b").Pod(berthtest.Pod("ns", "x").Deleted(time.Unix(5, 0)))},
-			berthtest.PostFilterResult{Verdict: berthtest.Verdict{Code: berthtest.Unschedulable, Reason: "pods on the nominated node are terminating"}}},
+		"nominated, and a pod ends by itself": {pod().NominatedNode("b"), []*berthtest.NodeBuilder{full("a", 1, 1), berthtest.Node("b").Pod(berthtest.Pod("ns", "x").Deleted(time.Unix(5, 0)))},
+			berthtest.PostFilterResult{Node: "a", Victims: uid("a0", "a1"), ViolatePDBs: true}},
 		"one isn't eligible": {pod(), []*berthtest.NodeBuilder{berthtest.Node("a").Allocatable("cpu", 2000).Pod(berthtest.Pod("ns", "sacred").Request("cpu", 2000))}, none},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -8,36 +8,14 @@ var (
 	noVictims   = &Status{code: abi.UnschedulableAndUnresolvable, reason: "no pod on the node may be evicted"}
 	neverEvicts = &Status{code: abi.Unschedulable, reason: "the pod's preemption policy is Never"}
 	searchOver  = &Status{code: abi.Unschedulable, reason: "the search for victims has reached its work limit"}
-	makingRoom  = &Status{code: abi.Unschedulable, reason: "pods on the nominated node are terminating"}
 )
 
 // MayPreempt says whether the pod may evict others now: nil, or why not. A pod
-// whose preemption policy is Never never may. One that is nominated to a node
-// waits while less important pods terminate there, unless it can't go there any
-// more. It reads PodIdentity and NodePods, and asks for the nominated node.
+// whose preemption policy is Never never may. The scheduler doesn't call PostFilter
+// while preempted pods terminate on the nominated node. It reads PodIdentity.
 func (c *PostFilterCycle) MayPreempt() *Status {
 	if c.pod.NeverPreempts() {
 		return neverEvicts
-	}
-	name := c.pod.NominatedNode()
-	if name == "" {
-		return nil
-	}
-	why, s := c.NodeStatus(name)
-	if s != nil {
-		return s
-	}
-	if Code(why.Get("code").Int()) == abi.UnschedulableAndUnresolvable {
-		return nil
-	}
-	node, ok := c.Node(name)
-	if !ok {
-		return nil
-	}
-	for p := range node.Pods().All() {
-		if p.Terminating() && p.Priority() < c.pod.Priority() {
-			return makingRoom
-		}
 	}
 	return nil
 }
