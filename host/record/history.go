@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	resourcehelper "k8s.io/component-helpers/resource"
 
+	"github.com/berth-scheduler/berth/host/digits"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -66,8 +67,8 @@ func (h *history) deleted(object any) {
 	switch o := object.(type) {
 	case *v1.Pod:
 		x := podObject(o)
-		if x.Cut = memoryOf(x.Pod) > maxPod; x.Cut {
-			x.Pod = outline(x.Pod)
+		if memoryOf(x.Pod) > maxPod {
+			x.Pod, x.Cut = outline(x.Pod), true
 		}
 		h.add(x)
 	case *v1.Node:
@@ -136,6 +137,9 @@ func podObject(pod *v1.Pod) Object {
 	p := *pod // shallow: what is changed below is copied first
 	p.APIVersion, p.Kind, p.ManagedFields = "v1", "Pod", nil
 	p.Spec.Containers, p.Spec.InitContainers = unread(p.Spec.Containers), unread(p.Spec.InitContainers)
+	if digits.Many(&p) {
+		return Object{Pod: outline(&p), Cut: true}
+	}
 	return Object{Pod: &p}
 }
 

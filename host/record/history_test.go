@@ -3,11 +3,14 @@
 package record
 
 import (
+	"bytes"
+	"encoding/json"
 	"runtime"
 	"strconv"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 )
 
 // Deleted pods stay within the record's memory, also those that are far smaller as protobuf.
@@ -32,5 +35,19 @@ func TestHistoryMemory(t *testing.T) {
 			t.Errorf("%d volumes: want about %d bytes at most, got %d for %d pods", volumes, most, got, len(h.gone))
 		}
 		runtime.KeepAlive(h)
+	}
+}
+
+// A download doesn't print a quantity of 100,000 digits, which takes seconds.
+func TestHistoryManyDigits(t *testing.T) {
+	const many = "1234567890123456789012e99999"
+	request, volume := pod("request", many).Obj(), pod("volume", "1").Obj()
+	volume.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse(many))}}}}
+	h := &history{bytes: 1 << 20}
+	h.deleted(volume)
+	for _, o := range []Object{podObject(request), podObject(volume), h.gone[0].Object} {
+		if text, err := json.Marshal(o); err != nil || !o.Cut || bytes.Contains(text, []byte(many[:10])) {
+			t.Errorf("want a pod that is cut, without these digits, got %s, %v", text, err)
+		}
 	}
 }

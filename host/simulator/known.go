@@ -71,6 +71,9 @@ func (k *known) forget() { k.rows = nil }
 
 // rowOf is what is known for a pod that these policies decide about.
 func (k *known) rowOf(pod *v1.Pod, policies []run.Deciding, list []fwk.NodeInfo) []knownNode {
+	if view.Tamed(pod) != pod { // its quantities may take seconds to print
+		return nil
+	}
 	text, err := json.Marshal([]any{view.TemplateOf(pod), policies})
 	if err != nil {
 		return nil

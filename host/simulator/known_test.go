@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/record"
 )
 
@@ -73,5 +74,12 @@ func TestKnownChangesNothing(t *testing.T) {
 		if err != nil || len(s.known.rows) != 7 {
 			t.Errorf("%s: want answers kept for 7 kinds of pods, got %d, %v", name, len(s.known.rows), err)
 		}
+	}
+}
+
+// No key is made of a quantity of 100,000 digits, which takes seconds to print.
+func TestKnownManyDigits(t *testing.T) {
+	if row := new(known).rowOf(pod("p", "1234567890123456789012e99999").Obj(), nil, hosttest.Nodes("n")); row != nil {
+		t.Errorf("want nothing kept for such a pod, got %v", row)
 	}
 }
