@@ -32,7 +32,7 @@ type Status struct {
 }
 
 // ShadowReport is what a policy in mode Shadow would have changed for the last 1000 pods
-// that it matches and that got a node.
+// that it matches and that got a node. A namespace with over half of them displaces only its own.
 type ShadowReport struct {
 	// Pods is the number of pods that were compared.
 	Pods int64 `json:"pods"`

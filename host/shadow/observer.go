@@ -27,9 +27,10 @@ import (
 const (
 	// maxWaiting is how many pods wait for the policies. Those on top aren't compared.
 	maxWaiting = 256
-	// A policy may take burst of one core's time at once, and in the long run share of it.
+	// For one namespace, a policy may take burst of one core's time at once, and in the long run
+	// share of it. pace.Shares says how much for all.
 	burst = 200 * time.Millisecond
-	share = 0.05
+	share = 0.025
 	// reportAfter is how long a change may take to get into the status.
 	reportAfter = 5 * time.Second
 )
@@ -120,7 +121,7 @@ func (o *Observer) Bound(state fwk.CycleState) {
 	case o.bound <- p:
 	default:
 		for _, e := range o.cycles.Active.Load().Matching(nil, p.profile, p.pod) {
-			o.note(e.Version, run.Blind, "")
+			o.note(e.Version, p.pod, run.Blind, "")
 		}
 	}
 }
@@ -147,16 +148,16 @@ func (o *Observer) ask(p *placement) {
 	defer cs.End()
 	for i, cp := range cs.Policies {
 		t, begun := o.tallyOf(cp.Entry.Version), time.Now()
-		if t.time.Spent(begun, burst.Seconds(), share) {
-			o.note(cp.Entry.Version, run.Blind, "")
+		if t.time.Wait(p.pod.Namespace, begun) > 0 {
+			o.note(cp.Entry.Version, p.pod, run.Blind, "")
 			continue
 		}
 		said, reason := cs.Judge(i, p.node)
-		t.time.Used += time.Since(begun).Seconds()
+		t.time.Took(p.pod.Namespace, time.Since(begun))
 		if reason != "" {
 			reason = p.pod.Namespace + "/" + p.pod.Name + " on " + p.node.Node().Name + ": " + reason
 		}
-		o.note(cp.Entry.Version, said, reason)
+		o.note(cp.Entry.Version, p.pod, said, reason)
 	}
 }
 
@@ -166,18 +167,18 @@ func (o *Observer) tallyOf(v *run.Version) *tally {
 	defer o.mu.Unlock()
 	t := o.tallies[v]
 	if t == nil {
-		t = &tally{}
+		t = newTally()
 		o.tallies[v] = t
 	}
 	return t
 }
 
 // note counts what a version said, and has its status report it soon.
-func (o *Observer) note(v *run.Version, said run.Judgement, example string) {
+func (o *Observer) note(v *run.Version, pod *v1.Pod, said run.Judgement, example string) {
 	t := o.tallyOf(v)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	t.add(said, example)
+	t.add(pod.Namespace, said, example)
 	count(v.Name, said)
 	if t.due || o.Report == nil {
 		return

@@ -3,6 +3,8 @@
 package shadow
 
 import (
+	"slices"
+
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/policy"
@@ -14,30 +16,53 @@ const window = 1000
 
 // tally is what a version said of the last pods.
 type tally struct {
-	time pace.Budget // that it took, in seconds
+	time pace.Shares // that it took
 
-	last     [window]run.Judgement // a ring
-	seen     int                   // pods in all
-	counts   [run.Blind + 1]int64  // of last
+	last     []judged             // the oldest first
+	seen     int                  // pods in all
+	counts   [run.Blind + 1]int64 // of last
+	by       map[string]int       // pods of last, by namespace
 	example  string
 	exampled int  // seen at the example
 	due      bool // the status is about to report it
 }
 
-func (t *tally) add(said run.Judgement, example string) {
-	at := t.seen % window
-	if t.seen >= window {
-		t.counts[t.last[at]]--
-	}
-	t.last[at] = said
+// judged is a pod in a tally.
+type judged struct {
+	namespace string
+	said      run.Judgement
+	seen      int
+}
+
+func newTally() *tally {
+	return &tally{time: pace.Shares{Most: burst, Share: share}, by: map[string]int{}}
+}
+
+func (t *tally) add(namespace string, said run.Judgement, example string) {
+	t.seen++
+	t.last = append(t.last, judged{namespace, said, t.seen})
 	t.counts[said]++
+	t.by[namespace]++
 	if example != "" {
 		t.example, t.exampled = example, t.seen
 	}
-	if t.seen-t.exampled >= window {
+	if len(t.last) > window {
+		t.drop()
+	}
+}
+
+// drop forgets the oldest pod: of the namespace that has more than half of them, or else of all.
+func (t *tally) drop() {
+	at := max(0, slices.IndexFunc(t.last, func(p judged) bool { return t.by[p.namespace] > window/2 }))
+	p := t.last[at]
+	t.last = slices.Delete(t.last, at, at+1)
+	t.counts[p.said]--
+	if t.by[p.namespace]--; t.by[p.namespace] == 0 {
+		delete(t.by, p.namespace)
+	}
+	if p.seen == t.exampled {
 		t.example = ""
 	}
-	t.seen++
 }
 
 func (t *tally) report() *policy.ShadowReport {

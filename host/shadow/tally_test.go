@@ -4,16 +4,20 @@ package shadow
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
 )
 
 // A report is about the last pods only, its example too.
 func TestTally(t *testing.T) {
-	var x tally
+	x := newTally()
 	want := func(r policy.ShadowReport) {
 		t.Helper()
 		if diff := cmp.Diff(&r, x.report()); diff != "" {
@@ -21,14 +25,47 @@ func TestTally(t *testing.T) {
 		}
 	}
 	want(policy.ShadowReport{})
-	x.add(run.RejectsPod, "first")
-	x.add(run.RejectsNode, "second")
-	x.add(run.Blind, "")
+	x.add("a", run.RejectsPod, "first")
+	x.add("a", run.RejectsNode, "second")
+	x.add("a", run.Blind, "")
 	want(policy.ShadowReport{Pods: 2, WithoutNode: 1, LostNode: 1, NotCompared: 1, Example: "second"})
 	for range window - 2 {
-		x.add(run.Agrees, "")
+		x.add("a", run.Agrees, "")
 	}
 	want(policy.ShadowReport{Pods: window - 1, LostNode: 1, NotCompared: 1, Example: "second"})
-	x.add(run.Agrees, "")
+	x.add("a", run.Agrees, "")
 	want(policy.ShadowReport{Pods: window - 1, NotCompared: 1})
+}
+
+// Many pods of one namespace don't hide what a policy would do to others.
+func TestTallyOfOthers(t *testing.T) {
+	x := newTally()
+	for range 3 {
+		x.add("quiet", run.RejectsPod, "quiet")
+		for range window {
+			x.add("busy", run.Agrees, "")
+		}
+	}
+	if diff := cmp.Diff(&policy.ShadowReport{Pods: window, WithoutNode: 3, Example: "quiet"}, x.report()); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
+	}
+}
+
+// When a namespace has used up its time, the pods of others are still compared.
+func TestTimeOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, v := New(), runtest.Version(t, "p", "", abi.Reserve)
+		v.World = &o.World
+		o.Swap(run.NewActiveSet(1, []*run.Entry{runtest.Entry(v)}))
+		ask := func(namespace string) {
+			o.ask(&placement{"berth", hosttest.PodOn("", namespace, "p", nil), hosttest.Nodes("n")[0]})
+		}
+		ask("busy")
+		o.tallyOf(v).time.Took("busy", 2*burst)
+		ask("busy")
+		ask("quiet")
+		if diff := cmp.Diff(&policy.ShadowReport{Pods: 2, NotCompared: 1}, o.Of(v)); diff != "" {
+			t.Errorf("-want +got\n%s", diff)
+		}
+	})
 }
