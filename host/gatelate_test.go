@@ -5,7 +5,6 @@ package host
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -21,7 +20,7 @@ func TestLateAnswer(t *testing.T) {
 	v.Points[abi.PreEnqueue] = true // which it doesn't answer: a fault
 	x.host.cycles.Active.Store(run.NewActiveSet(2, []*run.Entry{runtest.Entry(v)}))
 	x.host.gate.release()
-	v.Aside.Session.Slow = time.Now().Add(time.Hour)
+	// The policy has no instance for the gate yet, and none is started under the queue's lock.
 	if s := x.plugin.PreEnqueue(t.Context(), pod); s.Message() != "pools-0: waiting for the policy's answer" {
 		t.Fatalf("want the pod to wait, got %v", s)
 	}

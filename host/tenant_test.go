@@ -31,7 +31,9 @@ import (
 	kmetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/view"
 )
@@ -136,7 +138,10 @@ func testGatedGroup(t *testing.T, enabled, composite bool) {
 	})
 	kmetrics.Register()
 	x := newCluster(t, settings{wasm: queueingGuest, fields: "config: {gate: true}\n"})
-	x.versions[0].Aside.Session.Slow = time.Now().Add(time.Hour)
+	// After a slow answer, the next ones come late.
+	if _, asked := x.versions[0].AtOnce(1, abi.PreEnqueue, hosttest.Pod("slow"), func(*guest.Result) { time.Sleep(run.SlowAnswer) }); !asked {
+		t.Fatal("want the first answer at once")
+	}
 	q := &realQueue{berth: x.plugin, cache: internalcache.New(t.Context(), nil, enabled, composite)}
 	q.queue = kq.NewPriorityQueue((&queuesort.PrioritySort{}).Less, informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0),
 		kq.WithMetricsRecorder(kmetrics.NewMetricsAsyncRecorder(10, time.Second, t.Context().Done())),

@@ -34,15 +34,38 @@ func testHost(entries ...*run.Entry) (*host, *hosttest.Handle) {
 	return h, handle
 }
 
+// starts is an engine that counts the instances that it starts, each of which takes a time.
+type starts struct {
+	engine.Engine
+	count int
+	take  time.Duration
+}
+
+func (s *starts) Compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, error) {
+	m, err := s.Engine.Compile(ctx, wasm, opts)
+	return countedModule{m, s}, err
+}
+
+type countedModule struct {
+	engine.Module
+	starts *starts
+}
+
+func (m countedModule) Instantiate(ctx context.Context, opts engine.InstanceOptions) (engine.Instance, error) {
+	m.starts.count++
+	time.Sleep(m.starts.take)
+	return m.Module.Instantiate(ctx, opts)
+}
+
 // runningVersion has an instance of a policy without queueing_hint.
-func runningVersion(t *testing.T, w *world.World) *run.Version {
+func runningVersion(t *testing.T, w *world.World) (*run.Version, *starts) {
 	t.Helper()
 	wasm, err := hosttest.BuildGuest("../run/testdata/pools", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	x := runtest.Loaded(t, "pools", "")
-	if x.Module, err = module.Load(context.Background(), wasm, module.Options{Engine: engine.NewWazero()}); err != nil {
+	x, started := runtest.Loaded(t, "pools", ""), &starts{Engine: engine.NewWazero()}
+	if x.Module, err = module.Load(context.Background(), wasm, module.Options{Engine: started}); err != nil {
 		t.Fatal(err)
 	}
 	if x.Desc, _, err = x.Module.Describe(context.Background()); err != nil {
@@ -58,5 +81,5 @@ func runningVersion(t *testing.T, w *world.World) *run.Version {
 		t.Fatal(err)
 	}
 	t.Cleanup(v.Release)
-	return v
+	return v, started
 }

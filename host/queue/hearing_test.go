@@ -16,7 +16,6 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
@@ -121,14 +120,17 @@ func TestHearing(t *testing.T) {
 
 // A policy that fails at an event isn't asked about it for a while, nor about others once it was
 // started too often for that. It keeps its say about pods.
-func TestFailingHint(t *testing.T) {
+func TestFailingHint(t *testing.T) { synctest.Test(t, testFailingHint) }
+
+func testFailingHint(t *testing.T) {
 	h, _ := testHost()
 	var passed atomic.Int64
 	h.world.Clock = func() time.Time { return hosttest.Now.Add(time.Duration(passed.Load())) }
-	v := runningVersion(t, &h.world) // it has no queueing_hint, which is a fault
+	v, started := runningVersion(t, &h.world) // it has no queueing_hint, which is a fault
+	pod := hosttest.Pod("p")
 	ask := func(event *happening) {
 		t.Helper()
-		if h.desk.helps(v, hosttest.Pod("p"), event) != mayHelp {
+		if h.desk.helps(v, pod, event) != mayHelp {
 			t.Error("want it unknown whether the event helps")
 		}
 	}
@@ -138,24 +140,28 @@ func TestFailingHint(t *testing.T) {
 	}
 	first := event()
 	ask(first)
-	inst := v.Aside.Session.Inst
+	before := started.count
 	for range run.QuarantineAfter {
 		ask(first)
 	}
-	if v.Aside.Session.Inst != inst || !inst.Dead() {
+	if started.count != before {
 		t.Error("want no other instance started for the same event")
 	}
 	for range run.QuarantineAfter {
 		ask(event())
 	}
-	if inst = v.Aside.Session.Inst; v.OutFor(hosttest.Pod("p"), h.world.Clock()) {
+	if got := started.count - before; got != run.QuarantineAfter {
+		t.Errorf("want %d instances ended by as many faults, got %d", run.QuarantineAfter, got)
+	}
+	if v.OutFor(pod, h.world.Clock()) {
 		t.Error("want no quarantine for the pods that wait")
 	}
-	v.Aside.Session.Restarts.Took("", 3*run.RestartBurst)
-	if ask(event()); v.Aside.Session.Inst != inst {
+	pod.Namespace, started.take = "other", 2*run.RestartBurst // the namespace before pays for this start
+	ask(event())
+	before = started.count
+	if ask(event()); started.count != before {
 		t.Error("want no other instance started")
 	}
-	v.Aside.Session.Restarts.Shares = pace.Shares{Most: run.RestartBurst}
 	if err := v.Aside.Warm(); err != nil {
 		t.Errorf("want an instance for the gate, got %v", err)
 	}

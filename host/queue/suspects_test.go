@@ -4,17 +4,17 @@ package queue
 
 import (
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
-	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // Faults for one tenant's pods or events cost few instances, and the policy is still asked for others.
-func TestHintFaultsOfOthers(t *testing.T) {
+func TestHintFaultsOfOthers(t *testing.T) { synctest.Test(t, testHintFaultsOfOthers) }
+
+func testHintFaultsOfOthers(t *testing.T) {
 	h, _ := testHost()
-	v := runningVersion(t, &h.world) // each hint is a fault, so each call has a new instance
-	v.Aside.Session.Restarts.Shares = pace.Shares{Most: time.Hour}
+	v, started := runningVersion(t, &h.world) // each hint is a fault, so each call has a new instance
 	events := map[string]*happening{}
 	for _, c := range []struct {
 		sends, waits string
@@ -28,9 +28,9 @@ func TestHintFaultsOfOthers(t *testing.T) {
 		if events[c.sends] == nil {
 			events[c.sends] = &happening{event: "assigned_pod/add", after: hosttest.PodOn("n", c.sends, "p", nil)}
 		}
-		before := v.Aside.Session.Inst
+		before := started.count
 		h.desk.helps(v, hosttest.PodOn("", c.waits, "p", nil), events[c.sends])
-		if got := v.Aside.Session.Inst != before; got != c.asked {
+		if got := started.count != before; got != c.asked {
 			t.Errorf("event of %s, pod of %s: want asked %t, got %t", c.sends, c.waits, c.asked, got)
 		}
 	}

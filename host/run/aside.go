@@ -49,7 +49,7 @@ type aside struct {
 	late lazyCounter // such answers
 
 	mu      sync.Mutex // one call at a time
-	Session asideSession
+	session asideSession
 }
 
 // asideSession is the instance for these points, and what calls of it need. It holds no views
@@ -118,7 +118,7 @@ func (s *asideSession) live(namespace string) error {
 func (a *aside) Warm() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.Session.tidy("")
+	return a.session.tidy("")
 }
 
 // ready says whether the instance can be asked at once, which is under the queue's
@@ -153,7 +153,7 @@ func (s *asideSession) pay(now time.Time, took time.Duration, failed bool) {
 func (a *aside) Worn() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.Session.Restarts.HalfUsed(time.Now())
+	return a.session.Restarts.HalfUsed(time.Now())
 }
 
 // tidy makes sure that there is an instance, without much garbage.
@@ -213,13 +213,13 @@ func (v *Version) Beside(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest
 	a := &v.Aside
 	a.mu.Lock()
 	namespace := world.NamespaceOf(pod)
-	err := a.Session.tidy(namespace)
+	err := a.session.tidy(namespace)
 	if err == nil {
-		err = a.Session.ask(p, pod, arg, use)
+		err = a.session.ask(p, pod, arg, use)
 	}
 	if errors.Is(err, view.ErrStringsFull) { // by other pods: a new instance has room
-		if err = a.Session.tidy(namespace); err == nil {
-			err = a.Session.ask(p, pod, arg, use)
+		if err = a.session.tidy(namespace); err == nil {
+			err = a.session.ask(p, pod, arg, use)
 		}
 	}
 	a.mu.Unlock()
@@ -235,13 +235,13 @@ func (v *Version) AtOnce(policies int, p abi.Point, pod *v1.Pod, use func(r *gue
 		return nil, false
 	}
 	begun := time.Now()
-	if !a.Session.ready(begun, policies) {
+	if !a.session.ready(begun, policies) {
 		a.mu.Unlock()
 		return nil, false
 	}
-	err := a.Session.ask(p, pod, nil, use)
+	err := a.session.ask(p, pod, nil, use)
 	now := time.Now()
-	a.Session.pay(now, now.Sub(begun), err != nil)
+	a.session.pay(now, now.Sub(begun), err != nil)
 	a.mu.Unlock()
 	return v.answered(p, pod, err), true
 }
@@ -280,8 +280,8 @@ func (v *Version) GiveBack() {
 func (a *aside) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.Session.closed = true
-	a.Session.drop()
+	a.session.closed = true
+	a.session.drop()
 }
 
 // drop ends the instance and forgets what may be large.

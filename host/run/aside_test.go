@@ -18,7 +18,7 @@ func TestLockShare(t *testing.T) {
 	for _, policies := range []int{0, 1, 4} {
 		n := time.Duration(max(policies, 1))
 		x := newCluster(t, settings{wasm: impurePools})
-		a := &x.versions[0].Aside.Session
+		a := &x.versions[0].Aside.session
 		if err := x.versions[0].Aside.Warm(); err != nil {
 			t.Fatal(err)
 		}
@@ -40,7 +40,7 @@ func TestLockShare(t *testing.T) {
 // A policy that once held up the queue isn't waited for any more, for a while.
 func TestSlowAnswer(t *testing.T) {
 	x := newCluster(t, settings{wasm: impurePools})
-	a := &x.versions[0].Aside.Session
+	a := &x.versions[0].Aside.session
 	if err := x.versions[0].Aside.Warm(); err != nil {
 		t.Fatal(err)
 	}

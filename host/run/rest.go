@@ -177,7 +177,7 @@ func (a *aside) look() (memory uint64, calls int, ok bool) {
 		return 0, 0, false
 	}
 	defer a.mu.Unlock()
-	inst := a.Session.Inst
+	inst := a.session.Inst
 	if inst == nil {
 		return 0, 0, true
 	}
@@ -189,7 +189,7 @@ func (a *aside) look() (memory uint64, calls int, ok bool) {
 func (a *aside) rest() {
 	if a.mu.TryLock() {
 		defer a.mu.Unlock()
-		a.Session.drop()
+		a.session.drop()
 	}
 }
 

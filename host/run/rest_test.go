@@ -30,7 +30,7 @@ func restingPools(t testing.TB, dir string) func() (*guestModule, error) {
 
 // awakeNow says whether a version holds anything that it could give back.
 func awakeNow(v *Version) bool {
-	return v.own.inst != nil || v.Aside.Session.Inst != nil || v.memo.kept.rows != nil && len(v.memo.kept.rows) > 0 || len(v.views.records.nodes) > 0
+	return v.own.inst != nil || v.Aside.session.Inst != nil || v.memo.kept.rows != nil && len(v.memo.kept.rows) > 0 || len(v.views.records.nodes) > 0
 }
 
 // A version that rests holds nothing, and answers as before when it is asked again:

@@ -126,7 +126,7 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.Making = pace.Shares{Most: StepTime, Share: MakingShare}
 	v.out = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason)
 	v.outAlone = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason+" with pods of this namespace")
-	v.Aside.v, v.Aside.Session.v, v.Aside.Session.Restarts = v, v, newRestarts()
+	v.Aside.v, v.Aside.session.v, v.Aside.session.Restarts = v, v, newRestarts()
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
 	v.meters = newMeters(v.Name)
 	v.own, v.isolated = newSession(v, &v.views, x.Memo > 0, 0), newSession(v, &v.isolatedViews, false, 1<<63)
