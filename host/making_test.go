@@ -9,6 +9,8 @@ import (
 	"time"
 
 	fwk "k8s.io/kube-scheduler/framework"
+	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -27,9 +29,9 @@ func TestMakesRoomLater(t *testing.T) {
 			t.Fatalf("want it asked, got %v", s)
 		}
 		const over = time.Second
-		v.Making.Took(pod.Namespace, run.StepTime+over)
+		h.making.Took(pod.Namespace, run.StepTime+over)
 		s := h.makesRoomLater(cp, pod)
-		if s.Code() != fwk.UnschedulableAndUnresolvable || !strings.HasPrefix(s.Message(), "p: took too much time") {
+		if s.Code() != fwk.UnschedulableAndUnresolvable || !strings.HasPrefix(s.Message(), "p: is asked again later") {
 			t.Errorf("want the pod told why, got %v", s)
 		}
 		wait := time.Until(h.desk.Waker.Agenda.Pods[pod.UID].Later)
@@ -44,6 +46,50 @@ func TestMakesRoomLater(t *testing.T) {
 		time.Sleep(wait)
 		if s := h.makesRoomLater(cp, pod); s != nil {
 			t.Errorf("want it asked again, got %v", s)
+		}
+	})
+}
+
+type slowHandle struct{ fwk.Handle }
+
+func (slowHandle) SnapshotSharedLister() fwk.SharedLister {
+	return slowSnapshot{internalcache.NewEmptySnapshot()}
+}
+
+// slowSnapshot takes seconds to look for a node.
+type slowSnapshot struct{ *internalcache.Snapshot }
+
+func (s slowSnapshot) NodeInfos() fwk.NodeInfoLister { return s }
+
+func (s slowSnapshot) Get(name string) (fwk.NodeInfo, error) {
+	time.Sleep(3 * time.Second)
+	return s.Snapshot.Get(name)
+}
+
+// Slow policies have one share together, and the last of them gets its turn.
+func TestMakingShareOfAllPolicies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newCluster(t, settings{
+			wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+			fields: "permissions: [{action: evict}]\nfailurePolicy: Ignore\nconfig: {how: all, node: gone}\n", policies: 4,
+		})
+		x.plugin.handle = slowHandle{x.plugin.handle}
+		var took time.Duration
+		begun, pod := time.Now(), hosttest.Pod("x")
+		for ; time.Since(begun) < 20*time.Minute; time.Sleep(time.Second) {
+			state := framework.NewCycleState()
+			cs, at := x.host.cycles.Begin(state, "berth", pod, nil), time.Now()
+			_, s := x.plugin.PostFilter(t.Context(), state, pod, framework.NewDefaultNodeToStatus())
+			cs.End()
+			switch n := strings.Count(s.Message(), "nobody to evict"); {
+			case n == len(x.versions):
+				took += time.Since(at)
+			case s.Code() != fwk.UnschedulableAndUnresolvable:
+				t.Fatalf("want all policies asked, or no preemption by others, got %v", s)
+			}
+		}
+		if got := took.Seconds() / time.Since(begun).Seconds(); got < 0.8*run.MakingShare || got > 1.2*run.MakingShare {
+			t.Errorf("want %.2f of the time for whole attempts, got %.2f", run.MakingShare, got)
 		}
 	})
 }

@@ -38,18 +38,22 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}
 	var reasons []string
+	first := true
 	for i, cp := range cs.Policies {
 		if !cp.Points[abi.PodGroupPostFilter] {
 			continue
 		}
 		t := &groupTalk{b: b, cs: cs, cp: cp, schedule: schedule}
-		if wait := b.host.makesRoomLater(cp, cs.Pods...); wait != nil {
-			b.host.desk.TurnedDownGroup(cs.Cycle, cp)
-			return nil, wait
+		if first {
+			if wait := b.host.makesRoomLater(cp, cs.Pods...); wait != nil {
+				b.host.desk.TurnedDownGroup(cs.Cycle, cp)
+				return nil, wait
+			}
+			first = false
 		}
 		begun := time.Now()
 		verdict, reply, intents, f := t.run(ctx, i)
-		cp.Making.Took(cs.Info.GetNamespace(), time.Since(begun))
+		b.host.making.Took(cs.Info.GetNamespace(), time.Since(begun))
 		if f != nil {
 			if s := cp.OnFault(abi.PodGroupPostFilter, f); s != nil {
 				return nil, s

@@ -74,16 +74,20 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 // run asks the policies.
 func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
 	var reasons []string
+	first := true
 	for i, cp := range q.cs.Policies {
 		if cp.Version == nil || !cp.Points[abi.PostFilter] {
 			continue
 		}
-		if wait := q.host.makesRoomLater(cp, q.pod); wait != nil {
-			return nil, q.cs.Refuse(cp, wait)
+		if first {
+			if wait := q.host.makesRoomLater(cp, q.pod); wait != nil {
+				return nil, q.cs.Refuse(cp, wait)
+			}
+			first = false
 		}
 		begun := time.Now()
 		verdict, reply, intents, f := q.ask(i)
-		cp.Making.Took(q.pod.Namespace, time.Since(begun))
+		q.host.making.Took(q.pod.Namespace, time.Since(begun))
 		if err := q.ctx.Err(); err != nil {
 			return nil, fwk.AsStatus(err)
 		}
@@ -127,16 +131,20 @@ func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
 }
 
 // makesRoomLater is why a policy isn't asked now to make room for pods of a namespace, nil if
-// it is. They are tried again when it may be asked.
+// it is. They are tried again when it may be asked. Only an attempt's first policy waits: else
+// it could use up the time in each attempt, and the later ones would never be asked.
+//
+// The wait ends the chain with failurePolicy Ignore, too. Otherwise tenants could use up the time
+// to have DefaultPreemption evict the pods that a policy protects.
 func (h *Host) makesRoomLater(cp *run.CyclePolicy, pods ...*v1.Pod) *fwk.Status {
-	wait := cp.Making.Wait(pods[0].Namespace, time.Now())
+	wait := h.making.Wait(pods[0].Namespace, time.Now())
 	if wait == 0 {
 		return nil
 	}
 	for _, p := range pods {
 		h.desk.WakeAfter(wait, p)
 	}
-	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": took too much time to make room for pods, and is asked again later")
+	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
 }
 
 // noRoom leaves a pod to the next plugin. If there is none, a nomination from before is
