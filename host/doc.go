@@ -19,7 +19,8 @@
 // again, and why words both for berth explain.
 //
 // Every call that decides anything goes through Version.invoke in run/talk.go, and what a failure
-// means is in run/faults.go. A pod group is a cycle, too: run/group.go.
+// means is in run/faults.go; whose pods caused it, in run/neighbours.go.
+// A pod group is a cycle, too: run/group.go.
 //
 // The life of a pod, and the function to open for each step:
 //

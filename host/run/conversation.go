@@ -22,8 +22,8 @@ const (
 	StepTime = 10 * time.Second
 )
 
-// MakingShare bounds how long nobody is scheduled because a policy makes room for a pod or a
-// pod group. For the pods of one namespace it may take StepTime for that at once, and in the
+// MakingShare bounds how long nobody is scheduled because policies make room for a pod or a
+// pod group. For the pods of one namespace they may take StepTime for that at once, and in the
 // long run this share of the time.
 const MakingShare = 0.25
 

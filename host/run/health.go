@@ -249,7 +249,7 @@ func (v *Version) FaultedAt(at abi.Point, f *guest.Fault, pod *v1.Pod) {
 		return
 	}
 	if f.Long {
-		return // the pods of others decide how long a search for victims takes; Making bounds it
+		return // the pods of others decide how long a search for victims takes; MakingShare bounds it
 	}
 	d, times, alone := v.Health.faultOf(at, world.NamespaceOf(pod), f.Large, v.World.Clock())
 	switch {

@@ -15,7 +15,6 @@ import (
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/module"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -75,8 +74,6 @@ type Version struct {
 	audit  audit
 	pool   pool
 
-	Making pace.Shares // that it took to make room for pods; for the scheduling goroutine
-
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
 	isolation     expiring[string] // namespaces; see isolationTime
@@ -123,7 +120,6 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 		x.Memo = 0
 	}
 	v.pool.size = x.Instances - 1
-	v.Making = pace.Shares{Most: StepTime, Share: MakingShare}
 	v.out = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason)
 	v.outAlone = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason+" with pods of this namespace")
 	v.Aside.v, v.Aside.session.v, v.Aside.session.Restarts = v, v, newRestarts()

@@ -49,6 +49,11 @@ func init() {
 			Run:  macro("policies_10_vs_1", 5000, 600),
 		},
 		Row{
+			ID: "policies_10_vs_native_10", Unit: "ratio", Target: AtLeast(1),
+			What: "pods per second of processor time at 5,000 nodes: ten policies, divided by ten plugins compiled in",
+			Run:  macro("policies_10_vs_native_10", 5000, 600),
+		},
+		Row{
 			ID: "swap_cold_vs_engine", Unit: "ratio", Target: AtMost(1.3),
 			What: "time from applying a new module to its first decision, divided by the time to compile it plus 100 ms",
 			Run:  macro("swap_cold_vs_engine", 500, 100),

@@ -111,6 +111,19 @@ func (a *arena) native(ctx context.Context) (*contestant, error) {
 	return a.start(ctx, "native", schedulerName, head+nativeProfile, nil)
 }
 
+// nativeTen starts a scheduler with ten such plugins.
+func (a *arena) nativeTen(ctx context.Context) (*contestant, error) {
+	enabled := "{name: " + strings.Join(tenTwins(), "}, {name: ") + "}"
+	return a.start(ctx, "native-ten", schedulerName, head+"profiles: [{schedulerName: native-ten, plugins: {multiPoint: {enabled: ["+enabled+"]}}}]\n", nil)
+}
+
+func tenTwins() (names []string) {
+	for i := range 10 {
+		names = append(names, fmt.Sprint(twin.Name, i))
+	}
+	return names
+}
+
 const nativeProfile = `profiles:
 - schedulerName: native
   plugins: {multiPoint: {enabled: [{name: Pools, weight: 1}]}}

@@ -94,7 +94,7 @@ func newLoop(ctx context.Context, s settings, name string, nodes []*v1.Node) (*l
 		return nil, err
 	}
 	profile := &defaults.Profiles[0]
-	registry := frameworkruntime.Registry{twin.Name: twin.New}
+	registry := frameworkruntime.Registry{twin.Name: twin.Factory(twin.Name)}
 	enable := func(plugin string, weight int32) {
 		profile.Plugins.MultiPoint.Enabled = append(profile.Plugins.MultiPoint.Enabled, config.Plugin{Name: plugin, Weight: weight})
 	}

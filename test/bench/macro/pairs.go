@@ -39,7 +39,10 @@ var experiments = map[string]func(context.Context, settings) (*sample, error){
 	"swap_pause_ms":                 swapPause,
 	"idle_policies":                 idlePolicies,
 	"policies_10_vs_1": func(ctx context.Context, s settings) (*sample, error) {
-		return compare(ctx, s, func(a *arena, ctx context.Context) (*contestant, error) { return a.berth(ctx, "ten", 10) }, wasm)
+		return compare(ctx, s, ten, wasm)
+	},
+	"policies_10_vs_native_10": func(ctx context.Context, s settings) (*sample, error) {
+		return compare(ctx, s, ten, (*arena).nativeTen, (*arena).native)
 	},
 }
 
@@ -51,6 +54,9 @@ func wasm(a *arena, ctx context.Context) (*contestant, error) { return a.berth(c
 
 //revive:disable-next-line:context-as-argument as a method of arena would be
 func idle(a *arena, ctx context.Context) (*contestant, error) { return a.berth(ctx, "idle", 0) }
+
+//revive:disable-next-line:context-as-argument as a method of arena would be
+func ten(a *arena, ctx context.Context) (*contestant, error) { return a.berth(ctx, "ten", 10) }
 
 func extenderOf(name string, capable bool) starter {
 	return func(a *arena, ctx context.Context) (*contestant, error) { return a.extended(ctx, name, capable) }

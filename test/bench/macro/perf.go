@@ -190,7 +190,7 @@ func newPlayer(dir, workload, name, policy string) (*player, error) {
 	switch name {
 	case "stock":
 	case "native":
-		c.registry[twin.Name] = twin.New
+		c.registry[twin.Name] = twin.Factory(twin.Name)
 		config = strings.Replace(nativeProfile, "schedulerName: native", "schedulerName: "+profile, 1)
 	case "extender":
 		var err error

@@ -43,7 +43,10 @@ func runScheduler(args []string) error {
 	ctx := server.SetupSignalContext()
 	h := host.New(host.Options{})
 	defer h.Close()
-	plugins := []app.Option{app.WithPlugin(twin.Name, twin.New)}
+	plugins := []app.Option{app.WithPlugin(twin.Name, twin.Factory(twin.Name))}
+	for _, name := range tenTwins() {
+		plugins = append(plugins, app.WithPlugin(name, twin.Factory(name)))
+	}
 	for name, factory := range h.Registry() {
 		plugins = append(plugins, app.WithPlugin(name, factory))
 	}

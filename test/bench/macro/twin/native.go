@@ -14,7 +14,7 @@ import (
 const Name = "Pools"
 
 // Native is the plugin compiled in.
-type Native struct{}
+type Native struct{ name string }
 
 var (
 	_ fwk.PreFilterPlugin   = &Native{}
@@ -24,11 +24,13 @@ var (
 	_ fwk.EnqueueExtensions = &Native{}
 )
 
-// New is the plugin's factory.
-func New(context.Context, runtime.Object, fwk.Handle) (fwk.Plugin, error) { return &Native{}, nil }
+// Factory makes the plugin under a name, so that a profile can have several.
+func Factory(name string) func(context.Context, runtime.Object, fwk.Handle) (fwk.Plugin, error) {
+	return func(context.Context, runtime.Object, fwk.Handle) (fwk.Plugin, error) { return &Native{name}, nil }
+}
 
 // Name implements fwk.Plugin.
-func (*Native) Name() string { return Name }
+func (n *Native) Name() string { return n.name }
 
 const wishesKey fwk.StateKey = Name
 

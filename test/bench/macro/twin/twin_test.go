@@ -165,7 +165,7 @@ func frameworks(t *testing.T, snapshot fwk.SharedLister) (guest, native framewor
 	if err := registry.Merge(h.Registry()); err != nil {
 		t.Fatal(err)
 	}
-	if err := registry.Register(Name, New); err != nil {
+	if err := registry.Register(Name, Factory(Name)); err != nil {
 		t.Fatal(err)
 	}
 	build := func(name string, args []config.PluginConfig) framework.Framework {
