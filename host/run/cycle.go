@@ -43,11 +43,12 @@ type Cycle struct {
 	Set      *ActiveSet
 	group    *groupCycle // of a pod-group simulation, where generations don't tell what changed
 	Policies []*CyclePolicy
-	without  []LeftOut     // policies that match, but can't run and are ignored
-	filtered answers.Tally // calls of Filter
-	sets     []*scoreSet   // one a PreScore
-	joint    *joint        // nil: each policy's answers are looked up by themselves
-	apart    int           // the first policy that filters and isn't in it
+	shunning []*CyclePolicy // see CyclePolicy.shuns
+	without  []LeftOut      // policies that match, but can't run and are ignored
+	filtered answers.Tally  // calls of Filter
+	sets     []*scoreSet    // one a PreScore
+	joint    *joint         // nil: each policy's answers are looked up by themselves
+	apart    int            // the first policy that filters and isn't in it
 
 	Fits     atomic.Bool // some node has passed the filters of all plugins
 	Reserved atomic.Bool // past Reserve: ends with PostBind or Unreserve

@@ -22,6 +22,11 @@ const MaxChunk = 64
 // Filter answers for one node. Most answers are known, which takes one look-up and no lock
 // and, where the node is accepted, allocates nothing.
 func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
+	for _, cp := range cs.shunning {
+		if cp.avoids.on(abi.Filter, ni) {
+			return cs.Refuse(cp, fwk.NewStatus(fwk.Unschedulable, cp.Name+": "+avoidedReason))
+		}
+	}
 	slot, resident := cs.SlotOf(ni)
 	resident = resident && !cs.changed
 	generation := ni.GetGeneration()

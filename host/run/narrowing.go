@@ -49,6 +49,9 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 			cs.Cycles.Refused(cs.Cycle, cp) // what lets it take other nodes may help, too
 			allowed = narrow(allowed, set)
 		}
+		if cp.shuns() {
+			cs.shunning, filters = append(cs.shunning, cp), true
+		}
 		filters = filters || (!cp.skip && (cp.Points[abi.Filter] || cp.Points[abi.AddPod] || cp.Points[abi.RemovePod]))
 	}
 	if rejected != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -49,6 +50,17 @@ func (list neighbours) on(p abi.Point, ni fwk.NodeInfo) bool {
 }
 
 func scoring(p abi.Point) bool { return p == abi.PreScore || p == abi.Score }
+
+// shuns says, after PreFilter, whether nodes with such pods are rejected even if the policy's filter isn't
+// asked. Another point would decide about them without these pods, and its rule must never be broken.
+func (cp *CyclePolicy) shuns() bool {
+	for p := abi.Point(0); len(cp.avoids) > 0 && int(p) < len(Rules); p++ {
+		if (p == abi.PreFilter && cp.sawPart.Load() || cp.Points[p] && Rules[p].needs) && cp.Policy.OnFailure(p) != policy.Ignore {
+			return true
+		}
+	}
+	return false
+}
 
 // blameNeighbour looks for the cause of a fault among the pods on the nodes that the policy was
 // shown, and says whether it is there. Later cycles of the pod's namespace avoid it.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -97,6 +98,27 @@ func TestNoNeighbour(t *testing.T) {
 		_, _ = x.schedule(hosttest.PodOn("", "evil", "p", labels), 20, 1)
 		if got := x.versions[0].tenants(); got != "isolated namespaces: evil" {
 			t.Errorf("%s: want its own namespace isolated, got %q", name, got)
+		}
+	}
+}
+
+// With Fail, a policy that doesn't filter must not agree to a node that it sees only in part.
+func TestNeighbourWithoutFilter(t *testing.T) {
+	for _, at := range []abi.Point{abi.PreFilter, abi.Reserve} {
+		for failure, usable := range map[string]bool{"Fail": false, "Ignore": true} {
+			x, victim := neighbourhood(t, failure), hosttest.PodOn("", "victim", "p", nil)
+			clear(x.versions[0].Points[:])
+			x.versions[0].Points[at] = true
+			x.place(1, "evil", at.String())
+			gets := func(ni fwk.NodeInfo) bool {
+				state := framework.NewCycleState()
+				_, s := x.plugin.PreFilter(t.Context(), state, victim, x.nodes)
+				cs := StateOf(state)
+				return (s.IsSkip() || s == nil && cs.Filter(ni) == nil) && cs.Reserve(func() (fwk.NodeInfo, error) { return ni, nil }) == nil
+			}
+			if diff := cmp.Diff([]bool{false, usable, true}, []bool{gets(x.nodes[1]), gets(x.nodes[1]), gets(x.nodes[0])}); diff != "" {
+				t.Errorf("%s, %s: the node twice, then another: -want +got\n%s", at, failure, diff)
+			}
 		}
 	}
 }

@@ -56,3 +56,9 @@ func (brittle) Score(_ *berth.Cycle, _ berth.Pod, node berth.Node) (int64, *bert
 	}
 	return 50, crashIf(has(node, "score"))
 }
+
+func (brittle) Reserve(_ *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
+	return crashIf(has(node, "reserve"))
+}
+
+func (brittle) Unreserve(*berth.Cycle, berth.Pod, berth.Node) {}
