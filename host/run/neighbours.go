@@ -80,7 +80,7 @@ func (t *Talk) blameNeighbour() bool {
 	if t.restarts.Took(pod.Namespace, time.Since(begun)); namespace == "" {
 		return false
 	}
-	t.culprit = namespace
+	t.culprit = pod.Namespace + " or " + namespace // either may be honest, so both are tried again if they lost states
 	t.avoided.add(neighbour{pod.Namespace, namespace, scoring(q.point)}, t.World.Clock(), avoidTime)
 	t.Log(pod.Namespace, abi.LogWarning, "fails on pods of namespace "+namespace+" on node "+node+", for pods of namespace "+pod.Namespace)
 	return true

@@ -122,3 +122,16 @@ func TestNeighbourWithoutFilter(t *testing.T) {
 		}
 	}
 }
+
+// A pending pod that is made to fail on honest pods doesn't have the policy ignored for their namespace.
+func TestFramedNeighbour(t *testing.T) {
+	x, state := neighbourhood(t, "Ignore"), framework.NewCycleState()
+	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "daemons", "p", nil), x.nodes)
+	x.plugin.Reserve(t.Context(), state, nil, "n0")
+	_, _ = x.schedule(hosttest.PodOn("", "evil", "p", map[string]string{"hates": "never"}), 20, 1)
+	talk := StateOf(state).Part(0).talk(abi.PreBind)
+	defer talk.end()
+	if talk.Cp.OnFault(abi.PreBind, talk.lose()) == nil {
+		t.Error("want a pod that lost its state tried again, got it bound without the policy")
+	}
+}

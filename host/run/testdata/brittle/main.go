@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command brittle is a policy that fails on pods with the label "fails", at the point that the label
-// names. A pending pod with the label "touchy" makes it fail on any placed pod.
+// names. A pending pod with the label "touchy" makes it fail on any placed pod, and one with "hates" on those
+// whose "fails" has that value.
 package main
 
 import "github.com/berth-scheduler/berth/guest-sdk/berth"
@@ -14,7 +15,7 @@ func init() {
 
 type brittle struct{}
 
-var fails, touchy = berth.NewSymbol("fails"), berth.NewSymbol("touchy")
+var fails, touchy, hates = berth.NewSymbol("fails"), berth.NewSymbol("touchy"), berth.NewSymbol("hates")
 
 func has(node berth.Node, point string) bool {
 	for p := range node.Pods().All() {
@@ -47,7 +48,8 @@ func (brittle) RemovePod(_ *berth.Cycle, _, other berth.Pod, _ berth.Node) *bert
 }
 
 func (brittle) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	return crashIf(has(node, "filter") || pod.HasLabel(touchy) && node.Pods().Len() > 0)
+	hated, ok := pod.Label(hates)
+	return crashIf(has(node, "filter") || ok && has(node, hated.String()) || pod.HasLabel(touchy) && node.Pods().Len() > 0)
 }
 
 func (brittle) Score(_ *berth.Cycle, _ berth.Pod, node berth.Node) (int64, *berth.Status) {
