@@ -66,9 +66,6 @@ func (h *Host) victims(handle fwk.Handle, nodes fwk.NodeInfoLister, intents []gu
 	if len(list) == 0 {
 		return nil, "", nil
 	}
-	if list = withGroups(handle, list, asked); len(list) > abi.MaxVictims { // no fault: tenants decide about their groups
-		return nil, fmt.Sprintf("evict: want at most %d pods, got more with their pod groups", abi.MaxVictims), nil
-	}
 	for _, pod := range p.Pods {
 		if pod.Spec.PreemptionPolicy != nil && *pod.Spec.PreemptionPolicy == v1.PreemptNever {
 			return nil, "evict: want no victims for a pod with preemptionPolicy Never", nil
