@@ -7,6 +7,7 @@
 //	host        the framework's plugins, and the start gate
 //	  queue     which policy turned a pod down, and what brings the pod back
 //	  hold      pods that wait in Permit for a policy
+//	  evictor   evicts the pods that a policy names
 //	  fleet     policies come and go: ConfigMap → module → version → the active set
 //	    shadow  what policies that decide nothing would have changed
 //	    run     a cycle asks its policies: which, on which instance, what a fault means
@@ -14,6 +15,7 @@
 //	        answers  what a policy has said of nodes    view    pods and nodes as bytes
 //	        guest    one call of an instance            module  a compiled .wasm
 //	        policy   policy.yaml, with its limits       pace    rates and shares of time
+//	        points   a row per extension point          data    objects that policies read
 //
 // Above it, record keeps who rejected which node in each attempt, simulator asks the same plugins
 // again, and why words both for berth explain.
@@ -32,7 +34,7 @@
 //  6. Score keeps each policy's scores; NormalizeScore mixes them. run: Cycles.Mix
 //  7. Reserve, Permit, PreBind and PostBind ask each policy once. run: CycleState.Ask
 //  8. If no node fits, a policy may make room. Berth.PostFilter
-//  9. Who rejected a node or the pod is noted. record: refusals.note; queue: Desk.TurnedDown
+//  9. Who rejected a node or the pod is noted. run: CycleState.filterBy; record: Recorder.Watch; queue: Desk.TurnedDown
 //  10. An event that may help brings it back. Berth.hint; queue: Desk.Hear
 //
 // The life of a policy's ConfigMap:

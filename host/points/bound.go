@@ -25,7 +25,7 @@ func bound() []Info {
 			Ignore:  "The pod keeps the node.",
 		},
 		{
-			Point: abi.Unreserve, Family: "binding", EnabledAt: "preFilter reserve", Outside: true,
+			Point: abi.Unreserve, Family: "binding", EnabledAt: "preFilter reserve", Outside: true, Told: true,
 			Use:      "release the GPU",
 			Called:   "when the pod lost its node after reserve, in reverse order of the policies",
 			Parallel: "one pod at a time until permit, then in parallel with other pods",
@@ -97,7 +97,7 @@ func bound() []Info {
 			Ignore:  "The next policy is called, and then the scheduler's own binder.",
 		},
 		{
-			Point: abi.PostBind, Family: "binding", EnabledAt: "preFilter postBind", Outside: true,
+			Point: abi.PostBind, Family: "binding", EnabledAt: "preFilter postBind", Outside: true, Told: true,
 			Use:      "count placed pods",
 			Called:   "after the pod was bound",
 			Parallel: binding,

@@ -37,7 +37,6 @@ type CyclePolicy struct {
 	silenced  bool     // it gave more
 
 	avoids        neighbours
-	sawPart       atomic.Bool // it was shown a node without their pods
 	beganIsolated bool
 	inSession     turn // see CyclePolicy.turn
 

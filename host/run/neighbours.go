@@ -33,15 +33,18 @@ const (
 // on honest pods, and have these avoided by all.
 type neighbour struct {
 	of, namespace string
-	scoring       bool // only there: the nodes may still be used
+	at            abi.Point // of the fault
 }
 
 // neighbours are those that a cycle's namespace avoids.
 type neighbours []neighbour
 
-// hide says whether a pod isn't shown at a point.
+// hide says whether a pod isn't shown at a point. After a fault in scoring the nodes may still be
+// used. PreFilter may sum up all nodes, so it sees as much as it can.
 func (list neighbours) hide(p abi.Point, pod *v1.Pod) bool {
-	return slices.ContainsFunc(list, func(n neighbour) bool { return n.namespace == pod.Namespace && (!n.scoring || scoring(p)) })
+	return slices.ContainsFunc(list, func(n neighbour) bool {
+		return n.namespace == pod.Namespace && (scoring(p) || !scoring(n.at)) && (p != abi.PreFilter || n.at == p)
+	})
 }
 
 // on says whether a node has such a pod.
@@ -51,11 +54,11 @@ func (list neighbours) on(p abi.Point, ni fwk.NodeInfo) bool {
 
 func scoring(p abi.Point) bool { return p == abi.PreScore || p == abi.Score }
 
-// shuns says, after PreFilter, whether nodes with such pods are rejected even if the policy's filter isn't
+// shuns says whether nodes with such pods are rejected even if the policy's filter isn't
 // asked. Another point would decide about them without these pods, and its rule must never be broken.
 func (cp *CyclePolicy) shuns() bool {
 	for p := abi.Point(0); len(cp.avoids) > 0 && int(p) < len(Rules); p++ {
-		if (p == abi.PreFilter && cp.sawPart.Load() || cp.Points[p] && Rules[p].needs) && cp.Policy.OnFailure(p) != policy.Ignore {
+		if cp.Points[p] && Rules[p].needs && cp.Policy.OnFailure(p) != policy.Ignore {
 			return true
 		}
 	}
@@ -76,12 +79,15 @@ func (t *Talk) blameNeighbour() bool {
 	if q.point == abi.PostFilter || Rules[q.point].Outside { // these can't be played again
 		return false
 	}
+	if q.point == abi.PreFilter && t.Policy.OnFailure(q.point) != policy.Ignore { // sums without these pods would break its rule
+		return false
+	}
 	namespace, node := q.find(t.nodes, t.Cp.avoids)
 	if t.restarts.Took(pod.Namespace, time.Since(begun)); namespace == "" {
 		return false
 	}
 	t.culprit = pod.Namespace + " or " + namespace // either may be honest, so both are tried again if they lost states
-	t.avoided.add(neighbour{pod.Namespace, namespace, scoring(q.point)}, t.World.Clock(), avoidTime)
+	t.avoided.add(neighbour{pod.Namespace, namespace, q.point}, t.World.Clock(), avoidTime)
 	t.Log(pod.Namespace, abi.LogWarning, "fails on pods of namespace "+namespace+" on node "+node+", for pods of namespace "+pod.Namespace)
 	return true
 }

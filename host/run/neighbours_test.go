@@ -44,7 +44,7 @@ func (x *cluster) place(node int, namespace, fails string) *v1.Pod {
 func TestNeighbours(t *testing.T) {
 	const rejected = "Unschedulable: pools-0: " + avoidedReason
 	for _, c := range []struct{ at, failure, want string }{
-		{"pre_filter", "Fail", rejected}, {"filter", "Fail", rejected}, {"score", "Fail", "0"}, {"range", "Fail", "0"},
+		{"filter", "Fail", rejected}, {"score", "Fail", "0"}, {"range", "Fail", "0"},
 		{"pre_filter", "Ignore", "0"}, {"filter", "Ignore", "0"}, {"score", "Ignore", "0"},
 	} {
 		t.Run(c.at+"/"+c.failure, func(t *testing.T) {
@@ -104,22 +104,41 @@ func TestNoNeighbour(t *testing.T) {
 
 // With Fail, a policy that doesn't filter must not agree to a node that it sees only in part.
 func TestNeighbourWithoutFilter(t *testing.T) {
-	for _, at := range []abi.Point{abi.PreFilter, abi.Reserve} {
-		for failure, usable := range map[string]bool{"Fail": false, "Ignore": true} {
-			x, victim := neighbourhood(t, failure), hosttest.PodOn("", "victim", "p", nil)
-			clear(x.versions[0].Points[:])
-			x.versions[0].Points[at] = true
-			x.place(1, "evil", at.String())
-			gets := func(ni fwk.NodeInfo) bool {
-				state := framework.NewCycleState()
-				_, s := x.plugin.PreFilter(t.Context(), state, victim, x.nodes)
-				cs := StateOf(state)
-				return (s.IsSkip() || s == nil && cs.Filter(ni) == nil) && cs.Reserve(func() (fwk.NodeInfo, error) { return ni, nil }) == nil
-			}
-			if diff := cmp.Diff([]bool{false, usable, true}, []bool{gets(x.nodes[1]), gets(x.nodes[1]), gets(x.nodes[0])}); diff != "" {
-				t.Errorf("%s, %s: the node twice, then another: -want +got\n%s", at, failure, diff)
-			}
+	for _, c := range []struct {
+		at      abi.Point
+		failure string
+		want    []bool // the node twice, then another
+	}{
+		{abi.Reserve, "Fail", []bool{false, false, true}},
+		{abi.Reserve, "Ignore", []bool{false, true, true}},
+		{abi.PreFilter, "Fail", []bool{false, false, false}}, // which may sum up all nodes
+		{abi.PreFilter, "Ignore", []bool{false, true, true}},
+	} {
+		x, victim := neighbourhood(t, c.failure), hosttest.PodOn("", "victim", "p", nil)
+		clear(x.versions[0].Points[:])
+		x.versions[0].Points[c.at] = true
+		x.place(1, "evil", c.at.String())
+		gets := func(ni fwk.NodeInfo) bool {
+			state := framework.NewCycleState()
+			_, s := x.plugin.PreFilter(t.Context(), state, victim, x.nodes)
+			cs := StateOf(state)
+			return (s.IsSkip() || s == nil && cs.Filter(ni) == nil) && cs.Reserve(func() (fwk.NodeInfo, error) { return ni, nil }) == nil
 		}
+		if diff := cmp.Diff(c.want, []bool{gets(x.nodes[1]), gets(x.nodes[1]), gets(x.nodes[0])}); diff != "" {
+			t.Errorf("%s, %s: -want +got\n%s", c.at, c.failure, diff)
+		}
+	}
+}
+
+// A score out of range doesn't come back from the memo when its node is avoided.
+func TestNeighbourInMemo(t *testing.T) {
+	x, victim := neighbourhood(t, "Fail"), hosttest.PodOn("", "victim", "p", nil)
+	v := x.versions[0]
+	v.views.records.memoised, v.memo.kept.limit = true, 1<<20
+	x.place(1, "evil", "range")
+	_, _ = x.schedule(victim, 20, 1)
+	if got := x.mustSchedule(victim, 20, 1); got["n1"] != "0" || v.memo.size() == 0 {
+		t.Errorf("want the least score with a memo, got %v", got)
 	}
 }
 

@@ -18,7 +18,7 @@ var Rules = func() (rules [64]rule) {
 	for _, i := range points.Table() {
 		rules[i.Point] = rule{
 			queue: i.Instance == points.Queue, Outside: i.Outside, needs: i.State == points.Needs, sets: i.State >= points.Sets,
-			told: len(i.Codes) == 1, // it can only agree
+			told: i.Told,
 		}
 	}
 	return rules

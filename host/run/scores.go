@@ -167,11 +167,11 @@ func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) (said guest.
 	return said, nil
 }
 
-// keep takes a score that the guest gave, and keeps it over cycles.
+// keep takes a score that the guest gave, and keeps it over cycles unless it will be a fault.
 func (ps *policyScores) keep(set *scoreSet, pos int, view uint64, r *guest.Result, j int) {
 	score := r.Scores[j]
 	ps.raw.Put(pos, score)
-	if row := ps.row; row != nil && len(r.Intents) == 0 {
+	if row := ps.row; row != nil && len(r.Intents) == 0 && normalizable(ps.cp.Desc.Normalize, score) {
 		row.PutScore(set.slots[pos], view, score)
 	}
 }

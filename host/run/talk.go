@@ -358,7 +358,6 @@ func (t *Talk) show(slot uint32, ni fwk.NodeInfo) (ref guest.NodeRef, misleads b
 	t.nodes = append(t.nodes, ni)
 	switch {
 	case avoided:
-		t.Cp.sawPart.Store(true)
 		ref, err = t.shown.partial(t.inst, slot, view.WithPods(ni, func(pod *v1.Pod) bool { return !avoids.hide(p, pod) }))
 		return ref, true, err
 	case resident:
