@@ -34,14 +34,14 @@ const FrameStateLost = 1
 var FrameStruct = &Struct{"frame", FrameSize, []Field{
 	{"size", FrameSizeField, U32, "bytes of this frame; a newer minor may append fields"},
 	{"point", FramePoint, U16, "number of the point"},
-	{"phase", FramePhase, U16, "whole 0, begin 1, chunk 2, end 3, apply 4, step 5"},
+	{"phase", FramePhase, U16, "whole 0, begin 1, chunk 2, end 3, step 4"},
 	{"cycle", FrameCycle, U64, "the pod's scheduling attempt; never reused in an instance; 0 outside a cycle"},
 	{"now_ns", FrameNow, S64, "wall clock, Unix nanoseconds, the same for the whole cycle; 0 for pure policies"},
 	{"strings_ptr", FrameStringsPtr, Ptr, "array of string_ref, indexed by id"},
 	{"strings_len", FrameStringsLen, U32, "number of ids in the array; entry 0 is the empty string"},
 	{"pod_ptr", FramePodPtr, Ptr, "the pod's view record; 0 where there is no pod"},
 	{"pod_len", FramePodLen, U32, "its bytes"},
-	{"nodes_ptr", FrameNodesPtr, Ptr, "array of node_ref; in normalize_score they are all zero"},
+	{"nodes_ptr", FrameNodesPtr, Ptr, "array of node_ref"},
 	{"nodes_len", FrameNodesLen, U32, "number of nodes of this call"},
 	{"state", FrameState, U32, "handle of the cycle state that an earlier point returned; 0 is none"},
 	{"arg_ptr", FrameArgPtr, Ptr, "add_pod, remove_pod: view record of the other pod; normalize_score: i64 scores, one a node; else a value record"},
@@ -136,7 +136,7 @@ var VerdictStruct = &Struct{"verdict", VerdictSize, []Field{
 	{"reserved", VerdictReserved, U32, "0"},
 }}
 
-// Offsets in a score, the item of score and of normalize_score's apply phase.
+// Offsets in a score, the item of score.
 const (
 	ScoreValue      = 0
 	ScoreCode       = 8

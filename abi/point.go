@@ -45,7 +45,6 @@ const (
 	Begin              // before the first chunk; no nodes
 	Chunk              // some of the nodes
 	End                // after the last chunk; no nodes
-	Apply              // normalize_score only: the normalised scores of some nodes
 	Step               // post_filter only: the host's answer to what the guest asked
 )
 
@@ -64,7 +63,7 @@ type PointInfo struct {
 	Point  Point
 	Name   string // wire name = export name
 	Phases []Phase
-	Item   Item   // what Whole, Chunk and Apply results hold for each node
+	Item   Item   // what Whole and Chunk results hold for each node
 	Codes  []Code // codes a result (or item, where there are items) may carry
 	Doc    string
 }
@@ -83,7 +82,7 @@ var Points = []PointInfo{
 	{PostFilter, "post_filter", []Phase{Begin, Step}, NoItem, []Code{Success, Unschedulable, UnschedulableAndUnresolvable, Error}, "tries to make an unschedulable pod schedulable"},
 	{PreScore, "pre_score", []Phase{Whole, Begin, Chunk, End}, VerdictItem, []Code{Success, Skip, Error}, "prepares scoring of the nodes that passed"},
 	{Score, "score", []Phase{Whole}, ScoreItem, []Code{Success, Error}, "ranks nodes"},
-	{NormalizeScore, "normalize_score", []Phase{Begin, Chunk, End, Apply}, ScoreItem, []Code{Success, Error}, "maps raw scores to 0..100"},
+	{NormalizeScore, "normalize_score", []Phase{Whole}, NoItem, []Code{Success, Error}, "maps raw scores to 0..100"},
 	{Reserve, "reserve", []Phase{Whole}, NoItem, []Code{Success, Unschedulable, UnschedulableAndUnresolvable, Pending, Error}, "notes that a pod was given a node"},
 	{Unreserve, "unreserve", []Phase{Whole}, NoItem, []Code{Success}, "undoes reserve; idempotent"},
 	{Permit, "permit", []Phase{Whole}, NoItem, []Code{Success, Wait, Unschedulable, UnschedulableAndUnresolvable, Pending, Error}, "allows, delays or rejects a pod before binding"},
@@ -116,7 +115,7 @@ func PointByName(name string) (Point, bool) {
 }
 
 // PhaseNames are the wire names of the phases, indexed by Phase.
-var PhaseNames = []string{"whole", "begin", "chunk", "end", "apply", "step"}
+var PhaseNames = []string{"whole", "begin", "chunk", "end", "step"}
 
 func (p Phase) String() string {
 	if int(p) < len(PhaseNames) {

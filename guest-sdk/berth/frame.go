@@ -45,7 +45,7 @@ func (f frame) arg() []byte {
 // other is the argument of add_pod and remove_pod.
 func (f frame) other() Pod { return Pod{at(u32(f.at, abi.FrameArgPtr))} }
 
-// scores are the argument of normalize_score.
+// scores are the argument of normalize_score, and its answer.
 func (f frame) scores() []int64 {
 	return unsafe.Slice((*int64)(at(u32(f.at, abi.FrameArgPtr))), u32(f.at, abi.FrameArgLen)/8)
 }
@@ -75,16 +75,6 @@ func (f frame) score(i uint32, score int64, s *Status) {
 	}
 	s.publish(unsafe.Add(p, abi.ScoreReasonsLen), unsafe.Add(p, abi.ScoreReasonsPtr))
 	setU32(p, abi.ScoreCode, uint32(s.Code()))
-}
-
-// normalized answers for all nodes. A call of score for each would take longer than most
-// policies take to normalise.
-func (f frame) normalized(scores []int64) {
-	for i, score := range scores {
-		p := unsafe.Add(f.result, abi.ResultSize+i*abi.ScoreSize)
-		setI64(p, abi.ScoreValue, score)
-		setU32(p, abi.ScoreCode, uint32(abi.Success))
-	}
 }
 
 // state says which cycle state the host shall hand out from now on.

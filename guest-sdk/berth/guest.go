@@ -73,7 +73,7 @@ func (g *guest) answer(f frame) bool {
 	case abi.Score:
 		return pl.score != nil && whole && g.score(f)
 	case abi.NormalizeScore:
-		return pl.normalize != nil && g.normalizeScore(f, phase)
+		return pl.normalize != nil && whole && g.normalizeScore(f)
 	}
 	return g.answerQueue(f) || g.answerBinding(f) || g.answerPreemption(f) || g.answerGroupPreemption(f) || g.answerPlacement(f)
 }

@@ -107,8 +107,6 @@ type guest struct {
 	talking    talking
 	space      space       // what the call in progress reads
 	list       []stringRef // what PreFilter's node set is written to
-	scores     []int64     // what normalize_score gathers
-	applied    int         // how many of them were handed out
 	line       []byte      // the log line being built
 }
 

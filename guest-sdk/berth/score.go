@@ -30,28 +30,7 @@ func (g *guest) score(f frame) bool {
 	return true
 }
 
-// normalizeScore gathers the scores chunk by chunk, normalises all of them, and
-// hands them out in the same order.
-func (g *guest) normalizeScore(f frame, phase abi.Phase) bool {
-	var s *Status
-	switch phase {
-	case abi.Begin:
-		g.scores, g.applied = g.scores[:0], 0
-	case abi.Chunk:
-		g.scores = append(g.scores, f.scores()...)
-	case abi.End:
-		s = g.plugin.normalize.NormalizeScore(&g.cycle, f.pod(), g.scores)
-	case abi.Apply:
-		f.items(abi.ScoreSize)
-		n := f.nodes()
-		if int(n) > len(g.scores)-g.applied {
-			panic("berth: normalize_score: more nodes in apply than scores in chunks")
-		}
-		f.normalized(g.scores[g.applied:][:n])
-		g.applied += int(n)
-	default:
-		return false
-	}
-	f.done(s)
+func (g *guest) normalizeScore(f frame) bool {
+	f.done(g.plugin.normalize.NormalizeScore(&g.cycle, f.pod(), f.scores()))
 	return true
 }

@@ -60,7 +60,7 @@ type prepared struct {
 func prepare(q request) *prepared {
 	info := abi.Points[q.point]
 	p := &prepared{request: q}
-	if q.phase == abi.Whole && len(q.nodes) > 0 || q.phase == abi.Apply || q.phase == abi.Chunk && q.point != abi.NormalizeScore {
+	if q.phase == abi.Whole && len(q.nodes) > 0 || q.phase == abi.Chunk {
 		p.size = info.Item.ItemSize()
 	}
 	n := uint32(len(q.nodes))
@@ -164,6 +164,11 @@ func (h *Host) read(q request, info abi.PointInfo, r []byte, size uint32) respon
 	}
 	if err := replies.Check(q.point, q.phase, out.verdict.Code, out.next, out.reply); err != nil && q.point != abi.Describe {
 		h.t.Fatalf("berthtest: %s: %v", q.point, err)
+	}
+	if q.point == abi.NormalizeScore {
+		for score := range slices.Chunk(native.Bytes(q.arg, q.argLen), 8) {
+			out.scores = append(out.scores, int64(le.Uint64(score)))
+		}
 	}
 	if size == 0 {
 		return out

@@ -50,24 +50,12 @@ func (c *Cycle) toHighest(scores []int64, reversed bool) {
 	}
 }
 
-// custom runs the policy's own NormalizeScore: gather, end, hand out.
+// custom runs the policy's own NormalizeScore.
 func (c *Cycle) custom(raw []int64) []int64 {
 	c.h.t.Helper()
-	nodes := make([]*NodeBuilder, len(raw))
-	for i := range nodes {
-		nodes[i] = Node("node")
+	r := c.call(abi.NormalizeScore, abi.Whole, nil, raw)
+	if r.verdict.Code != Success {
+		c.h.t.Fatalf("berthtest: normalize_score: %v", r.verdict)
 	}
-	step := func(phase abi.Phase, from, to int) response {
-		r := c.call(abi.NormalizeScore, phase, nodes[from:to], raw[from:to])
-		if r.verdict.Code != Success {
-			c.h.t.Fatalf("berthtest: normalize_score: %v", r.verdict)
-		}
-		return r
-	}
-	step(abi.Begin, 0, 0)
-	chunks(len(raw), func(from, to int) { step(abi.Chunk, from, to) })
-	step(abi.End, 0, 0)
-	var scores []int64
-	chunks(len(raw), func(from, to int) { scores = append(scores, step(abi.Apply, from, to).scores...) })
-	return scores
+	return r.scores
 }

@@ -69,7 +69,7 @@ func (in *Instance) Call(c *Call, out *Result) error {
 	}
 	info := &abi.Points[c.Point]
 	itemSize := info.Item.ItemSize()
-	if c.Phase == abi.Begin || c.Phase == abi.End || (c.Point == abi.NormalizeScore && c.Phase == abi.Chunk) {
+	if c.Phase == abi.Begin || c.Phase == abi.End {
 		itemSize = 0
 	}
 	if len(c.Nodes) == 0 && c.Phase == abi.Whole && c.Point != abi.Filter && c.Point != abi.Score {
@@ -170,8 +170,7 @@ func (in *Instance) writeRefs(c *Call) error {
 		return in.memoryFault(c.Point, err)
 	}
 	b, err := in.own(c.Point, in.refs.ptr, size)
-	if err != nil || c.Point == abi.NormalizeScore { // which has only their number
-		clear(b)
+	if err != nil {
 		return err
 	}
 	b, le := b[:0], binary.LittleEndian
@@ -276,6 +275,9 @@ func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSi
 			return in.bad(c, "list", err)
 		}
 	}
+	if c.Point == abi.NormalizeScore {
+		return in.readScores(c, out)
+	}
 	if itemSize == 0 || out.Code != abi.Success {
 		return nil
 	}
@@ -283,6 +285,16 @@ func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSi
 		return in.bad(c, "items_len", fmt.Errorf("want %d, got %d", len(c.Nodes), got))
 	}
 	return in.readItems(c, out, b[abi.ResultSize:], int(itemSize))
+}
+
+// readScores copies out what normalize_score made of its argument.
+func (in *Instance) readScores(c *Call, out *Result) error {
+	b, err := in.own(c.Point, in.arg.ptr, uint32(len(c.Arg)))
+	out.Scores = slices.Grow(out.Scores, len(b)/8)[:len(b)/8]
+	for i := range out.Scores {
+		out.Scores[i] = int64(binary.LittleEndian.Uint64(b[8*i:]))
+	}
+	return err
 }
 
 // readItems copies out the answer about each node.

@@ -226,12 +226,12 @@ func (t *Talk) askPending(unseen func(pendingNode)) error {
 	if t.pending = seen; len(seen) == 0 {
 		return nil
 	}
-	return t.verdicts(t.refBuf)
+	return t.succeeds(&guest.Call{Nodes: t.refBuf})
 }
 
-// verdicts asks for answers about nodes, one for each.
-func (t *Talk) verdicts(nodes []guest.NodeRef) error {
-	if err := t.call(&guest.Call{Nodes: nodes}); err != nil {
+// succeeds makes a call that the policy must not refuse as a whole.
+func (t *Talk) succeeds(call *guest.Call) error {
+	if err := t.call(call); err != nil {
 		return err
 	}
 	if t.Result.Code != abi.Success {
@@ -265,7 +265,7 @@ func (t *Talk) filterScratch(ni fwk.NodeInfo) (guest.Verdict, *guest.Fault) {
 	}
 	if err == nil {
 		t.refBuf = append(t.refBuf[:0], ref)
-		err = t.verdicts(t.refBuf)
+		err = t.succeeds(&guest.Call{Nodes: t.refBuf})
 	}
 	if err != nil {
 		return guest.Verdict{}, t.charge(err)

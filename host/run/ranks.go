@@ -168,11 +168,8 @@ func (t *Talk) normalizePlacements(raw []int64) error {
 	if err != nil {
 		return err
 	}
-	if err := t.call(&guest.Call{Arg: arg}); err != nil {
+	if err := t.succeeds(&guest.Call{Arg: arg}); err != nil {
 		return err
-	}
-	if t.Result.Code != abi.Success {
-		return guest.Wrong("%w", t.Cp.callRefused(t.Result.Verdict))
 	}
 	got, _ := t.Result.Reply.Get("scores")
 	if got.Len() != len(raw) {

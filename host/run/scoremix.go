@@ -165,9 +165,15 @@ func (x Part) normalize(raw []int64) *guest.Fault {
 	if f := t.enter(); f != nil {
 		return f
 	}
-	if err := t.normalizeCustom(raw); err != nil {
+	arg := slices.Grow(t.argBuf[:0], 8*len(raw))[:8*len(raw)]
+	for i, score := range raw {
+		binary.LittleEndian.PutUint64(arg[8*i:], uint64(score))
+	}
+	t.argBuf = arg
+	if err := t.succeeds(&guest.Call{Arg: arg}); err != nil {
 		return t.fail(err)
 	}
+	copy(raw, t.Result.Scores)
 	return nil
 }
 
@@ -206,49 +212,6 @@ func normalizeMax(raw []int64, reversed bool) (negative int) {
 // fractionBits is how exact a factor is that stands for a division, which is slower. Its
 // error adds less than 1/highest to a quotient, so the whole part is the same.
 const fractionBits = 56
-
-// scoresPerCall is how many scores a call hands over: those of a cycle at 5,000 nodes.
-const scoresPerCall = 512
-
-// unnamed stands for nodes of which a call has only the number.
-var unnamed [scoresPerCall]guest.NodeRef
-
-// normalizeCustom asks the guest: all raw scores in chunks, then the normalised
-// ones in chunks.
-func (t *Talk) normalizeCustom(raw []int64) error {
-	ask := func(phase abi.Phase, part []int64) error {
-		arg := t.argBuf[:0]
-		for _, score := range part {
-			arg = binary.LittleEndian.AppendUint64(arg, uint64(score))
-		}
-		t.argBuf = arg
-		if err := t.call(&guest.Call{Phase: phase, Arg: t.argBuf, Nodes: unnamed[:len(part)]}); err != nil {
-			return err
-		}
-		if t.Result.Code != abi.Success {
-			return guest.Wrong("%w", t.Cp.callRefused(t.Result.Verdict))
-		}
-		return nil
-	}
-	if err := ask(abi.Begin, nil); err != nil {
-		return err
-	}
-	for part := range slices.Chunk(raw, scoresPerCall) {
-		if err := ask(abi.Chunk, part); err != nil {
-			return err
-		}
-	}
-	if err := ask(abi.End, nil); err != nil {
-		return err
-	}
-	for part := range slices.Chunk(raw, scoresPerCall) {
-		if err := ask(abi.Apply, part); err != nil {
-			return err
-		}
-		copy(part, t.Result.Scores)
-	}
-	return nil
-}
 
 // Mix is what the policies' scores of these nodes come to.
 func (x *Cycles) Mix(ctx context.Context, state fwk.CycleState, by Scale, pod *v1.Pod, scores fwk.NodeScoreList) *Mixed {

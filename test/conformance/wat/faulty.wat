@@ -96,8 +96,6 @@
       (if (i32.eq (global.get $cause) (i32.const 3)) (then (call $put (i32.const 0) (i32.const 99))))))
     (if (i32.eq (local.get $p) (i32.const 8)) (then (call $accept (local.get $n) (i32.const 16) (i32.const 0))))
     (if (i32.eq (local.get $p) (i32.const 11)) (then (call $accept (local.get $n) (i32.const 24) (i32.const 8))))
-    (if (i32.and (i32.eq (local.get $p) (i32.const 12)) (i32.eq (i32.load16_u offset=6 (local.get $f)) (i32.const 4)))
-      (then (call $accept (local.get $n) (i32.const 24) (i32.const 8))))
     ;; nothing to be done at post_filter, and the binding is left to others
     (if (i32.and (i32.eq (local.get $p) (i32.const 9)) (i32.ne (global.get $at) (i32.const 9))) (then (call $put (i32.const 0) (i32.const 2))))
     (if (i32.and (i32.eq (local.get $p) (i32.const 18)) (i32.ne (global.get $at) (i32.const 18))) (then (call $put (i32.const 0) (i32.const 5))))
