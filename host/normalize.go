@@ -25,7 +25,7 @@ func (b *Berth) NormalizeScore(ctx context.Context, state fwk.CycleState, pod *v
 		return m.Status
 	}
 	for i := range scores {
-		scores[i].Score = m.Scores[i]
+		scores[i].Score = int64(m.Scores[i])
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (b *Berth) NormalizePlacementScore(_ context.Context, state fwk.PodGroupCyc
 		return m.Status
 	}
 	for j := range scores {
-		scores[j].Score = m.Scores[j]
+		scores[j].Score = int64(m.Scores[j])
 	}
 	return nil
 }

@@ -72,14 +72,14 @@ func (r *Remainder) ScoreExtensions() fwk.ScoreExtensions { return r }
 // NormalizeScore gives the remainders of the mix of which the plugin Berth gives the
 // scores. What goes wrong is told by that one.
 func (r *Remainder) NormalizeScore(ctx context.Context, state fwk.CycleState, pod *v1.Pod, scores fwk.NodeScoreList) *fwk.Status {
-	remainders := make([]int64, len(scores))
+	remainders := make([]uint8, len(scores))
 	if !state.GetSkipScorePlugins().Has(Name) {
 		if m := r.host.cycles.Mix(ctx, state, r.host.scalesOf(r.profile).Nodes, pod, scores); m.Status == nil {
 			remainders = m.Remainders
 		}
 	}
 	for i := range scores {
-		scores[i].Score = remainders[i]
+		scores[i].Score = int64(remainders[i])
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (r *Remainder) PlacementScoreExtensions() fwk.PlacementScoreExtensions { re
 func (r *Remainder) NormalizePlacementScore(_ context.Context, state fwk.PodGroupCycleState, _ fwk.PodGroupInfo, scores []fwk.PlacementScore) *fwk.Status {
 	if m := run.MixPlacements(state, r.host.scalesOf(r.profile).Placements, scores); m != nil && m.Status == nil {
 		for i := range scores {
-			scores[i].Score = m.Remainders[i]
+			scores[i].Score = int64(m.Remainders[i])
 		}
 	}
 	return nil

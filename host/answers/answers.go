@@ -30,16 +30,28 @@ const pageCells = 64
 type page struct {
 	upTo  atomic.Uint64
 	large atomic.Pointer[[pageCells]atomic.Int64] // scores that don't fit a cell
-	cells [pageCells]atomic.Uint32                // a short score, and in verdictBits 1 + the verdict's number
+	cells [pageCells]atomic.Uint32                // the flags below, and above them a short score
+}
+
+// The flags of a cell. Nobody scores a rejected node, so its verdict's number takes the place of the score.
+const (
+	accepted = 1 << iota
+	rejected
+	flagBits = iota
+)
+
+// shortOf is the short score in a cell.
+func shortOf(cell uint32) uint32 {
+	if cell&rejected != 0 {
+		return isMissing
+	}
+	return cell >> flagBits
 }
 
 const (
 	// PageBytes is what a page takes.
 	PageBytes  = 32 + 4*pageCells
 	largeBytes = 8 * pageCells
-
-	verdictBits = 13
-	verdictMask = 1<<verdictBits - 1
 )
 
 // New makes a table with room for so many slots.
@@ -88,8 +100,11 @@ func (a *Table) Verdict(slot uint32, generation int64) (uint32, bool) {
 	if p == nil {
 		return 0, false
 	}
-	n := p.cells[slot%pageCells].Load() & verdictMask
-	return max(n, 1) - 1, n != 0
+	cell := p.cells[slot%pageCells].Load()
+	if cell&rejected != 0 {
+		return cell >> flagBits, true
+	}
+	return 0, cell&accepted != 0
 }
 
 // Score finds a node's raw score.
@@ -98,7 +113,7 @@ func (a *Table) Score(slot uint32, generation int64) (int64, bool) {
 	if p == nil {
 		return 0, false
 	}
-	short := p.cells[slot%pageCells].Load() >> verdictBits
+	short := shortOf(p.cells[slot%pageCells].Load())
 	if short == isLarge {
 		return p.large.Load()[slot%pageCells].Load(), true
 	}
@@ -119,17 +134,20 @@ func (a *Table) PutVerdict(slot uint32, version uint64, verdict uint32) bool {
 	if p == nil {
 		return false
 	}
-	cell := &p.cells[slot%pageCells]
-	cell.Store(cell.Load()&^verdictMask | (verdict + 1))
+	if cell := &p.cells[slot%pageCells]; verdict == 0 {
+		cell.Store(shortOf(cell.Load())<<flagBits | accepted)
+	} else {
+		cell.Store(verdict<<flagBits | rejected)
+	}
 	return true
 }
 
-// PutScore is PutVerdict for a raw score.
+// PutScore is PutVerdict for the raw score of a node that isn't rejected.
 func (a *Table) PutScore(slot uint32, version uint64, score int64) bool {
 	a.put.Lock()
 	defer a.put.Unlock()
 	p, short := a.ready(slot, version), shorten(score)
-	if p == nil {
+	if p == nil || p.cells[slot%pageCells].Load()&rejected != 0 {
 		return false
 	}
 	if short == isLarge {
@@ -142,7 +160,7 @@ func (a *Table) PutScore(slot uint32, version uint64, score int64) bool {
 		p.large.Load()[slot%pageCells].Store(score)
 	}
 	cell := &p.cells[slot%pageCells]
-	cell.Store(cell.Load()&verdictMask | short<<verdictBits)
+	cell.Store(cell.Load()&accepted | short<<flagBits)
 	return true
 }
 

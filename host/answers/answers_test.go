@@ -19,13 +19,13 @@ func TestTableConcurrently(t *testing.T) {
 	)
 	a := New(&views, slots)
 	for g := int64(1); g <= generations; g++ { // nodes change between cycles only
-		verdict, score := uint32(g)%7, g<<(g%2*40)
+		verdict, score := uint32(g)%3, g<<(g%2*40)
 		check := func(all bool) {
 			for slot := range uint32(slots) {
 				if v, ok := a.Verdict(slot, g); ok && v != verdict || all && !ok {
 					t.Errorf("slot %d, generation %d: want verdict %d, got %d, %t", slot, g, verdict, v, ok)
 				}
-				if s, ok := a.Score(slot, g); ok && s != score || all && !ok {
+				if s, ok := a.Score(slot, g); ok && s != score || all && ok != (verdict == 0) {
 					t.Errorf("slot %d, generation %d: want score %d, got %d, %t", slot, g, score, s, ok)
 				}
 			}
@@ -61,7 +61,7 @@ func TestTable(t *testing.T) {
 		nodes [pageCells + 3]node
 	)
 	a, random := New(&views, len(nodes)), rand.New(rand.NewPCG(1, 2))
-	const firstLarge = 1<<(32-verdictBits) - isSmall
+	const firstLarge = 1<<(32-flagBits) - isSmall
 	scores := []int64{0, 1, 100, firstLarge - 1, firstLarge, -1, math.MaxInt64, math.MinInt64}
 	for step := range int64(5000) {
 		slot := random.Uint32N(uint32(len(nodes)))
@@ -80,7 +80,13 @@ func TestTable(t *testing.T) {
 			views.Show(slot, n.generation, false)
 		case what == 2:
 			n.verdict, n.hasVerdict = random.Uint32N(3)*(maxVerdicts/2+8), true
-			a.PutVerdict(slot, n.version, n.verdict)
+			if a.PutVerdict(slot, n.version, n.verdict); n.verdict != 0 {
+				n.score, n.hasScore = 0, false
+			}
+		case n.verdict != 0:
+			if a.PutScore(slot, n.version, 1) {
+				t.Fatalf("step %d: want no score kept of a rejected node", step)
+			}
 		default:
 			n.score, n.hasScore = scores[random.IntN(len(scores))], true
 			a.PutScore(slot, n.version, n.score)
@@ -91,12 +97,13 @@ func TestTable(t *testing.T) {
 			if got.score, got.hasScore = a.Score(slot, want.generation); got != want {
 				t.Fatalf("step %d, slot %d: want %+v, got %+v", step, slot, want, got)
 			}
+			stale := []Stale{{0, want.generation}}
 			if want.hasScore && step%2 == 0 {
-				want.generation = Current
+				stale = nil
 			}
 			var list Scores
 			missing := []bool{false}
-			list.Recall(a, []uint32{slot}, []int64{want.generation}, missing)
+			list.Recall(make([]uint32, 1), a, []uint32{slot}, stale, missing)
 			if score, ok := list.At(0); score != want.score || ok != want.hasScore || missing[0] == ok {
 				t.Fatalf("step %d, slot %d: want %+v recalled, got %d, %t", step, slot, want, score, ok)
 			}

@@ -17,7 +17,7 @@ const (
 )
 
 func shorten(score int64) uint32 {
-	if uint64(score) >= 1<<(32-verdictBits)-isSmall {
+	if uint64(score) >= 1<<(32-flagBits)-isSmall {
 		return isLarge
 	}
 	return uint32(score) + isSmall
@@ -30,31 +30,46 @@ type Scores struct {
 	large []int64
 }
 
-// Current in place of a node's generation says that it is the one for which Table.Score has found a score.
-const Current = -2
-
 // Recall begins with the scores that a table has, if there is one, and marks the other nodes in missing.
-// Nobody else may use s yet.
-func (s *Scores) Recall(a *Table, slots []uint32, generations []int64, missing []bool) {
-	short := make([]uint32, len(slots))
-	s.short = short
+// room has a word per node. Of all nodes that aren't stale the caller knows that their views haven't
+// changed. Nobody else may use s yet.
+func (s *Scores) Recall(room []uint32, a *Table, slots []uint32, stale []Stale, missing []bool) {
+	s.short = room[:len(slots)]
 	if a == nil {
 		a = &Table{}
 	}
-	generations = generations[:len(slots)]
-	for i, slot := range slots {
-		p := a.page(slot)
-		if generations[i] != Current {
-			p = a.current(slot, generations[i])
+	s.copy(a, slots, missing)
+	for _, n := range stale {
+		if a.current(slots[n.Place], n.Generation) == nil {
+			s.short[n.Place], missing[n.Place] = isMissing, true
 		}
-		if p != nil {
-			short[i] = p.cells[slot%pageCells].Load() >> verdictBits
+	}
+}
+
+// Stale is a node of a list whose score may be out of date.
+type Stale struct {
+	Place      int
+	Generation int64
+}
+
+// copy takes what the cells have, however old. Nodes that follow each other mostly share a page.
+func (s *Scores) copy(a *Table, slots []uint32, missing []bool) {
+	short := s.short[:len(slots)]
+	for i := 0; i < len(slots); {
+		p, first := a.page(slots[i]), slots[i]&^(pageCells-1)
+		if p == nil {
+			short[i], missing[i] = isMissing, true
+			i++
+			continue
 		}
-		switch short[i] {
-		case isLarge:
-			s.larges()[i] = p.large.Load()[slot%pageCells].Load()
-		case isMissing:
-			missing[i] = true
+		for ; i < len(slots) && slots[i]-first < pageCells; i++ {
+			switch short[i] = shortOf(p.cells[slots[i]%pageCells].Load()); {
+			case short[i] >= isSmall:
+			case short[i] == isLarge:
+				s.larges()[i] = p.large.Load()[slots[i]%pageCells].Load()
+			default:
+				missing[i] = true
+			}
 		}
 	}
 }

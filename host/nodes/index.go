@@ -4,6 +4,7 @@
 package nodes
 
 import (
+	"iter"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -95,9 +96,10 @@ func (x *Index) Places(names sets.Set[string]) []int32 {
 // SlotOf finds the slot of exactly this node info: one from the list of
 // this cycle, not a modified copy of it.
 func (x *Index) SlotOf(ni fwk.NodeInfo) (uint32, bool) {
-	if info, ok := ni.(*framework.NodeInfo); ok {
-		if slot, ok := x.infos.get(info); ok {
-			return slot, true
+	if info, ok := ni.(*framework.NodeInfo); ok && x.infos.entries != nil {
+		block, at := placeOf(info)
+		if n := x.infos.find(block).slots[at]; n != 0 {
+			return n - 1, true
 		}
 	}
 	slot, ok := x.slots[ni.Node().Name]
@@ -130,9 +132,23 @@ func (x *Index) Nodes() int { return len(x.list) }
 // At is the node at a place in the list, and its slot.
 func (x *Index) At(place int32) (uint32, fwk.NodeInfo) { return x.at[place], x.list[place] }
 
-// After is the place in the list that comes so many places after a slot's. Behind the
-// last comes the first.
-func (x *Index) After(slot uint32, n int) int32 { return int32((int(x.pos[slot]) + n) % len(x.list)) }
+// In is the node that has a slot.
+func (x *Index) In(slot uint32) fwk.NodeInfo { return x.list[x.pos[slot]] }
+
+// Behind are up to n other nodes that follow a slot's in the list, with their slots. Behind the last comes the first.
+func (x *Index) Behind(slot uint32, n int) iter.Seq2[uint32, fwk.NodeInfo] {
+	return func(yield func(uint32, fwk.NodeInfo) bool) {
+		place := int(x.pos[slot])
+		for range min(n, len(x.list)-1) {
+			if place++; place == len(x.list) {
+				place = 0
+			}
+			if !yield(x.at[place], x.list[place]) {
+				return
+			}
+		}
+	}
+}
 
 // Place is where a node of the list stands in it.
 func (x *Index) Place(ni fwk.NodeInfo) int32 { return x.pos[x.slots[ni.Node().Name]] }

@@ -62,12 +62,3 @@ func (t *infoTable) find(block uintptr) *infoEntry {
 		}
 	}
 }
-
-func (t *infoTable) get(info *framework.NodeInfo) (uint32, bool) {
-	if len(t.entries) == 0 {
-		return 0, false
-	}
-	block, at := placeOf(info)
-	n := t.find(block).slots[at]
-	return n - 1, n != 0
-}

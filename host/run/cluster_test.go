@@ -67,7 +67,7 @@ func (b *plugin) NormalizeScore(ctx context.Context, state fwk.CycleState, pod *
 		return m.Status
 	}
 	for i := range scores {
-		scores[i].Score = m.Scores[i]
+		scores[i].Score = int64(m.Scores[i])
 	}
 	return nil
 }

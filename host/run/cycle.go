@@ -24,7 +24,6 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/view"
@@ -38,6 +37,7 @@ const StateKey fwk.StateKey = "berth"
 // what they answered.
 type Cycle struct {
 	world.Scene
+	outlook
 
 	Cycles   *Cycles
 	Set      *ActiveSet
@@ -45,10 +45,8 @@ type Cycle struct {
 	Policies []*CyclePolicy
 	shunning []*CyclePolicy // see CyclePolicy.shuns
 	without  []LeftOut      // policies that match, but can't run and are ignored
-	filtered answers.Tally  // calls of Filter
 	sets     []*scoreSet    // one a PreScore
-	joint    *joint         // nil: each policy's answers are looked up by themselves
-	apart    int            // the first policy that filters and isn't in it
+	apart    int            // the first policy that filters and isn't in the joint
 
 	Fits     atomic.Bool // some node has passed the filters of all plugins
 	Reserved atomic.Bool // past Reserve: ends with PostBind or Unreserve
@@ -126,6 +124,7 @@ type stage struct {
 	open       []*Cycle    // begun, and not known to have ended: one, or those of group
 	group      *groupCycle // that the scheduler is at
 	simulating bool        // this host runs a simulation that looks for victims
+	kinds      kinds
 	count      uint64
 	groups     uint64
 	serial     uint64 // of the set that the last cycle had
@@ -200,9 +199,11 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 	if group != nil {
 		joinPolicies(policies, state.GetPodGroupSchedulingCycle())
 	}
-	for _, cp := range policies {
-		if cp.Version != nil {
-			cp.open(&c.Scene)
+	kind := s.kinds.of(set, &c.Scene, policies)
+	for i, cp := range policies {
+		if cp.outlook, cp.before = &c.outlook, policies[:i]; cp.Version != nil {
+			cp.open(&c.Scene, kind.row(i))
+			kind.note(i, cp)
 		}
 	}
 	cs := &CycleState{Cycle: c, states: make([]uint32, len(c.Policies)), owned: make([]bool, len(c.Policies))}

@@ -29,6 +29,8 @@ type CyclePolicy struct {
 	asked   [2]atomic.Uint32 // see askedAt
 	ended   atomic.Uint32    // calls of Filter that ended at this policy
 	refused atomic.Bool      // Filter has told the queue
+	outlook *outlook         // the cycle's
+	before  []*CyclePolicy   // those that are asked before it
 	chunk   chunkSize        // of filter
 	next    atomic.Int32     // place in Scene.Order of the next node to go along
 
@@ -63,7 +65,7 @@ type turn struct {
 func (cp *CyclePolicy) turn(*session) *turn { return &cp.inSession }
 
 // open makes the policy ready for a cycle that nobody else knows yet.
-func (cp *CyclePolicy) open(c *world.Scene) {
+func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 	if cp.group != nil { // where the group's state is
 		cp.beganIsolated = cp.group.cp.beganIsolated
 	} else {
@@ -76,7 +78,7 @@ func (cp *CyclePolicy) open(c *world.Scene) {
 	}
 	if c.Pod != nil && (cp.Points[abi.Filter] || cp.Points[abi.Score]) {
 		cp.filters = cp.Points[abi.Filter]
-		cp.memo.open(&cp.known, c, shown)
+		cp.memo.open(&cp.known, c, shown, likely)
 	}
 }
 
@@ -88,13 +90,16 @@ func (cp *CyclePolicy) askedAt(p abi.Point) *atomic.Uint32 {
 	return &cp.asked[1]
 }
 
-// chunkSize is how many nodes the next call is about. The first is about one: what goes wrong there is
-// told as it is, with the cycle's state.
+// chunkSize is how many nodes the next call is about. The first is about one, unless the policy has
+// worked for such a pod before: what goes wrong there is told as it is, with the cycle's state.
 type chunkSize struct{ atomic.Int32 }
 
 func (n *chunkSize) of(cp *CyclePolicy) int {
-	if cp.alone.Load() {
+	switch {
+	case cp.alone.Load():
 		return 1
+	case cp.known.looked > 0:
+		return MaxChunk
 	}
 	return max(1, int(n.Load()))
 }
@@ -114,7 +119,13 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	if t.turn.keeps != nil {
 		*t.turn.keeps--
 	}
+	if row := cp.known.row; row != nil && t.turn.faults > 0 {
+		row.looked.Store(0)
+	}
 	if (t.turn.started || known > 0) && t.turn.faults == 0 {
+		if row := cp.known.row; row != nil {
+			row.looked.Store(1 + uint32(cp.outlook.filtered.Sum()))
+		}
 		t.Health.okOf(InCycles, world.NamespaceOf(c.About()), c.World.Clock())
 		t.worked(InCycles)
 	}

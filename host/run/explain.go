@@ -107,6 +107,6 @@ func (e *scoreExplanation) mixed(sum []int64, by Scale, m *Mixed) {
 		return
 	}
 	for i, s := range sum {
-		e.logger.Info("Policies scored node for pod", "pod", klog.KObj(e.pod), "node", e.scores[i].Name, "weighted", s, "points", by.points(m.Scores[i], m.Remainders[i]))
+		e.logger.Info("Policies scored node for pod", "pod", klog.KObj(e.pod), "node", e.scores[i].Name, "weighted", s, "points", by.points(int64(m.Scores[i]), int64(m.Remainders[i])))
 	}
 }

@@ -132,7 +132,7 @@ func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict
 	if known() || cp.refreshed(slot, ni) && known() {
 		return verdict, nil
 	}
-	f := x.byNode(abi.Filter, cp.known.row != nil, known, func(t *Talk) (err error) {
+	f := x.byNode(abi.Filter, cp.known.row != nil && !cp.outlook.lists(slot), known, func(t *Talk) (err error) {
 		verdict, err = t.filterChunk(slot, ni)
 		return err
 	})
@@ -147,39 +147,6 @@ func (cp *CyclePolicy) refreshed(slot uint32, ni fwk.NodeInfo) bool {
 	}
 	cp.views.refresh(slot, ni)
 	return true
-}
-
-// goAlong is how many nodes are looked at, for each that a chunk has room for, to
-// find those that go along: those of most may be known.
-const goAlong = 4
-
-// pick fills pending with a node and those that go along in its call: they will
-// be asked for next, being behind it in the list, or left by PreFilter.
-func (t *Talk) pick(slot uint32, ni fwk.NodeInfo) {
-	c, cp, x := t.scene, t.Cp, &t.scene.World.Index
-	t.pending = append(t.pending[:0], pendingNode{slot: slot, node: ni})
-	want := cp.chunk.of(cp)
-	take := func(place int32) {
-		s, other := x.At(place)
-		if s == slot {
-			return
-		}
-		if _, ok := cp.known.verdict(s, other.GetGeneration()); !ok {
-			t.pending = append(t.pending, pendingNode{slot: s, node: other})
-		}
-	}
-	look := (want - 1) * goAlong
-	if c.Order != nil {
-		for ; len(t.pending) < want && look > 0; look-- {
-			if next := int(cp.next.Add(1)); next <= len(c.Order) {
-				take(c.Order[next-1])
-			}
-		}
-		return
-	}
-	for i := 1; len(t.pending) < want && i <= look && i < x.Nodes(); i++ {
-		take(x.After(slot, i))
-	}
 }
 
 // filterChunk evaluates a node and those that go along. It returns the node's

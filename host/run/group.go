@@ -189,7 +189,7 @@ func (x *Cycles) BeginGroup(state fwk.PodGroupCycleState, profile string, handle
 		}
 		if v, _ := e.AvailableTo(pods[0].Namespace, x.world.Clock()); v != nil && v.Retain() {
 			cp := &CyclePolicy{Entry: e, Version: v}
-			cp.open(&c.Scene)
+			cp.open(&c.Scene, nil)
 			c.Policies = append(c.Policies, cp)
 		}
 	}

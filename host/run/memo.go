@@ -64,6 +64,7 @@ type row struct {
 	place    *list.Element // nil: dropped
 	self     weak.Pointer[row]
 	bytes    int
+	looked   atomic.Uint32 // 1 + the nodes that its last cycle filtered; 0 if that had a fault
 }
 
 // rowBytes is what a row takes beside its key and its pages.
@@ -76,6 +77,7 @@ type opened struct {
 	versions *answers.Versions
 	slots    int
 	row      *row // nil: nothing is kept over cycles
+	looked   int  // of row, as the cycle began
 }
 
 // init says how much the memo may keep.
@@ -86,8 +88,8 @@ func (m *memo) init(policy string, limit int) {
 	}
 }
 
-// open finds the answers for a cycle's pod.
-func (m *memo) open(o *opened, c *world.Scene, x *views) {
+// open finds the answers for a cycle's pod. likely is nil, or what kinds have for it.
+func (m *memo) open(o *opened, c *world.Scene, x *views, likely *row) {
 	slots := c.World.Index.Slots()
 	k := m.lock()
 	defer m.mu.Unlock()
@@ -98,23 +100,26 @@ func (m *memo) open(o *opened, c *world.Scene, x *views) {
 	defer x.mu.Unlock()
 	o.verdicts, o.versions, o.slots = k.verdicts, shown.versions, slots
 	if shown.memoised && k.limit > 0 && k.off == "" && !c.Simulated() {
-		if o.row = k.find(c, shown, slots); o.row != nil {
-			o.verdicts = o.row.verdicts
+		if o.row = k.find(c, shown, slots, likely); o.row != nil {
+			o.verdicts, o.looked = o.row.verdicts, int(o.row.looked.Load())
 		}
 	}
 }
 
 // find is the row of a cycle's pod, made if need be.
-func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
+func (k *rowStore) find(c *world.Scene, shown *records, slots int, likely *row) *row {
 	if shown.strings != k.strings {
 		k.clear()
 		k.strings = shown.strings
 	}
-	record, err := shown.podOf(c)
-	if err != nil {
+	r := likely
+	if r != nil && r.memo == k.memo && r.place != nil {
+		shown.recallPod(c, r.key)
+	} else if _, err := shown.podOf(c); err != nil {
 		return nil // the first call will say so
+	} else {
+		r = k.rows[string(shown.pod)]
 	}
-	r := k.rows[string(record)]
 	if r != nil && (!r.Room(slots) || r.verdicts.Crowded()) {
 		k.drop(r)
 		r = nil
@@ -123,8 +128,8 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int) *row {
 		k.used.MoveToFront(r.place)
 		return r
 	}
-	r = &row{Table: *answers.New(shown.versions, slots+slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(record), strings: shown.strings, owner: c.Pod.Namespace}
-	size := rowBytes + len(record) + r.Bytes()
+	r = &row{Table: *answers.New(shown.versions, slots+slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(shown.pod), strings: shown.strings, owner: c.Pod.Namespace}
+	size := rowBytes + len(r.key) + r.Bytes()
 	if !k.makeRoom(size, nil) {
 		return nil
 	}

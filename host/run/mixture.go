@@ -3,7 +3,6 @@
 package run
 
 import (
-	"slices"
 	"sync"
 
 	fwk "k8s.io/kube-scheduler/framework"
@@ -39,14 +38,13 @@ func (s Scale) points(score, remainder int64) int64 {
 	return score*max(s.Plugin, 1) + remainder*s.Remainder
 }
 
-// mixed splits sums, and explains them. The scores take their place.
+// mixed splits sums, and explains them.
 func (s Scale) mixed(sum []int64, weights int64, why *scoreExplanation) *Mixed {
-	m := &Mixed{Scores: sum, Remainders: make([]int64, len(sum))}
-	if why != nil {
-		sum = slices.Clone(sum)
-	}
+	both := make([]uint8, 2*len(sum))
+	m := &Mixed{Scores: both[:len(sum)], Remainders: both[len(sum):]}
 	for i := range sum {
-		m.Scores[i], m.Remainders[i] = s.split(sum[i], weights)
+		score, remainder := s.split(sum[i], weights)
+		m.Scores[i], m.Remainders[i] = uint8(score), uint8(remainder)
 	}
 	why.mixed(sum, s, m)
 	return m
@@ -54,7 +52,7 @@ func (s Scale) mixed(sum []int64, weights int64, why *scoreExplanation) *Mixed {
 
 // Mixed are the scores of the two plugins, by node or placement.
 type Mixed struct {
-	Scores, Remainders []int64
+	Scores, Remainders []uint8
 	Status             *fwk.Status // why there are none
 }
 

@@ -253,6 +253,12 @@ func (r *records) podOf(c *world.Scene) ([]byte, error) {
 	return record, nil
 }
 
+// recallPod takes a record that is known to be that of a cycle's pod.
+func (r *records) recallPod(c *world.Scene, record string) {
+	r.encoder.EndTrials()
+	r.pod, r.podCycle = append(r.pod[:0], record...), c.ID
+}
+
 // setMoved is setPod for a state in which other pods came or went.
 func (x *views) setMoved(in *guest.Instance, c *world.Scene, moves []world.Move, declared []abi.PodCount) error {
 	counts, err := c.PodCounts(declared)

@@ -113,9 +113,7 @@ func (cs *CycleState) mixPlacements(by Scale, scores []fwk.PlacementScore) *Mixe
 			}
 			continue
 		}
-		for j := range raw {
-			sum[j] += cp.Policy.Weight * raw[j]
-		}
+		addWeighted(sum, raw, cp.Policy.Weight)
 	}
 	return by.mixed(sum, weights, nil)
 }

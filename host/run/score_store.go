@@ -3,8 +3,8 @@
 package run
 
 import (
+	"slices"
 	"sync"
-	"sync/atomic"
 
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -18,14 +18,14 @@ type scoreStore struct {
 	sets   map[int64]*scoreSet
 	oldest int64
 	index  *nodes.Index
-	// By slot the token of a node in the newest set that has it. PreScore may make
-	// room; Score looks without a lock.
-	place atomic.Pointer[[]atomic.Int64]
+	spare  []uint32 // room of the set that was dropped last
+	// By slot the token of a node in the newest set that has it. As the index, it changes
+	// only where the cycle is serial, and Score reads it without a lock.
+	place []int64
 }
 
 // add gives a set its id, finds its nodes' slots, and drops sets past their life.
 func (s *scoreStore) add(set *scoreSet) {
-	set.slots, set.lacks = make([]uint32, len(set.nodes)), make([]bool, len(set.nodes))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.serial++
@@ -33,20 +33,15 @@ func (s *scoreStore) add(set *scoreSet) {
 	if s.sets == nil {
 		s.sets, s.oldest = map[int64]*scoreSet{}, set.id
 	}
-	for s.oldest < set.id {
-		old, ok := s.sets[s.oldest]
-		if ok && set.made.Sub(old.made) < scoreSetLife {
-			break
-		}
-		delete(s.sets, s.oldest)
-		s.oldest++
-	}
 	s.sets[set.id] = set
-	place := s.place.Load()
-	if n := s.index.Slots(); place == nil || len(*place) < n {
-		grown := make([]atomic.Int64, n+n/8)
-		place = &grown
-		s.place.Store(place)
+	for set.made.Sub(s.sets[s.oldest].made) >= scoreSetLife {
+		s.dropOldest()
+	}
+	n := len(set.nodes)
+	set.room, s.spare = slices.Grow(s.spare[:0], (1+len(set.policies))*n), nil
+	set.slots, set.lacks = set.room[:n], make([]bool, n)
+	if slots := s.index.Slots(); len(s.place) < slots {
+		s.place = make([]int64, slots+slots/8)
 	}
 	for i, ni := range set.nodes {
 		slot, ok := set.scene.SlotOf(ni)
@@ -56,8 +51,25 @@ func (s *scoreStore) add(set *scoreSet) {
 				continue
 			}
 		}
-		(*place)[slot].Store(set.id<<tokenBits | int64(i))
+		s.place[slot] = set.id<<tokenBits | int64(i)
 	}
+}
+
+// dropBefore drops the sets that are older than one of which all scores were used. That ends a batch.
+func (s *scoreStore) dropBefore(set *scoreSet) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.oldest < set.id {
+		s.dropOldest()
+	}
+}
+
+// dropOldest leaves a set without nodes, and its room to the next one.
+func (s *scoreStore) dropOldest() {
+	old := s.sets[s.oldest]
+	s.spare, old.room, old.nodes = old.room, nil, nil
+	delete(s.sets, s.oldest)
+	s.oldest++
 }
 
 // pos finds a node's place in a set.
@@ -68,9 +80,9 @@ func (s *scoreStore) pos(set *scoreSet, ni fwk.NodeInfo) (int, bool) {
 			return 0, false
 		}
 	}
-	if place := s.place.Load(); place != nil && int(slot) < len(*place) {
-		if token := (*place)[slot].Load(); token>>tokenBits == set.id {
-			return placeIn(token), true
+	if int(slot) < len(s.place) {
+		if token := s.place[slot]; token>>tokenBits == set.id {
+			return placeIn(token), placeIn(token) < len(set.nodes)
 		}
 	}
 	for i, n := range set.nodes { // a newer set has the node too

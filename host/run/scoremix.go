@@ -23,10 +23,12 @@ import (
 // mix asks the policies of a cycle. One that dropped out adds 0 for each node, and keeps its
 // part of the weights.
 func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanation) *Mixed {
-	sum := make([]int64, len(scores))
-	room := vectorOf(len(scores))
+	room := vectorOf(2 * len(scores))
 	defer vectors.Put(room)
-	raw, whole := *room, now.whole(scores)
+	raw, sum, whole := (*room)[:len(scores)], (*room)[len(scores):], now.whole(scores)
+	if clear(sum); whole {
+		now.store.dropBefore(now)
+	}
 	var weights int64
 	for k, ps := range now.policies {
 		weights += ps.cp.Policy.Weight
@@ -47,13 +49,17 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 		for _, i := range unseen {
 			raw[i] = abi.MinScore
 		}
-		weight := ps.cp.Policy.Weight
-		for i, score := range raw {
-			sum[i] += weight * score
-		}
+		addWeighted(sum, raw, ps.cp.Policy.Weight)
 		why.normalized(ps.cp, raw)
 	}
 	return by.mixed(sum, weights, why)
+}
+
+func addWeighted(sum, scores []int64, weight int64) {
+	sum = sum[:len(scores)]
+	for i, score := range scores {
+		sum[i] += weight * score
+	}
 }
 
 // vectors have room for a number per node.
@@ -152,8 +158,7 @@ func (x Part) blameScore(node string, err error) *guest.Fault {
 	t, index := x.talk(abi.NormalizeScore), &x.scene.World.Index
 	defer t.end()
 	if slot, ok := index.Slot(node); ok {
-		_, ni := index.At(index.After(slot, 0))
-		t.nodes = append(t.nodes, ni)
+		t.nodes = append(t.nodes, index.In(slot))
 	}
 	return t.fail(guest.Wrong("node %q: %w", node, err))
 }

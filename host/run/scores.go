@@ -4,6 +4,7 @@ package run
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/berth-scheduler/berth/host/world"
 )
 
-// scoreSetLife is how long raw scores are kept: the framework re-normalises
+// scoreSetLife is how long raw scores are kept at most: the framework re-normalises
 // those of a batch for up to 500 ms.
 const scoreSetLife = 2 * time.Second
 
@@ -29,8 +30,10 @@ type scoreSet struct {
 	scene    *world.Scene
 	store    *scoreStore
 	nodes    []fwk.NodeInfo
+	room     []uint32 // a word per node for slots, and for each policy
 	slots    []uint32 // of nodes; noSlot for one that isn't the snapshot's
 	lacks    []bool   // nodes for which a policy had no score in its memo
+	lacking  []int    // their places, ascending
 	joint    *joint
 	made     time.Time
 	policies []*policyScores
@@ -59,24 +62,27 @@ func (set *scoreSet) add(cp *CyclePolicy, state uint32) {
 // recall takes the scores that the memos have: those of the cycle's pod, if it is as
 // PreFilter saw it.
 func (set *scoreSet) recall(known bool) {
-	room := vectorOf(len(set.nodes))
-	defer vectors.Put(room)
-	generations := *room
+	n, stale := len(set.nodes), make([]answers.Stale, 0, MaxChunk)
 	for i, slot := range set.slots {
-		if generations[i] = set.nodes[i].GetGeneration(); set.joint.scored(slot, generations[i]) {
-			generations[i] = answers.Current
+		if generation := set.nodes[i].GetGeneration(); !set.joint.scored(slot, generation) {
+			stale = append(stale, answers.Stale{Place: i, Generation: generation})
 		}
 	}
-	for _, ps := range set.policies {
+	for k, ps := range set.policies {
 		var table *answers.Table
 		if known && ps.cp.known.row != nil {
 			ps.row, table = ps.cp.known.row, &ps.cp.known.row.Table
 		}
-		ps.raw.Recall(table, set.slots, generations, set.lacks)
+		ps.raw.Recall(set.room[(1+k)*n:(2+k)*n], table, set.slots, stale, set.lacks)
+	}
+	for _, node := range stale {
+		if !set.lacks[node.Place] {
+			set.join(node.Place)
+		}
 	}
 	for i, slot := range set.slots {
-		if set.joint != nil && generations[i] != answers.Current && !set.lacks[i] {
-			set.join(i)
+		if set.lacks[i] {
+			set.lacking = append(set.lacking, i)
 		}
 		if !sampled(set.scene, slot) {
 			continue
@@ -103,7 +109,7 @@ func (ps *policyScores) score(set *scoreSet, pos int) *fwk.Status {
 	}
 	var said guest.Verdict
 	x := Part{Cp: ps.cp, scene: set.scene, state: &ps.state}
-	f := x.byNode(abi.Score, ps.row != nil && set.slots[pos] != noSlot, known, func(t *Talk) (err error) {
+	f := x.byNode(abi.Score, ps.row != nil && set.slots[pos] != noSlot && len(set.lacking) > MaxChunk, known, func(t *Talk) (err error) {
 		said, err = ps.scoreChunk(t, set, pos)
 		return err
 	})
@@ -138,13 +144,14 @@ func (ps *policyScores) drop(s *fwk.Status) *fwk.Status {
 	return s
 }
 
-// pick fills pending with a node and those behind it that have no score yet. One that isn't the
+// pick fills pending with a node and others that have no score yet. One that isn't the
 // snapshot's is asked about alone.
 func (ps *policyScores) pick(t *Talk, set *scoreSet, pos int) {
 	t.pending = append(t.pending[:0], pendingNode{set.slots[pos], set.nodes[pos], pos})
 	want := ps.chunk.of(ps.cp)
-	for i := pos + 1; i < len(set.nodes) && len(t.pending) < want && set.slots[pos] != noSlot; i++ {
-		if set.lacks[i] && set.slots[i] != noSlot && !ps.raw.Has(i) && !ps.unchanged(set, i) {
+	at, _ := slices.BinarySearch(set.lacking, pos)
+	for n := 1; n < len(set.lacking) && len(t.pending) < want && set.slots[pos] != noSlot; n++ {
+		if i := set.lacking[(at+n)%len(set.lacking)]; set.slots[i] != noSlot && !ps.raw.Has(i) && !ps.unchanged(set, i) {
 			t.pending = append(t.pending, pendingNode{set.slots[i], set.nodes[i], i})
 		}
 	}

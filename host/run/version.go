@@ -54,6 +54,7 @@ type Version struct {
 	Points  [64]bool
 	chunked [64]bool        // points that want every node, in chunks
 	Reads   map[string]bool // names of sections
+	byKind  bool            // its answers are kept, and its record of a pod follows from the pod alone
 	Health  Health
 	trouble trouble
 	stamp   uint64      // never reused in a process
@@ -119,6 +120,7 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	if !v.memoises() {
 		x.Memo = 0
 	}
+	v.byKind = x.Memo > 0 && len(v.Counts) == 0
 	v.pool.size = x.Instances - 1
 	v.out = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason)
 	v.outAlone = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason+" with pods of this namespace")
