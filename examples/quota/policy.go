@@ -164,12 +164,16 @@ func parse(resource, text string) (int64, bool) {
 	return value, ok
 }
 
-// add counts a request on a node, sign times.
+// maxOversized keeps sums from overflowing: a pod that names its node can request any amount.
+const maxOversized = 1 << 44
+
+// add counts a request on a node, sign times. One below 0 has overflowed already.
 func (a *amount) add(request int64, node berth.Node, sign int64) {
-	a.used += sign * request
-	if request > node.Resource(a.resource).Allocatable() {
+	if request < 0 || request > node.Resource(a.resource).Allocatable() {
+		request = int64(min(uint64(request), maxOversized))
 		a.oversized += sign * request
 	}
+	a.used += sign * request
 }
 
 // PreFilterNode counts what a node's pods ask for.

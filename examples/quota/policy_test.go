@@ -218,3 +218,14 @@ func TestRemoveHugePod(t *testing.T) {
 		t.Errorf("want nothing to borrow, got %v", got)
 	}
 }
+
+// Requests that overflow don't bring a namespace back within its minimum, where it may evict others.
+func TestOverflow(t *testing.T) {
+	for _, request := range []int64{1 << 62, -1 << 40} {
+		n := node("n", pods("evil", 2)).Pod(pod("evil", "x").Request("cpu", request), pod("evil", "y").Request("cpu", request))
+		h := newHost(t, map[string]map[string]any{"evil": spec("1", "2"), "blue": spec("2", "")})
+		if got := h.Cycle(pod("evil", "new")).PreFilter(n).Code; got != berthtest.Unschedulable {
+			t.Errorf("%d: want the quota used up, got %v", request, got)
+		}
+	}
+}
