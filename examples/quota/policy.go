@@ -307,7 +307,7 @@ func (u *usage) entitled(pod berth.Pod) bool {
 }
 
 // giveBack takes a pod off its namespace's quota if that has more than its
-// minimum.
+// minimum. Only resources of the own quota count: of others nothing was lent.
 func (u *usage) giveBack(other berth.NodePod) bool {
 	q := u.of(other.Namespace())
 	if q == nil {
@@ -315,7 +315,9 @@ func (u *usage) giveBack(other berth.NodePod) bool {
 	}
 	over := false
 	for _, a := range q.amounts {
-		over = over || a.used > a.min && other.Requests().Get(a.resource) > 0
+		for _, own := range u.quotas[u.own].amounts {
+			over = over || own.resource == a.resource && a.used > a.min && other.Requests().Get(a.resource) > 0
+		}
 	}
 	if over {
 		for i, a := range q.amounts {

@@ -219,6 +219,18 @@ func TestRemoveHugePod(t *testing.T) {
 	}
 }
 
+// A namespace takes nothing back of a resource that its own quota doesn't name.
+func TestNothingLent(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"evil": spec("1", ""), "blue": {"min": map[string]any{"memory": "1"}}})
+	n := node("n").Allocatable("memory", 2).Pod(berthtest.Pod("blue", "a").Priority(100).Request("memory", 2))
+	taker := pod("evil", "new").Request("memory", 2)
+	c := h.Cycle(taker)
+	c.PreFilter(n)
+	if got := c.PostFilter(berthtest.Fits(taker), n); len(got.Victims) > 0 {
+		t.Errorf("want nobody evicted, got %v", got.Victims)
+	}
+}
+
 // Requests that overflow don't bring a namespace back within its minimum, where it may evict others.
 func TestOverflow(t *testing.T) {
 	for _, request := range []int64{1 << 62, -1 << 40} {
