@@ -33,7 +33,7 @@ const (
 	InternByte = 100   // of it
 	Read       = 6000  // a read, without what is read
 	KeyByte    = 15    // of its key
-	Given      = 10000 // a pod of the group that a call is about, or where it would go
+	Given      = 10000 // a pod of a group that is read, or where it would go
 	GivenLabel = 900   // of it
 	GivenByte  = 4     // of that
 	Missing    = 6000  // of an object that isn't there

@@ -192,7 +192,7 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 	}
 	s.count++
 	c := &Cycle{
-		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Pod: pod, Now: x.world.Clock(), Nodes: len(nodes), Group: group.number()},
+		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Pod: pod, Now: x.world.Clock(), Nodes: len(nodes), Group: group.number(), Listed: x.world.GroupFuel(pod)},
 		Cycles: x, Set: set, group: group, Policies: policies, without: without,
 	}
 	s.noteNodes(set, nodes)

@@ -180,7 +180,7 @@ func (x *Cycles) BeginGroup(state fwk.PodGroupCycleState, profile string, handle
 	}
 	s.count++
 	c := &Cycle{
-		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Now: x.world.Clock(), Nodes: len(nodes), Info: info, Pods: pods, Listed: world.ListingFuel(pods), Group: g.id},
+		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Now: x.world.Clock(), Nodes: len(nodes), Info: info, Pods: pods, Listed: world.ListingFuel(pods) + x.world.GroupFuel(pods[0]), Group: g.id},
 		Cycles: x, Set: g.set, group: g,
 	}
 	for _, e := range g.set.Matching(nil, profile, pods[0]) {

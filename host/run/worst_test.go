@@ -18,16 +18,21 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
+	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/uuid"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/tools/events"
+	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
@@ -133,6 +138,16 @@ func newArena(tb testing.TB, objects int) *arena {
 		p.UID = usualUID(i)
 		pods = append(pods, p)
 	}
+	featuretesting.SetFeatureGateDuringTest(tb, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	var groups []*schedulingv1beta1.PodGroup
+	for _, n := range []int{objects / 50, objects / 10, objects} {
+		groups = append(groups, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "groups", Name: fmt.Sprint("of-", n)}})
+		for i := range n {
+			p := hosttest.PodOn("n3", "groups", fmt.Sprint("member-", n, "-", i), nil)
+			p.UID, p.Spec.SchedulingGroup = uuid.NewUUID(), &v1.PodSchedulingGroup{PodGroupName: &groups[len(groups)-1].Name}
+			pods = append(pods, p)
+		}
+	}
 	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: many(50)}, Status: v1.NodeStatus{Capacity: v1.ResourceList{"cpu": resource.MustParse("4")}}}
 	usual := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}}
 	claim := &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "claim"}}
@@ -148,7 +163,7 @@ func newArena(tb testing.TB, objects int) *arena {
 			klog.Logger{}.Info("Policy says", "line", line)
 		}
 	}
-	handle := &eventless{Handle: hosttest.Handle{Snapshot: internalcache.NewSnapshot(pods, []*v1.Node{node, usual}), DRA: hosttest.Claims{All: []*resourceapi.ResourceClaim{claim}}, CSI: hosttest.CSINodes{}}}
+	handle := &eventless{Handle: hosttest.Handle{Snapshot: internalcache.NewTestSnapshotWithPodGroups(pods, []*v1.Node{node, usual, {ObjectMeta: metav1.ObjectMeta{Name: "n3"}}}, groups), DRA: hosttest.Claims{All: []*resourceapi.ResourceClaim{claim}}, CSI: hosttest.CSINodes{}}}
 	for _, p := range pods[:20] {
 		info, err := framework.NewPodInfo(p)
 		if err != nil {
@@ -224,7 +239,10 @@ func newArena(tb testing.TB, objects int) *arena {
 	x.keys[abi.ReadDataSet] = []string{"few\x00", "many\x00", "many\x00node-1", "few\x00none", "none"}
 	x.keys[abi.ReadAggregate] = []string{"namespace\x00a", "none"}
 	x.keys[abi.ReadWaiting] = []string{""}
-	x.keys[abi.ReadGroup] = []string{"a\x00none"}
+	for _, g := range groups {
+		x.keys[abi.ReadGroup] = append(x.keys[abi.ReadGroup], "groups\x00"+g.Name)
+	}
+	x.keys[abi.ReadGroup] = append(x.keys[abi.ReadGroup], "a\x00none")
 	x.keys[abi.ReadGroupPods] = []string{"0", "24", "31"} // the last ones are cheaper
 	x.keys[abi.ReadNominated] = []string{"n1"}
 	x.keys[abi.ReadNodeStatus] = []string{"n1"}

@@ -74,6 +74,21 @@ func ListingFuel(pods []*v1.Pod) (units uint64) {
 	return units
 }
 
+// GroupFuel is what a call gets to read the state of a pod's own group, which is as large as its
+// author likes.
+func (w *World) GroupFuel(pod *v1.Pod) uint64 {
+	g := pod.Spec.SchedulingGroup
+	if g == nil || g.PodGroupName == nil || w.Shadow {
+		return 0
+	}
+	state, err := w.Handle.SnapshotSharedLister().PodGroupStates().Get(pod.Namespace, *g.PodGroupName)
+	if err != nil {
+		return 0
+	}
+	const written = 1000 // more than the two entries of a pod cost
+	return 2 * uint64(state.AllPodsCount()) * (fuel.Given + written)
+}
+
 // listFrom answers with the next of n entries from the place that the key names, at a
 // price each.
 func listFrom(r *Reading, n int, entry func(i int) any, price func(i int) int64) readAnswer {
@@ -172,6 +187,9 @@ func readGroup(r *Reading) readAnswer {
 	state, err := lister.PodGroupStates().Get(r.part(0), r.part(1))
 	if err != nil {
 		return absent
+	}
+	if err := r.pay(state.AllPodsCount(), fuel.Given); err != nil { // to copy and sort them
+		return r.broken(err)
 	}
 	spec, err := specOf(pg)
 	if err != nil {

@@ -7,12 +7,20 @@ import (
 	"strings"
 	"testing"
 
+	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuretesting "k8s.io/component-base/featuregate/testing"
+	"k8s.io/kubernetes/pkg/features"
+	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -81,5 +89,24 @@ func TestGroupTooLarge(t *testing.T) {
 	pg.Spec.PriorityClassName = strings.Repeat("x", abi.MaxValueBytes)
 	if _, err := c.GroupArg(nil); err == nil || !guest.IsUnfit(err) || !strings.Contains(err.Error(), `pod group "ns/group": value record: want at most 1048576 bytes`) {
 		t.Errorf("want an error that names the group and is no fault of a policy, got %v", err)
+	}
+}
+
+// Reading a group costs by its size. A call about one of its pods can afford that.
+func TestGroupPaid(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	group := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}}
+	pods := make([]*v1.Pod, 4000)
+	for i := range pods {
+		pods[i] = hosttest.Pod(fmt.Sprintf("%036d", i))
+		pods[i].Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: &group.Name}
+	}
+	w, _ := testWorld(&hosttest.Handle{Snapshot: internalcache.NewTestSnapshotWithPodGroups(pods, nil, []*schedulingv1beta1.PodGroup{group})})
+	r := Reading{World: w, Client: testClient(t, "a", ""), Scene: &Scene{}}
+	for more, want := range map[uint64]int64{0: abi.ReadTooLarge, w.GroupFuel(pods[0]): 0} {
+		r.purse = fuel.NewPurse(int64(policy.DefaultFuelBase+more) / 2)
+		if _, code := r.answer(abi.ReadGroup, "default\x00g"); code != want {
+			t.Errorf("with %d more units: want answer %d, got %d", more, want, code)
+		}
 	}
 }

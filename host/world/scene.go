@@ -28,9 +28,9 @@ type Scene struct {
 	Node  fwk.NodeInfo // that the pod was given, as it was at Reserve
 	Slot  uint32       // of Node
 
-	Info   fwk.PodGroupInfo // of a group's own points, as are pods and listed
+	Info   fwk.PodGroupInfo // of a group's own points, as are pods
 	Pods   []*v1.Pod
-	Listed uint64 // fuel to read them
+	Listed uint64 // fuel to read them, and the state of their group or the pod's
 
 	Statuses  fwk.NodeToStatusReader // in PostFilter: why nodes were rejected
 	nominated Nominations
