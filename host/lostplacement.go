@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -42,8 +43,12 @@ func alreadyBound(err error) bool {
 // endedUnseen says whether a pod, as the scheduler's informer knew it last, may have been
 // rejected by its node. The informer leaves out pods that have ended, so a failed pod looks
 // like a deleted one. But the kubelet rejects a pod before it reports a start.
+//
+// A pod that named its node has no condition PodScheduled until then. Tenants could create such pods
+// without end, to use up the room and the requests for those of others.
 func endedUnseen(pod *v1.Pod) bool {
-	return pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil && pod.Status.Phase == v1.PodPending && pod.Status.StartTime == nil
+	return pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil && pod.Status.Phase == v1.PodPending && pod.Status.StartTime == nil &&
+		slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == v1.PodScheduled })
 }
 
 // endings are the pods that ended before the scheduler saw them start.

@@ -37,7 +37,8 @@ func TestRejectedByNode(t *testing.T) {
 		"failed by itself": {nil, func(p *v1.Pod) {
 			p.Status.Phase, p.Status.Reason, p.Status.ContainerStatuses = v1.PodFailed, "Evicted", []v1.ContainerStatus{{}}
 		}, ""},
-		"had started": {func(p *v1.Pod) { p.Status.StartTime = &now }, func(p *v1.Pod) { p.Status.Phase, p.Status.Reason = v1.PodFailed, "Evicted" }, ""},
+		"had started":    {func(p *v1.Pod) { p.Status.StartTime = &now }, func(p *v1.Pod) { p.Status.Phase, p.Status.Reason = v1.PodFailed, "Evicted" }, ""},
+		"named its node": {func(p *v1.Pod) { p.Status.Conditions = nil }, func(p *v1.Pod) { p.Status.Phase, p.Status.Reason = v1.PodFailed, "OutOfcpu" }, ""},
 		"of another scheduler": {func(p *v1.Pod) { p.Spec.SchedulerName = "other" }, func(p *v1.Pod) {
 			p.Status.Phase, p.Status.Reason = v1.PodFailed, "OutOfcpu"
 		}, ""},
@@ -45,6 +46,7 @@ func TestRejectedByNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			pod := hosttest.Pod("app")
 			pod.Spec.SchedulerName, pod.Spec.NodeName, pod.Status.Phase = "berth", "n1", v1.PodPending
+			pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled, Status: v1.ConditionTrue}}
 			if c.before != nil {
 				c.before(pod)
 			}
