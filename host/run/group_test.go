@@ -3,6 +3,9 @@
 package run
 
 import (
+	"encoding/binary"
+	"fmt"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -10,7 +13,9 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // A composite group, its children and their pods are one cycle.
@@ -120,3 +125,38 @@ type snapshotHandle struct {
 func (h *snapshotHandle) SnapshotSharedLister() fwk.SharedLister { return h }
 func (h *snapshotHandle) NodeInfos() fwk.NodeInfoLister          { return h }
 func (h *snapshotHandle) List() ([]fwk.NodeInfo, error)          { return h.list, nil }
+
+// What a policy stores at the points of pod groups counts for their namespace.
+func TestGroupsShareState(t *testing.T) {
+	v := testVersion(t, "p", "", abi.PodGroupPostFilter)
+	h, _, _ := testHost(entryOf(v))
+	v.Desc.Intents = []string{abi.IntentState}
+	g := newGoGuest(t, v, make([]byte, own+ownBytes))
+	stores := func(namespace, key string) bool {
+		record, err := abi.EncodeValue(map[string]any{abi.IntentsKey: []any{map[string]any{"kind": abi.IntentState, "key": key, "value": strings.Repeat("x", 10_000)}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		copy(g.memory[own:], record)
+		g.answer = func(_ *goGuest, r []byte) error {
+			for at, n := range map[int]int{abi.ResultCode: int(abi.Success), abi.ResultPayloadPtr: own, abi.ResultPayloadLen: len(record)} {
+				binary.LittleEndian.PutUint32(r[at:], uint32(n))
+			}
+			return nil
+		}
+		group := &world.Scene{World: &h.world, Pods: []*v1.Pod{hosttest.PodOn("", namespace, "p", nil)}}
+		talk := Part{Cp: &CyclePolicy{Version: v}, scene: group, state: new(uint32)}.talk(abi.PodGroupPostFilter)
+		defer talk.end()
+		if err := talk.call(&guest.Call{Phase: abi.Begin}); err != nil {
+			t.Fatal(err)
+		}
+		stored, _, _ := (&world.Reading{World: &h.world, Client: &v.Client}).Read(abi.ReadState, key)
+		return stored != nil
+	}
+	for i := range 200 {
+		stores("evil", fmt.Sprint(i))
+	}
+	if !stores("victim", "own") {
+		t.Error("want room left for another namespace")
+	}
+}

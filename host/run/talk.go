@@ -196,7 +196,7 @@ func (t *Talk) call(call *guest.Call) error {
 		next.Scene = c
 	}
 	t.reading.Begin(next)
-	if err := t.invoke(t.inst, c.Pod, call, &t.Result); err != nil {
+	if err := t.invoke(t.inst, c.Pod, world.NamespaceOf(c.About()), call, &t.Result); err != nil {
 		return err
 	}
 	t.meters.answered(t.point, t.Result.Verdicts, cp.known.row != nil)
@@ -214,14 +214,14 @@ func (t *Talk) call(call *guest.Call) error {
 
 // invoke calls the policy, and does what its answer asks for. Every call that decides anything
 // comes here: of cycles and of the queue, on any instance.
-func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, call *guest.Call, r *guest.Result) error {
+func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, call *guest.Call, r *guest.Result) error {
 	start := time.Now()
 	err := inst.Call(call, r)
 	v.meters.called(call.Point, start, inst.LastFuel())
 	if err != nil || len(r.Intents) == 0 {
 		return err
 	}
-	asks := world.Asking{World: v.World, Client: &v.Client, Point: call.Point, Pod: pod, Outside: Rules[call.Point].Outside}
+	asks := world.Asking{World: v.World, Client: &v.Client, Point: call.Point, Pod: pod, Namespace: namespace, Outside: Rules[call.Point].Outside}
 	return asks.CarryOut(r)
 }
 

@@ -42,6 +42,8 @@ type Asking struct {
 	Client *Client
 	Point  abi.Point
 	Pod    *v1.Pod // of the call; nil where there is none
+	// Namespace is that of the pod, or of the pod group.
+	Namespace string
 	// Outside says that the call may come outside of the scheduling cycle, long after a swap.
 	Outside bool
 }

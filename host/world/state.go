@@ -228,7 +228,7 @@ func checkState(_ *Asking, v abi.Value) error {
 func keepState(a *Asking, v abi.Value) {
 	key, _ := v.Get("key")
 	if n := len(key.Text()); n == 0 || n > abi.MaxStateKeyBytes {
-		a.Client.Log(NamespaceOf(a.Pod), abi.LogError, fmt.Sprintf("action state: key: want 1 to %d bytes, got %d", abi.MaxStateKeyBytes, n))
+		a.Client.Log(a.Namespace, abi.LogError, fmt.Sprintf("action state: key: want 1 to %d bytes, got %d", abi.MaxStateKeyBytes, n))
 		return
 	}
 	if !a.World.scheduler.Has(a.Client.Name) {
@@ -241,10 +241,10 @@ func keepState(a *Asking, v abi.Value) {
 		record = slices.Clip(w.Bytes())
 	}
 	ttl, _ := v.Get("ttl_ns")
-	changed, err := a.World.State.putFor(NamespaceOf(a.Pod), a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), a.World.Clock(), int(a.Client.Policy.Limits.State))
+	changed, err := a.World.State.putFor(a.Namespace, a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), a.World.Clock(), int(a.Client.Policy.Limits.State))
 	if err != nil {
 		a.Client.Over(metrics.LimitState)
-		a.Client.Log(NamespaceOf(a.Pod), abi.LogError, err.Error())
+		a.Client.Log(a.Namespace, abi.LogError, err.Error())
 	}
 	if changed && a.Point == abi.PostBind {
 		a.World.scheduler.Changed(a.Client.Name, nil, nil)
