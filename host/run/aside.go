@@ -265,7 +265,7 @@ func (v *Version) answered(p abi.Point, pod *v1.Pod, err error) *guest.Fault {
 const HeavyEntries = 1024
 
 // Heavy says whether a pod has so much in it that to show it takes long.
-func Heavy(pod *v1.Pod) bool { return view.Entries(pod) > HeavyEntries }
+func Heavy(pod *v1.Pod) bool { return view.Entries(pod)+view.ImageEntries(pod) > HeavyEntries }
 
 // GiveBack releases a version where the queue's lock is held: what it costs to
 // close the last instance isn't paid there.

@@ -4,8 +4,12 @@ package run
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	v1 "k8s.io/api/core/v1"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
@@ -50,6 +54,18 @@ func TestSlowAnswer(t *testing.T) {
 	}
 	if a.pay(hosttest.Now.Add(slowPause), 0, true); a.ready(hosttest.Now.Add(2*slowPause-1), 1) || !a.ready(hosttest.Now.Add(2*slowPause), 1) {
 		t.Errorf("want a policy that failed asked again after %s", slowPause)
+	}
+}
+
+// The name of an image takes up to 0.1 ms to complete, so long ones count as many entries.
+func TestHeavyImages(t *testing.T) {
+	for length, want := range map[int]bool{100: false, 1000: true} {
+		pod := hosttest.Pod("p")
+		pod.Spec.InitContainers = slices.Repeat([]v1.Container{{Image: strings.Repeat("a.", length/2)}}, 25)
+		pod.Spec.Containers = pod.Spec.InitContainers
+		if got := Heavy(pod); got != want {
+			t.Errorf("%d bytes: want heavy %t, got %t", length, want, got)
+		}
 	}
 }
 
