@@ -136,14 +136,17 @@ func (v *Version) auditSamples(batch []sample, strings *intern.Table) {
 			return
 		}
 		difference := v.compare(in, uint64(i+1), &batch[i])
-		if difference == "" {
+		if f, ok := guest.AsFault(difference); ok && f.Cause == guest.Fuel {
+			return // the memo's answer may have had the fuel of a whole chunk, which a tenant's pod can be made to need
+		}
+		if difference == nil {
 			if i >= once {
 				metrics.MemoAudits.WithLabelValues(v.Name, "same").Inc()
 			}
 			continue
 		}
 		metrics.MemoAudits.WithLabelValues(v.Name, "different").Inc()
-		why := "the policy is declared pure, but gives different answers: " + difference + "; they aren't cached any more"
+		why := "the policy is declared pure, but gives different answers: " + difference.Error() + "; they aren't cached any more"
 		v.memo.turnOff(why)
 		v.World.Logger.Error(nil, "Answer cache is off", "policy", v.Name, "digest", v.Module.Digest, "reason", why)
 		v.Keeper.Report(v)
@@ -151,57 +154,58 @@ func (v *Version) auditSamples(batch []sample, strings *intern.Table) {
 	}
 }
 
-// compare asks an instance for an answer of the memo and says how it differs; ""
-// if it doesn't. A fault is a difference.
-func (v *Version) compare(in *guest.Instance, cycle uint64, s *sample) (difference string) {
+// compare asks an instance for an answer of the memo. The error says how it differs, or is
+// the instance's fault.
+func (v *Version) compare(in *guest.Instance, cycle uint64, s *sample) error {
 	if err := in.GC(); err != nil { // some pods take much memory
-		return err.Error()
+		return err
 	}
 	if err := in.SetPod(s.pod); err != nil {
-		return err.Error()
+		return err
 	}
 	ref, err := in.ScratchNode(0, s.node)
 	if err != nil {
-		return err.Error()
+		return err
 	}
 	call := guest.Call{Cycle: cycle}
 	var r guest.Result
-	ask := func(p abi.Point, nodes ...guest.NodeRef) bool {
+	ask := func(p abi.Point, nodes ...guest.NodeRef) error {
 		call.Point, call.Nodes = p, nodes
-		if err := in.Call(&call, &r); err != nil {
-			difference = err.Error()
-			return false
+		if err := in.Call(&call, &r); err != nil || r.Code == abi.Success {
+			return err
 		}
-		if r.Code != abi.Success {
-			difference = fmt.Sprintf("%s said %s", p, r.Code)
-			return false
-		}
-		return true
+		return fmt.Errorf("%s said %s", p, r.Code)
 	}
 	if v.Points[abi.PreFilter] {
 		if err := in.Call(&guest.Call{Point: abi.PreFilter, Cycle: cycle}, &r); err != nil {
-			return err.Error()
+			return err
 		}
 		call.State = r.State
 	}
-	if s.verdict != nil && ask(abi.Filter, ref) {
+	if s.verdict != nil {
+		if err := ask(abi.Filter, ref); err != nil {
+			return err
+		}
 		if got := r.Verdicts[0]; got.Code != s.verdict.Code || !slices.Equal(got.Reasons, s.verdict.Reasons) {
-			difference = fmt.Sprintf("filter said %s %q instead of %s %q", got.Code, got.Reasons, s.verdict.Code, s.verdict.Reasons)
+			return fmt.Errorf("filter said %s %q instead of %s %q", got.Code, got.Reasons, s.verdict.Code, s.verdict.Reasons)
 		}
 	}
-	if difference != "" || s.score == nil {
-		return difference
+	if s.score == nil {
+		return nil
 	}
 	if v.Points[abi.PreScore] {
-		if !ask(abi.PreScore) {
-			return difference
+		if err := ask(abi.PreScore); err != nil {
+			return err
 		}
 		call.State = cmp.Or(r.State, call.State)
 	}
-	if ask(abi.Score, ref) && (r.Verdicts[0].Code != abi.Success || r.Scores[0] != *s.score) {
-		difference = fmt.Sprintf("score said %s %d instead of %d", r.Verdicts[0].Code, r.Scores[0], *s.score)
+	if err := ask(abi.Score, ref); err != nil {
+		return err
 	}
-	return difference
+	if r.Verdicts[0].Code != abi.Success || r.Scores[0] != *s.score {
+		return fmt.Errorf("score said %s %d instead of %d", r.Verdicts[0].Code, r.Scores[0], *s.score)
+	}
+	return nil
 }
 
 // sampled says whether a node that is looked up in this cycle is one of those by

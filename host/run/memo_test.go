@@ -301,3 +301,24 @@ func TestAudit(t *testing.T) {
 		})
 	}
 }
+
+// A tenant's pod may need more work for one node than a call about this node alone may do. It gets its
+// answer in a chunk, and that doesn't make the policy impure for everybody.
+func TestAuditOutOfFuel(t *testing.T) {
+	const nodes, place = 127, 100
+	x := newCluster(t, settings{nodes: nodes, wasm: purePools, fit: true, memo: 8, fields: "limits: {fuel: {base: 500000}}"})
+	node, pod := x.nodes[place].Node().DeepCopy(), hosttest.ClusterPod("a", "a")
+	node.Spec.Taints = slices.Repeat([]v1.Taint{{Key: "k", Effect: v1.TaintEffectNoSchedule}}, 50)
+	pod.Spec.Tolerations = append(slices.Repeat(pod.Spec.Tolerations, 100), v1.Toleration{Key: "k", Operator: v1.TolerationOpExists})
+	x.nodes[place].SetNode(node)
+	x.host.world.Sampling = 0
+	if said := x.mustSchedule(pod, nodes, 1)[node.Name]; strings.Contains(said, ":") {
+		t.Fatalf("want the node accepted, got %s", said)
+	}
+	x.start, x.host.world.Sampling = place, 64 // each look-up
+	x.mustSchedule(pod, 1, 1)
+	x.host.world.Closing.Wait()
+	if why := x.versions[0].memo.whyOff(); why != "" {
+		t.Errorf("want the answers kept, got %q", why)
+	}
+}
