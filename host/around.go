@@ -47,8 +47,10 @@ func (a around) Changed(policy string, before, after any) {
 // Wake has pods tried again, by namespace/name, if the policy matches them.
 func (a around) Wake(policy string, pods []string) { a.h.desk.Waker.WakeNamed(policy, pods) }
 
-// Held are the pods that wait in Permit for a policy under a name.
-func (a around) Held(policy, name string) []world.HeldPod { return a.h.holds.List(policy, name) }
+// Held are the first of the pods that wait in Permit for a policy under a name.
+func (a around) Held(policy, name string, most int) []world.HeldPod {
+	return a.h.holds.List(policy, name, most)
+}
 
 // CountHeld is how many pods wait in Permit for a policy under a name.
 func (a around) CountHeld(policy, name string) int { return a.h.holds.Count(policy, name) }

@@ -42,7 +42,7 @@ type Holds struct {
 // table has the pods that wait. Its methods end their holds.
 type table struct {
 	pods   map[types.UID]*Waiting
-	named  map[holdName]map[*Waiting]struct{}
+	named  map[holdName][]*Waiting // in the order in which they came
 	closed bool
 }
 
@@ -120,12 +120,9 @@ func (h *Holds) Add(w *Waiting, e *run.Entry, timeout time.Duration, name, reaso
 	key := holdName{e.Name, name}
 	w.by[e.Name] = &hold{entry: e, timeout: timeout, reason: reason, name: key}
 	if t.named == nil {
-		t.named = map[holdName]map[*Waiting]struct{}{}
+		t.named = map[holdName][]*Waiting{}
 	}
-	if t.named[key] == nil {
-		t.named[key] = map[*Waiting]struct{}{}
-	}
-	t.named[key][w] = struct{}{}
+	t.named[key] = append(t.named[key], w)
 }
 
 // Count is how many pods a policy holds under a name.
@@ -135,13 +132,14 @@ func (h *Holds) Count(policy, name string) int {
 	return len(t.named[holdName{policy, name}])
 }
 
-// List is the pods that a policy holds under a name.
-func (h *Holds) List(policy, name string) []world.HeldPod {
+// List is the pods that a policy holds under a name, those that came first.
+func (h *Holds) List(policy, name string, most int) []world.HeldPod {
 	t := h.table.Lock()
 	defer h.table.Unlock()
 	named := t.named[holdName{policy, name}]
+	named = named[:min(len(named), most)]
 	list := make([]world.HeldPod, 0, len(named))
-	for w := range named {
+	for _, w := range named {
 		list = append(list, world.HeldPod{Pod: w.cycle.Pod, Node: w.node, Since: w.since})
 	}
 	return list
@@ -171,7 +169,10 @@ func (t *table) stop(w *Waiting) {
 
 // unlist has a hold no longer count under its name.
 func (t *table) unlist(w *Waiting, x *hold) {
-	if delete(t.named[x.name], w); len(t.named[x.name]) == 0 {
+	if i := slices.Index(t.named[x.name], w); i >= 0 {
+		t.named[x.name] = slices.Delete(t.named[x.name], i, i+1)
+	}
+	if len(t.named[x.name]) == 0 {
 		delete(t.named, x.name)
 	}
 }
@@ -313,7 +314,7 @@ func (t *table) decideEarly(w *Waiting, d Decision) {
 func (h *Holds) DecideAll(name string, d Decision) {
 	var settled []*Waiting
 	t := h.table.Lock()
-	for w := range t.named[holdName{d.Policy, name}] {
+	for _, w := range slices.Clone(t.named[holdName{d.Policy, name}]) {
 		switch {
 		case t.closed:
 		case !w.asked:

@@ -264,8 +264,7 @@ func TestNamedHolds(t *testing.T) {
 	}
 	want := func(as string, names ...string) {
 		t.Helper()
-		held := h.holds.List("a", "a"+as)
-		slices.SortFunc(held, func(a, b world.HeldPod) int { return a.Since.Compare(b.Since) })
+		held := h.holds.List("a", "a"+as, world.MaxWaiting)
 		var got []string
 		for _, x := range held {
 			got = append(got, x.Pod.Name)
@@ -283,6 +282,9 @@ func TestNamedHolds(t *testing.T) {
 	hold("l", "a", "", nil)
 	want("x", "z", "k")
 	want("", "l")
+	if first := h.holds.List("a", "ax", 1); len(first) != 1 || first[0].Pod.Name != "z" {
+		t.Errorf("want the pod that came first, got %v", first)
+	}
 	h.allow(listed["z"].Pod, "a")
 	want("x", "k")
 	h.holds.DecideAll("ax", Decision{Policy: "a", Reason: "a: no"})

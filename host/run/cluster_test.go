@@ -110,15 +110,15 @@ func testHost(entries ...*Entry) (*host, *plugin, *hosttest.Handle) {
 // quiet is a scheduler to which nothing happens.
 type quiet struct{}
 
-func (quiet) Leads() bool                         { return true }
-func (quiet) Has(string) bool                     { return true }
-func (quiet) Decides(*world.Client) bool          { return true }
-func (quiet) Changed(string, any, any)            {}
-func (quiet) Wake(string, []string)               {}
-func (quiet) Held(string, string) []world.HeldPod { return nil }
-func (quiet) CountHeld(string, string) int        { return 0 }
-func (quiet) End(string, types.UID, bool, string) {}
-func (quiet) EndAll(string, string, bool, string) {}
+func (quiet) Leads() bool                              { return true }
+func (quiet) Has(string) bool                          { return true }
+func (quiet) Decides(*world.Client) bool               { return true }
+func (quiet) Changed(string, any, any)                 {}
+func (quiet) Wake(string, []string)                    {}
+func (quiet) Held(string, string, int) []world.HeldPod { return nil }
+func (quiet) CountHeld(string, string) int             { return 0 }
+func (quiet) End(string, types.UID, bool, string)      {}
+func (quiet) EndAll(string, string, bool, string)      {}
 
 // nobody loaded a version.
 type nobody struct{}

@@ -207,12 +207,12 @@ type nobody struct{}
 
 var _ world.Scheduler = nobody{}
 
-func (nobody) Leads() bool                         { return false }
-func (nobody) Has(string) bool                     { return false }
-func (nobody) Decides(*world.Client) bool          { return false }
-func (nobody) Changed(string, any, any)            {}
-func (nobody) Wake(string, []string)               {}
-func (nobody) Held(string, string) []world.HeldPod { return nil }
-func (nobody) CountHeld(string, string) int        { return 0 }
-func (nobody) End(string, types.UID, bool, string) {}
-func (nobody) EndAll(string, string, bool, string) {}
+func (nobody) Leads() bool                              { return false }
+func (nobody) Has(string) bool                          { return false }
+func (nobody) Decides(*world.Client) bool               { return false }
+func (nobody) Changed(string, any, any)                 {}
+func (nobody) Wake(string, []string)                    {}
+func (nobody) Held(string, string, int) []world.HeldPod { return nil }
+func (nobody) CountHeld(string, string) int             { return 0 }
+func (nobody) End(string, types.UID, bool, string)      {}
+func (nobody) EndAll(string, string, bool, string)      {}

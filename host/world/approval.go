@@ -35,16 +35,15 @@ type HeldPod struct {
 // readWaiting lists the pods that the policy holds under a name, by how long they
 // wait: as many as the call pays for.
 func readWaiting(r *Reading) readAnswer {
-	list := r.World.scheduler.Held(r.Client.Name, r.part(0))
+	list := r.World.scheduler.Held(r.Client.Name, r.part(0), int(min(MaxWaiting, r.purse.Left()/(fuel.Look+waitingUnits))))
 	if err := r.pay(len(list), fuel.Look); err != nil {
 		return r.broken(err)
 	}
 	slices.SortFunc(list, func(a, b HeldPod) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Pod.Namespace, b.Pod.Namespace), cmp.Compare(a.Pod.Name, b.Pod.Name))
 	})
-	tree := make([]any, min(int64(len(list)), MaxWaiting, r.purse.Left()/waitingUnits))
-	for i := range tree {
-		w := list[i]
+	tree := make([]any, len(list))
+	for i, w := range list {
 		tree[i] = map[string]any{
 			"uid": string(w.Pod.UID), "namespace": w.Pod.Namespace, "name": w.Pod.Name, "node": w.Node, "since_ns": w.Since.UnixNano(),
 		}

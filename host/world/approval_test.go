@@ -3,6 +3,7 @@
 package world
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,8 +20,8 @@ type holding struct {
 	pods []HeldPod
 }
 
-func (h *holding) Held(string, string) []HeldPod { return h.pods }
-func (h *holding) CountHeld(string, string) int  { return len(h.pods) }
+func (h *holding) Held(_, _ string, most int) []HeldPod { return h.pods[:min(most, len(h.pods))] }
+func (h *holding) CountHeld(string, string) int         { return len(h.pods) }
 
 // As many pods that wait as are listed always fit a record.
 func TestWaitingFits(t *testing.T) {
@@ -46,6 +47,17 @@ func TestWaitingFits(t *testing.T) {
 	}
 	if n, err := abi.OpenValue(record); err != nil || n.Int() != MaxWaiting+1 {
 		t.Errorf("want all counted, got %d, %v", n.Int(), err)
+	}
+}
+
+// However many pods of others wait under a name, those that wait longest are listed.
+func TestVeryManyWaiting(t *testing.T) {
+	s, w := &holding{pods: slices.Repeat([]HeldPod{{Pod: hosttest.Pod("p")}}, 5000)}, &World{}
+	w.Open(s)
+	r := Reading{World: w, Client: testClient(t, "a", ""), purse: fuel.NewPurse(policy.DefaultFuelBase / 2)}
+	record, code := r.answer(abi.ReadWaiting, "")
+	if list, err := abi.OpenValue(record); err != nil || list.Len() < 100 {
+		t.Errorf("want those listed that a call can pay for, got %d, answer %d", list.Len(), code)
 	}
 }
 

@@ -62,8 +62,9 @@ type Scheduler interface {
 	Changed(policy string, before, after any)
 	// Wake has pods tried again, by namespace/name, if the policy matches them.
 	Wake(policy string, pods []string)
-	// Held are the pods that wait in Permit for a policy under a name, and CountHeld is how many.
-	Held(policy, name string) []HeldPod
+	// Held are the first of the pods that wait in Permit for a policy under a name, and CountHeld is
+	// how many there are.
+	Held(policy, name string, most int) []HeldPod
 	CountHeld(policy, name string) int
 	// End ends the wait of a pod for a policy, EndAll those of all pods that it holds under a name.
 	End(policy string, pod types.UID, allow bool, reason string)
