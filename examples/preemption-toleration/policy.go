@@ -11,7 +11,10 @@ import (
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 )
 
-const priorityClasses = "scheduling.k8s.io/v1/priorityclasses"
+const (
+	priorityClasses = "scheduling.k8s.io/v1/priorityclasses"
+	placedPods      = "v1/pods"
+)
 
 var policy = berth.Policy{
 	Name:    "preemption-toleration",
@@ -20,6 +23,7 @@ var policy = berth.Policy{
 	Actions: []berth.Action{berth.ActionEvict, berth.ActionStore},
 	Resources: []berth.Resource{
 		{Name: priorityClasses, Fields: []string{"value", "metadata.annotations"}},
+		{Name: placedPods, Fields: []string{"spec.priorityClassName"}},
 		berth.BudgetResource,
 	},
 }
@@ -118,7 +122,7 @@ func (p *preemptionToleration) choose(s *search) *berth.Nomination {
 	fewest := 0 // violations of budgets on each of these nodes
 	for node := range s.c.CandidatesFrom(start) {
 		name := string([]byte(node.Name()))
-		victims, violations, status := s.c.SelectVictimsWithin(s.budgets, node, func(v berth.NodePod) bool { return s.mayGo(name, v) })
+		victims, violations, status := s.c.SelectVictimsWithin(s.budgets, node, func(v berth.NodePod) bool { return s.mayGo(v) })
 		if !status.IsSuccess() {
 			continue
 		}
@@ -203,18 +207,18 @@ type search struct {
 	tolerations []toleration
 	budgets     *berth.Budgets
 
-	reads   int        // of whole pods
+	reads   int        // of pods
 	spared  int        // pods that tolerate preemption yet
 	end     berth.Time // when the first of them doesn't any more
 	guarded bool       // a node was left out because of budgets
 }
 
 // mayGo says whether a pod of a lower priority may be evicted now.
-func (s *search) mayGo(node string, v berth.NodePod) bool {
+func (s *search) mayGo(v berth.NodePod) bool {
 	if int64(v.Priority()) >= s.priority {
 		return false
 	}
-	t := s.tolerationOf(node, v)
+	t := s.tolerationOf(v)
 	if t == nil || s.priority >= t.minimum {
 		return true
 	}
@@ -235,12 +239,13 @@ func (s *search) mayGo(node string, v berth.NodePod) bool {
 	return false
 }
 
-// maxReads is how many whole pods a search reads: each may take 500,000 units of fuel.
+// maxReads is how many pods a search reads: each may take 500,000 units of fuel.
 const maxReads = 64
 
 // tolerationOf is what the PriorityClass of a pod says; nil if it says nothing.
-// Only the whole pod names its class, so it is read where the priority doesn't tell.
-func (s *search) tolerationOf(node string, v berth.NodePod) *toleration {
+// Where the priority doesn't tell, the class is read, and not the whole pod: a dozen large
+// ones would use up all fuel. Labels come with every read, so a pod with very many isn't read.
+func (s *search) tolerationOf(v berth.NodePod) *toleration {
 	class := ""
 	for i := range s.tolerations {
 		t := &s.tolerations[i]
@@ -251,11 +256,11 @@ func (s *search) tolerationOf(node string, v berth.NodePod) *toleration {
 			if t.strictest == nil {
 				return t
 			}
-			if s.reads++; s.reads > maxReads {
+			if s.reads++; s.reads > maxReads || v.Incomplete() {
 				return t.strictest
 			}
-			pod, status := s.c.PodOn(node, v.UID())
-			if status != nil {
+			pod, status := s.c.Object(placedPods, v.Namespace().String(), v.Name())
+			if status != nil || pod.Get("metadata", "uid").Text() != v.UID() {
 				return t.strictest
 			}
 			class = pod.Get("spec", "priorityClassName").Text()

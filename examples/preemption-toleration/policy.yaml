@@ -16,6 +16,7 @@ spec:
   permissions:
   - resource: scheduling.k8s.io/v1/priorityclasses
   - resource: policy/v1/poddisruptionbudgets
+  - resource: v1/pods
   - action: evict
   config:
     disruptionBudgets: Respect

@@ -154,6 +154,8 @@ func (h *Host) answer(q request, what abi.Read, key string) ([]byte, int64) {
 			tree = w.list(part[0], part[1], part[2])
 		} else if o, ok := w.objects[part[0]][[2]string{part[1], part[2]}]; ok {
 			tree = o
+		} else if part[0] == "v1/pods" {
+			tree = w.placed(part[1], part[2])
 		}
 	case abi.ReadState:
 		tree = h.Stored(key)
@@ -230,6 +232,18 @@ func (w *world) node(name string) *NodeBuilder {
 	for _, n := range w.nodes {
 		if n.name == name {
 			return n
+		}
+	}
+	return nil
+}
+
+// placed is a pod on one of the nodes, nil if there is none of the name.
+func (w *world) placed(namespace, name string) any {
+	for _, n := range w.nodes {
+		for _, p := range n.pods {
+			if p.namespace == namespace && p.name == name {
+				return p.tree(n.name)
+			}
 		}
 	}
 	return nil

@@ -42,6 +42,7 @@ const (
 	database       = "database"
 	gangs          = "gang"           // examples/gang
 	strictBudgets  = "strict-budgets" // examples/strict-budgets
+	toleration     = "toleration"     // examples/preemption-toleration
 	witness        = "witness"
 	stamper        = "stamper" // the soak's
 )
@@ -65,6 +66,9 @@ var builds = map[string]func() ([]byte, error){
 	}),
 	strictBudgets: sync.OnceValues(func() ([]byte, error) {
 		return hosttest.BuildGuest("github.com/berth-scheduler/berth/examples/strict-budgets", "")
+	}),
+	toleration: sync.OnceValues(func() ([]byte, error) {
+		return hosttest.BuildGuest("github.com/berth-scheduler/berth/examples/preemption-toleration", "")
 	}),
 	witness: buildOnce("witness", ""),
 	stamper: sync.OnceValues(func() ([]byte, error) {

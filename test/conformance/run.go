@@ -89,6 +89,7 @@ var cases = []struct {
 	{"PostFilter faults", testPostFilterFaults},
 	{"PostFilter in a running scheduler", testRunningPostFilter},
 	{"Strict budgets", testStrictBudgets},
+	{"Large pods that may tolerate preemption", testLargeTolerating},
 	{"Names and reports", testNames},
 	{"Views", testViews},
 	{"Batching", testBatching},
