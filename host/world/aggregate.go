@@ -17,6 +17,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
 	resourcehelper "k8s.io/component-helpers/resource"
 
@@ -45,10 +46,14 @@ type tally struct {
 	pods    map[types.UID]counted
 	sums    map[string]map[string]*sum // by aggregate, value
 	domains domainCounts
+	offered sets.Set[string] // resources that a pod's node had
 }
 
 func newTally() tally {
-	return tally{users: map[string]int{}, pods: map[types.UID]counted{}, sums: map[string]map[string]*sum{}}
+	return tally{
+		users: map[string]int{}, pods: map[types.UID]counted{}, sums: map[string]map[string]*sum{},
+		offered: sets.New(string(v1.ResourceCPU), string(v1.ResourceMemory), string(v1.ResourceEphemeralStorage)),
+	}
 }
 
 // counted is a pod as it is in the sums.
@@ -194,11 +199,17 @@ func (a *aggregates) Unassume(uid types.UID) {
 }
 
 func (a *aggregates) put(c counted) {
+	offered := a.offered(c.node)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.tally
 	if !a.used.Load() || c.assumed && t.pods[c.pod.UID].pod != nil {
 		return
+	}
+	for name := range c.requests {
+		if _, ok := offered[v1.ResourceName(name)]; ok {
+			t.offered.Insert(name)
+		}
 	}
 	t.take(c.pod.UID)
 	t.pods[c.pod.UID] = c
@@ -281,6 +292,23 @@ func (a *aggregates) requestsOf(pod *v1.Pod, node string) map[string]int64 {
 	return requests
 }
 
+// maxSummed is how many resources a sum shows. With more it has only those that nodes offer: else
+// a tenant could make up names until its sum can't be read, and seem to hold nothing.
+const maxSummed = 64
+
+func (t *tally) shown(s *sum) map[string]total {
+	if len(s.requests) <= maxSummed {
+		return s.requests
+	}
+	shown := map[string]total{}
+	for name := range t.offered {
+		if n, ok := s.requests[name]; ok {
+			shown[name] = n
+		}
+	}
+	return shown
+}
+
 // readAggregate answers the read aggregate. A value that no pod has is a sum of
 // nothing.
 func readAggregate(r *Reading) readAnswer {
@@ -296,11 +324,12 @@ func readAggregate(r *Reading) readAnswer {
 	requests := map[string]any{}
 	var pods int64
 	if s := a.tally.sums[name][r.part(1)]; s != nil {
-		if err := r.pay(1, fuel.Entries(len(s.requests))); err != nil {
+		shown := a.tally.shown(s)
+		if err := r.pay(1, fuel.Entries(len(shown))); err != nil {
 			return r.broken(err)
 		}
 		pods = s.pods
-		for resource, n := range s.requests {
+		for resource, n := range shown {
 			requests[resource] = n.value()
 		}
 	}

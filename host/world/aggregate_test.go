@@ -18,6 +18,7 @@ import (
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/view"
 )
@@ -154,6 +155,28 @@ func TestSumOfManyNames(t *testing.T) {
 	w.Aggregates.seen(asks("honest", v1.ResourceList{"cpu": resource.MustParse("2"), "example.com/gpu": resource.MustParse("1")}), false)
 	r.key = []string{"namespace", "evil"}
 	want := map[string]any{"pods": int64(pods + 1), "requests": map[string]any{"cpu": int64(5000), "example.com/gpu": int64(1)}}
+	if diff := cmp.Diff(want, readAggregate(r).tree); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
+	}
+}
+
+// Many pods with a few made-up resources each don't make their namespace's sum too large to read,
+// with which it would seem to hold nothing.
+func TestSumOfManyPodsWithNames(t *testing.T) {
+	w, r := counting(t)
+	gpu := v1.ResourceList{"example.com/gpu": resource.MustParse("1")}
+	w.Aggregates.offered = func(string) v1.ResourceList { return gpu }
+	const pods = 100
+	for i := range pods {
+		requests := v1.ResourceList{"cpu": resource.MustParse("1")}
+		for j := range view.MaxPodResources - 1 {
+			requests[v1.ResourceName(fmt.Sprintf("a.io/%d-%d", i, j))] = resource.MustParse("1")
+		}
+		w.Aggregates.seen(asks(fmt.Sprint("evil-", i), requests), false)
+	}
+	w.Aggregates.seen(asks("trains", gpu), false)
+	r.key, r.purse = []string{"namespace", "evil"}, fuel.NewPurse(1_000_000) // as in queue_key
+	want := map[string]any{"pods": int64(pods + 1), "requests": map[string]any{"cpu": int64(pods * 1000), "example.com/gpu": int64(1)}}
 	if diff := cmp.Diff(want, readAggregate(r).tree); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
