@@ -14,8 +14,9 @@ type ScorePlugin interface {
 // NormalizeScorePlugin maps raw scores to 0..100 in its own way.
 type NormalizeScorePlugin interface {
 	// NormalizeScore changes the scores in place; there is one for each node
-	// that passed the filters. It must depend on the scores alone: the
-	// scheduler normalises scores again that it kept from another cycle.
+	// that passed the filters. It must not keep the slice, and must depend on
+	// the scores alone: the scheduler normalises scores again that it kept from
+	// another cycle.
 	NormalizeScore(c *Cycle, pod Pod, scores []int64) *Status
 }
 

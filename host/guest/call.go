@@ -27,7 +27,8 @@ type Call struct {
 	Lost   bool   // the state, with its instance
 	Group  uint32 // state of the pod's group
 	Arg    []byte
-	budget uint64 // 0: by the point
+	Scores []int64 // normalize_score has them in place of Arg, and changes them
+	budget uint64  // 0: by the point
 }
 
 // Verdict is a status code with its reasons, which are shared and must not be
@@ -45,7 +46,7 @@ type Result struct {
 	List     []string  // pre_filter: node names
 	ListSet  bool      // List counts, even when empty
 	Verdicts []Verdict // one a node, where the point has items
-	Scores   []int64   // one a node, at score and normalize_score
+	Scores   []int64   // one a node, at score
 	Next     bool      // post_filter, pod_group_post_filter: Reply is a question
 	Payload  []byte    // a value record
 	Reply    abi.Value // Payload, checked; null where there is none, and at describe
@@ -79,10 +80,8 @@ func (in *Instance) Call(c *Call, out *Result) error {
 	if err := in.heap.grow(&in.result, size); err != nil {
 		return in.memoryFault(c.Point, err)
 	}
-	if len(c.Arg) > 0 {
-		if err := in.place(c.Point, &in.arg, c.Arg); err != nil {
-			return err
-		}
+	if err := in.writeArg(c); err != nil {
+		return err
 	}
 	if err := in.writeRefs(c); err != nil {
 		return err
@@ -161,6 +160,27 @@ func (in *Instance) large(c *Call) bool {
 	return in.podRef.cap > paidPod || len(c.Arg) > paidPod && c.Point == abi.QueueingHint
 }
 
+// argLen is the size of a call's argument in the guest.
+func (c *Call) argLen() uint32 { return uint32(len(c.Arg) + 8*len(c.Scores)) }
+
+func (in *Instance) writeArg(c *Call) error {
+	if c.argLen() == 0 {
+		return nil
+	}
+	if err := in.heap.grow(&in.arg, c.argLen()); err != nil {
+		return in.memoryFault(c.Point, err)
+	}
+	b, err := in.own(c.Point, in.arg.ptr, c.argLen())
+	if err != nil {
+		return err
+	}
+	copy(b, c.Arg)
+	for i, score := range c.Scores {
+		binary.LittleEndian.PutUint64(b[8*i:], uint64(score))
+	}
+	return nil
+}
+
 func (in *Instance) writeRefs(c *Call) error {
 	if len(c.Nodes) == 0 {
 		return nil
@@ -207,9 +227,9 @@ func (in *Instance) writeFrame(c *Call, resultLen uint32) error {
 	if c.Lost {
 		le.PutUint32(b[abi.FrameFlags:], abi.FrameStateLost)
 	}
-	if len(c.Arg) > 0 {
+	if c.argLen() > 0 {
 		le.PutUint32(b[abi.FrameArgPtr:], in.arg.ptr)
-		le.PutUint32(b[abi.FrameArgLen:], uint32(len(c.Arg)))
+		le.PutUint32(b[abi.FrameArgLen:], c.argLen())
 	}
 	le.PutUint32(b[abi.FrameGroup:], c.Group)
 	le.PutUint32(b[abi.FrameResultPtr:], in.result.ptr)
@@ -275,8 +295,8 @@ func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSi
 			return in.bad(c, "list", err)
 		}
 	}
-	if c.Point == abi.NormalizeScore {
-		return in.readScores(c, out)
+	if len(c.Scores) > 0 {
+		return in.readScores(c)
 	}
 	if itemSize == 0 || out.Code != abi.Success {
 		return nil
@@ -288,13 +308,15 @@ func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSi
 }
 
 // readScores copies out what normalize_score made of its argument.
-func (in *Instance) readScores(c *Call, out *Result) error {
-	b, err := in.own(c.Point, in.arg.ptr, uint32(len(c.Arg)))
-	out.Scores = slices.Grow(out.Scores, len(b)/8)[:len(b)/8]
-	for i := range out.Scores {
-		out.Scores[i] = int64(binary.LittleEndian.Uint64(b[8*i:]))
+func (in *Instance) readScores(c *Call) error {
+	b, err := in.own(c.Point, in.arg.ptr, c.argLen())
+	if err != nil {
+		return err
 	}
-	return err
+	for i := range c.Scores {
+		c.Scores[i] = int64(binary.LittleEndian.Uint64(b[8*i:]))
+	}
+	return nil
 }
 
 // readItems copies out the answer about each node.
@@ -353,6 +375,9 @@ func (in *Instance) readPayload(c *Call, out *Result, ptr, n uint32) error {
 	}
 	if err := out.reply(c); err != nil {
 		return in.bad(c, "payload", err)
+	}
+	if n == 0 {
+		return nil
 	}
 	return in.pay(c.Point, out.price())
 }

@@ -30,7 +30,7 @@ func FuzzResult(f *testing.F) {
 		{Point: abi.Filter, Nodes: refs(2)}, {Point: abi.Filter},
 		{Point: abi.PreScore, Phase: abi.Chunk, Nodes: refs(2)},
 		{Point: abi.Score, Nodes: refs(2)},
-		{Point: abi.NormalizeScore, Arg: make([]byte, 16)},
+		{Point: abi.NormalizeScore, Scores: make([]int64, 2)},
 		{Point: abi.QueueKey}, {Point: abi.Reserve, Nodes: refs(1)}, {Point: abi.Permit, Nodes: refs(1)}, {Point: abi.Bind},
 		{Point: abi.PostFilter, Phase: abi.Begin}, {Point: abi.PostFilter, Phase: abi.Step, Nodes: refs(2)},
 		{Point: abi.PodGroupPostFilter, Phase: abi.Step}, {Point: abi.GeneratePlacements, Phase: abi.End}, {Point: abi.NormalizePlacementScore},

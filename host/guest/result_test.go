@@ -327,7 +327,7 @@ func TestResults(t *testing.T) {
 			set(r, abi.ResultCode, 0, abi.ResultItemsLen, 2, item0+abi.ScoreCode, 0, score1+abi.ScoreCode, 1)
 			binary.LittleEndian.PutUint64(r[item0:], 1<<63) // any number
 		}, Result{Verdicts: []Verdict{{}, {abi.Error, []string{"p: no reason given"}}}, Scores: []int64{-1 << 63, 0}}},
-		"scores left as they are": {&Call{Point: abi.NormalizeScore, Arg: []byte{7, 0, 0, 0, 0, 0, 0, 0}}, success(), Result{Scores: []int64{7}}},
+		"raw scores": {&Call{Point: abi.NormalizeScore, Scores: []int64{7, 8}}, success(), Result{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := &fakeGuest{answer: func(g *fakeGuest, frame []byte) uint32 {

@@ -10,7 +10,7 @@ import (
 	"weak"
 )
 
-// joint is what several policies said of nodes for one kind of pod, so that a node of which
+// joint is what the policies said of nodes for one kind of pod, so that a node of which
 // all is known takes one look-up, however many policies there are.
 //
 // It sums up what the rows of the policies' memos have, and belongs to exactly these rows.
@@ -77,10 +77,9 @@ type joints struct {
 	list []*joint
 }
 
-// of finds the joint for a cycle after PreFilter, or makes it. It is nil if only one policy has
-// a row, which does as well.
+// of finds the joint for a cycle after PreFilter, or makes it. It is nil if no policy has a row.
 func (x *joints) of(c *Cycle) *joint {
-	if len(c.Policies) < 2 || len(c.Policies) >= askFrom {
+	if len(c.Policies) >= askFrom {
 		return nil
 	}
 	parts, rows := make([]jointPart, len(c.Policies)), 0
@@ -93,7 +92,7 @@ func (x *joints) of(c *Cycle) *joint {
 			c.apart = min(c.apart, i)
 		}
 	}
-	if rows < 2 {
+	if rows == 0 {
 		return nil
 	}
 	x.mu.Lock()

@@ -248,3 +248,26 @@ func TestNormalizeMaxExact(t *testing.T) {
 		}
 	}
 }
+
+// A cycle that has scored all its nodes ends the batch before it. The next one takes the room of its scores.
+func TestBatchEnds(t *testing.T) {
+	nodes, ctx := hosttest.Numbered(2), context.Background()
+	_, b, _ := testHost(VersionsOf(t, []Scorer{{}})...)
+	cycle := func(raw ...int64) (fwk.CycleState, fwk.NodeScoreList) {
+		return scored(t, b, nodes, []Scorer{{Raw: raw}})
+	}
+	first, old := cycle(1, 2)
+	second, all := cycle(3, 4)
+	if s := b.NormalizeScore(ctx, second, hosttest.Pod("p"), slices.Clone(all)); !s.IsSuccess() {
+		t.Fatal(s)
+	}
+	third, _ := cycle(5, 6)
+	for _, state := range []fwk.CycleState{first, third} {
+		if s := b.NormalizeScore(ctx, state, hosttest.Pod("p"), slices.Clone(old)); !strings.Contains(s.Message(), "too old") {
+			t.Errorf("want scores of a batch that is over refused, got %v", s)
+		}
+	}
+	if s := b.NormalizeScore(ctx, third, hosttest.Pod("p"), all); !s.IsSuccess() || !cmp.Equal(scoreList(3, 4), all) {
+		t.Errorf("want the scores of the last batch, got %v, %v", all, s)
+	}
+}

@@ -5,7 +5,6 @@ package run
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"math"
 	"math/bits"
@@ -170,15 +169,9 @@ func (x Part) normalize(raw []int64) *guest.Fault {
 	if f := t.enter(); f != nil {
 		return f
 	}
-	arg := slices.Grow(t.argBuf[:0], 8*len(raw))[:8*len(raw)]
-	for i, score := range raw {
-		binary.LittleEndian.PutUint64(arg[8*i:], uint64(score))
-	}
-	t.argBuf = arg
-	if err := t.succeeds(&guest.Call{Arg: arg}); err != nil {
+	if err := t.succeeds(&guest.Call{Scores: raw}); err != nil {
 		return t.fail(err)
 	}
-	copy(raw, t.Result.Scores)
 	return nil
 }
 
@@ -186,11 +179,7 @@ func (x Part) normalize(raw []int64) *guest.Fault {
 // do; reversed takes that from 100. All zero stays 0, reversed 100. With a negative score it
 // does nothing and returns its place, else -1.
 func normalizeMax(raw []int64, reversed bool) (negative int) {
-	var highest uint64
-	for _, s := range raw {
-		highest = max(highest, uint64(s))
-	}
-	switch {
+	switch highest := highestOf(raw); {
 	case highest > math.MaxInt64:
 		return slices.IndexFunc(raw, func(s int64) bool { return s < 0 })
 	case highest == abi.MaxScore || highest == 0:
@@ -212,6 +201,19 @@ func normalizeMax(raw []int64, reversed bool) (negative int) {
 		}
 	}
 	return -1
+}
+
+// highestOf takes negative scores for the highest. Comparisons that don't wait for each other take
+// half the time.
+func highestOf(raw []int64) uint64 {
+	var a, b, c, d uint64
+	for ; len(raw) >= 4; raw = raw[4:] {
+		a, b, c, d = max(a, uint64(raw[0])), max(b, uint64(raw[1])), max(c, uint64(raw[2])), max(d, uint64(raw[3]))
+	}
+	for _, s := range raw {
+		a = max(a, uint64(s))
+	}
+	return max(a, b, c, d)
 }
 
 // fractionBits is how exact a factor is that stands for a division, which is slower. Its

@@ -30,7 +30,6 @@ type session struct {
 	Result   guest.Result
 	reading  world.Reading // of the call that is under way
 	refBuf   []guest.NodeRef
-	argBuf   []byte
 	pending  []pendingNode
 	nodes    []fwk.NodeInfo // that were shown in the talk that is under way
 	cycles   int
@@ -64,7 +63,7 @@ func (s *session) vacate() {
 	s.gen++ // states died with it
 	s.shown.rest(s.Desc.Reads)
 	s.inst, s.Result, s.reading = nil, guest.Result{}, world.Reading{}
-	s.refBuf, s.argBuf, s.pending, s.nodes, s.gone = nil, nil, nil, nil, nil
+	s.refBuf, s.pending, s.nodes, s.gone = nil, nil, nil, nil
 }
 
 // lock waits for the version's own instance.

@@ -40,6 +40,7 @@ type Encoder struct {
 	usualIDs [usualResources]uint32 // 0 until they are needed
 
 	w     writer
+	last  []byte // see NodeAgain
 	owner string // namespace whose share of the strings is used; "" for the cluster's own
 	full  bool   // a string didn't fit
 
@@ -82,7 +83,7 @@ func (e *Encoder) NodeAgain(dst []byte, ni fwk.NodeInfo, last []byte) ([]byte, e
 		return dst, errors.New("view of a node: want a node, got a node info without one")
 	}
 	head := nodeHead(last)
-	e.owner = ""
+	e.owner, e.last = "", last
 	return e.record(dst, abi.NodeRecord, abi.NodeSections, head, "node", ni.Node(), func() { e.nodeSections(ni, head != nil) })
 }
 
@@ -192,7 +193,7 @@ func (e *Encoder) release() {
 	e.pairs, e.amounts, e.rows = emptied(e.pairs), emptied(e.amounts), emptied(e.rows)
 	e.ports, e.images, e.names = emptied(e.ports), emptied(e.images), emptied(e.names)
 	clear(e.chosen)
-	e.w = writer{}
+	e.w, e.last = writer{}, nil
 }
 
 // emptied is a scratch buffer for the next record. That of a very large object is dropped: all

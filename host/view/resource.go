@@ -4,6 +4,7 @@ package view
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -163,6 +164,9 @@ func (e *Encoder) quantityList(at uint32) {
 func (e *Encoder) nodeResources(ni fwk.NodeInfo) {
 	const allocatable, capacity, requested, nonZero = 0, 1, 2, 3
 	have, used, least := ni.GetAllocatable(), ni.GetRequested(), ni.GetNonZeroRequested()
+	if len(used.GetScalarResources()) == 0 && e.usualAgain(used, least, len(ni.GetPods())) {
+		return
+	}
 	e.addCounted(allocatable, have, true)
 	e.add(allocatable, v1.ResourcePods, int64(have.GetAllowedPodNumber()), true)
 	e.addRequested(requested, used, have)
@@ -186,6 +190,30 @@ func (e *Encoder) nodeResources(ni fwk.NodeInfo) {
 		e.w.i64(off+abi.NodeResourceNonZeroRequested, v[nonZero])
 		off += abi.NodeResourceSize
 	}
+}
+
+// usualAgain writes the resources of a node by its last record, if that has only the usual ones. Each
+// policy does this for each pod that is placed. [measured: view_sync_ns]
+func (e *Encoder) usualAgain(used, least fwk.Resource, pods int) bool {
+	if e.last == nil {
+		return false
+	}
+	le := binary.LittleEndian
+	list := e.last[le.Uint32(e.last[abi.RecordTable+4*abi.NodeResources:]):]
+	if le.Uint32(list[abi.ListCount:]) != usualResources {
+		return false
+	}
+	off := e.listSection(abi.NodeResources, usualResources, abi.NodeResourceSize)
+	copy(e.w.b[e.w.base+int(off):], list[abi.ListEntries:])
+	requested := [usualResources]int64{used.GetMilliCPU(), used.GetEphemeralStorage(), used.GetMemory(), int64(pods)}
+	nonZero := [usualResources]int64{least.GetMilliCPU(), requested[1], least.GetMemory(), requested[3]}
+	for row := range uint32(usualResources) {
+		at := row * abi.NodeResourceSize
+		i := slices.Index(e.usualIDs[:], le.Uint32(list[abi.ListEntries+at+abi.NodeResourceName:]))
+		e.w.i64(off+at+abi.NodeResourceRequested, requested[i])
+		e.w.i64(off+at+abi.NodeResourceNonZeroRequested, nonZero[i])
+	}
+	return true
 }
 
 // addOffered is addCounted of the resources that a node has.
