@@ -23,6 +23,5 @@ func (b *Berth) Score(_ context.Context, state fwk.CycleState, _ *v1.Pod, ni fwk
 
 // RawScores are the scores of each policy as it gave them, by its name, for a
 // node of which Score returned the token. It is for tests and for debugging: the
-// framework gets to see the mix only. There is none when the token is past its
-// life.
+// framework gets to see the mix only. There is none once a later pod has been scored.
 func (b *Berth) RawScores(token int64) map[string]int64 { return b.host.cycles.Scores.Raw(token) }

@@ -33,7 +33,7 @@ type page struct {
 	cells [pageCells]atomic.Uint32                // the flags below, and above them a short score
 }
 
-// The flags of a cell. Nobody scores a rejected node, so its verdict's number takes the place of the score.
+// The flags of a cell. No score of a rejected node is needed, so its verdict's number takes the place of the score.
 const (
 	accepted = 1 << iota
 	rejected

@@ -8,7 +8,7 @@ import (
 )
 
 // A short score is one of these, or isSmall plus a score that is small enough to share a word
-// with a verdict. Most are: ten policies' scores of all nodes then fit the processor's cache.
+// with a cell's flags. Most are: ten policies' scores of all nodes then fit the processor's cache.
 const (
 	isMissing = iota
 	isUnseen

@@ -118,13 +118,16 @@ func (in *Instance) Call(c *Call, out *Result) error {
 // 20,000 to nominate it; a node's fuel is 50,000.
 const podParts = 2
 
-// parts is what a call is about, in nodes: its own, and the pods of a group before the
+// scoresPerPart is how many scores of normalize_score bring the fuel of one node.
+const scoresPerPart = 50
+
+// parts is what a call is about, in nodes: its own, its scores, and the pods of a group before the
 // nodes are shown and after.
 func (c *Call) parts() int {
 	if c.Phase == abi.Chunk {
 		return len(c.Nodes)
 	}
-	return len(c.Nodes) + podParts*c.Pods
+	return len(c.Nodes) + podParts*c.Pods + len(c.Scores)/scoresPerPart
 }
 
 // PaidView is how much of a view the fuel of a call pays for: of a node perNode, of the pod

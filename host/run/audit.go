@@ -137,7 +137,13 @@ func (v *Version) auditSamples(batch []sample, strings *intern.Table) {
 		}
 		difference := v.compare(in, uint64(i+1), &batch[i])
 		if f, ok := guest.AsFault(difference); ok && f.Cause == guest.Fuel {
-			return // the memo's answer may have had the fuel of a whole chunk, which a tenant's pod can be made to need
+			// The memo's answer may have had the fuel of a whole chunk, which a tenant's pod can be made to need.
+			pod := batch[i].pod
+			if rest := slices.DeleteFunc(batch[:once], func(s sample) bool { return slices.Equal(s.pod, pod) }); len(rest) > 0 {
+				_ = in.Close()
+				v.auditSamples(rest, strings)
+			}
+			return
 		}
 		if difference == nil {
 			if i >= once {

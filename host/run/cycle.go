@@ -201,7 +201,8 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 	}
 	kind := s.kinds.of(set, &c.Scene, policies)
 	for i, cp := range policies {
-		if cp.outlook, cp.before = &c.outlook, policies[:i]; cp.Version != nil {
+		cp.outlook, cp.before = &c.outlook, policies[:i]
+		if cp.Version != nil {
 			cp.open(&c.Scene, kind.row(i))
 			kind.note(i, cp)
 		}

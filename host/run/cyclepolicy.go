@@ -79,32 +79,50 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 	if c.Pod != nil && (cp.Points[abi.Filter] || cp.Points[abi.Score]) {
 		cp.filters = cp.Points[abi.Filter]
 		cp.memo.open(&cp.known, c, shown, likely)
+		cp.chunk.begin(cp, abi.Filter)
 	}
 }
 
 // askedAt counts the nodes that weren't known at Filter, or at Score.
-func (cp *CyclePolicy) askedAt(p abi.Point) *atomic.Uint32 {
+func (cp *CyclePolicy) askedAt(p abi.Point) *atomic.Uint32 { return &cp.asked[byPoint(p)] }
+
+// byPoint is the place of Filter or Score in a pair.
+func byPoint(p abi.Point) int {
 	if p == abi.Filter {
-		return &cp.asked[0]
+		return 0
 	}
-	return &cp.asked[1]
+	return 1
 }
 
-// chunkSize is how many nodes the next call is about. The first is about one, unless the policy has
-// worked for such a pod before: what goes wrong there is told as it is, with the cycle's state.
-type chunkSize struct{ atomic.Int32 }
+// chunkSize is how many nodes the next call is about. The first is about one: what goes wrong there is
+// told as it is, with the cycle's state. A policy without such a state goes on where it was with the
+// last pod of the row.
+type chunkSize struct {
+	next   atomic.Int32
+	worked *atomic.Int32 // the row's; nil if the first call is about one
+}
+
+func (n *chunkSize) begin(cp *CyclePolicy, p abi.Point) {
+	if cp.known.row != nil && !cp.keepsState() {
+		n.worked = &cp.known.row.chunks[byPoint(p)]
+		n.next.Store(n.worked.Load())
+	}
+}
 
 func (n *chunkSize) of(cp *CyclePolicy) int {
-	switch {
-	case cp.alone.Load():
+	if cp.alone.Load() {
 		return 1
-	case cp.known.looked > 0:
-		return MaxChunk
 	}
-	return max(1, int(n.Load()))
+	return max(1, int(n.next.Load()))
 }
 
-func (n *chunkSize) grow(times int32) { n.Store(min(max(1, n.Load())*times, MaxChunk)) }
+// grow follows a call about so many nodes. One about more may run out of fuel.
+func (n *chunkSize) grow(nodes int, times int32) {
+	n.next.Store(min(max(1, n.next.Load())*times, MaxChunk))
+	if n.worked != nil && int32(nodes) > n.worked.Load() {
+		n.worked.Store(int32(nodes))
+	}
+}
 
 // end ends the policy's part in a cycle, in which so many nodes were known.
 func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
@@ -119,13 +137,10 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	if t.turn.keeps != nil {
 		*t.turn.keeps--
 	}
-	if row := cp.known.row; row != nil && t.turn.faults > 0 {
-		row.looked.Store(0)
+	if row := cp.known.row; row != nil {
+		row.looked.Store(uint32(cp.outlook.filtered.Sum()))
 	}
 	if (t.turn.started || known > 0) && t.turn.faults == 0 {
-		if row := cp.known.row; row != nil {
-			row.looked.Store(1 + uint32(cp.outlook.filtered.Sum()))
-		}
 		t.Health.okOf(InCycles, world.NamespaceOf(c.About()), c.World.Clock())
 		t.worked(InCycles)
 	}

@@ -132,7 +132,7 @@ func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict
 	if known() || cp.refreshed(slot, ni) && known() {
 		return verdict, nil
 	}
-	f := x.byNode(abi.Filter, cp.known.row != nil && !cp.outlook.lists(slot), known, func(t *Talk) (err error) {
+	f := x.byNode(abi.Filter, cp.known.row != nil && cp.outlook.with(slot) == nil, known, func(t *Talk) (err error) {
 		verdict, err = t.filterChunk(slot, ni)
 		return err
 	})
@@ -147,6 +147,42 @@ func (cp *CyclePolicy) refreshed(slot uint32, ni fwk.NodeInfo) bool {
 	}
 	cp.views.refresh(slot, ni)
 	return true
+}
+
+// goAlong is how many nodes are looked at, for each that a chunk has room for, to
+// find those that go along: those of most may be known.
+const goAlong = 4
+
+// pick fills pending with a node and those that go along in its call: they will
+// be asked for next, being behind it in the list, or left by PreFilter.
+func (t *Talk) pick(slot uint32, ni fwk.NodeInfo) {
+	c, cp, x := t.scene, t.Cp, &t.scene.World.Index
+	t.pending = append(t.pending[:0], pendingNode{slot: slot, node: ni})
+	want := cp.chunk.of(cp)
+	take := func(s uint32, other fwk.NodeInfo) {
+		if s != slot && len(t.pending) < want && cp.lacks(s, other) {
+			t.pending = append(t.pending, pendingNode{slot: s, node: other})
+		}
+	}
+	switch look := (want - 1) * goAlong; {
+	case c.Order != nil:
+		for ; len(t.pending) < want && look > 0; look-- {
+			if next := int(cp.next.Add(1)); next <= len(c.Order) {
+				take(x.At(c.Order[next-1]))
+			}
+		}
+	case cp.known.looked > 0 && want > 1:
+		for _, n := range cp.outlook.from(t.pending[0], cp, x) {
+			take(n.slot, n.node)
+		}
+	default:
+		for s, other := range x.Behind(slot, look) {
+			if len(t.pending) == want {
+				break
+			}
+			take(s, other)
+		}
+	}
 }
 
 // filterChunk evaluates a node and those that go along. It returns the node's
@@ -167,7 +203,7 @@ func (t *Talk) filterChunk(slot uint32, ni fwk.NodeInfo) (guest.Verdict, error) 
 			verdict = said
 		}
 	}
-	t.Cp.chunk.grow(2)
+	t.Cp.chunk.grow(len(t.pending), 2)
 	return verdict, nil
 }
 

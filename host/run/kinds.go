@@ -28,10 +28,9 @@ type kinds struct {
 type kind []weak.Pointer[row]
 
 const (
-	maxKinds       = 512
-	maxKindBytes   = 4 << 10
-	maxKindEntries = 256
-	kindsMemory    = 4 << 20 // see newStrings
+	maxKinds     = 512
+	maxKindBytes = 4 << 10
+	kindsMemory  = 4 << 20 // see newStrings
 )
 
 // of is the kind of a cycle's pod; nil where it would save nothing.
@@ -42,7 +41,7 @@ func (x *kinds) of(set *ActiveSet, c *world.Scene, policies []*CyclePolicy) kind
 			several++
 		}
 	}
-	if several < 2 || c.Simulated() || view.Entries(c.Pod) > maxKindEntries {
+	if several < 2 || c.Simulated() || Heavy(c.Pod) {
 		return nil
 	}
 	if x.set != set || len(x.known) >= maxKinds || x.strings.Crowded() {

@@ -64,7 +64,8 @@ type row struct {
 	place    *list.Element // nil: dropped
 	self     weak.Pointer[row]
 	bytes    int
-	looked   atomic.Uint32 // 1 + the nodes that its last cycle filtered; 0 if that had a fault
+	looked   atomic.Uint32   // nodes that its last cycle filtered
+	chunks   [2]atomic.Int32 // byPoint the most nodes that a call has answered for
 }
 
 // rowBytes is what a row takes beside its key and its pages.

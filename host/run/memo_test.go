@@ -3,6 +3,7 @@
 package run
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -320,5 +321,27 @@ func TestAuditOutOfFuel(t *testing.T) {
 	x.host.world.Closing.Wait()
 	if why := x.versions[0].memo.whyOff(); why != "" {
 		t.Errorf("want the answers kept, got %q", why)
+	}
+}
+
+// A sample that uses up the fuel doesn't keep the others from being checked.
+func TestAuditGoesOn(t *testing.T) {
+	x := newCluster(t, settings{nodes: 2, wasm: purePools, fit: true, memo: 8, fields: "limits: {fuel: {base: 500000}}"})
+	v, light, heavy := x.versions[0], hosttest.ClusterPod("a", "a"), hosttest.ClusterPod("a", "b")
+	node := x.nodes[0].Node().DeepCopy()
+	node.Spec.Taints = slices.Repeat([]v1.Taint{{Key: "k", Effect: v1.TaintEffectNoSchedule}}, 50)
+	heavy.Spec.Tolerations = append(slices.Repeat(heavy.Spec.Tolerations, 100), v1.Toleration{Key: "k", Operator: v1.TolerationOpExists})
+	x.nodes[0].SetNode(node)
+	of := func(pod *v1.Pod, ni fwk.NodeInfo, said abi.Code) sample {
+		podRecord, podErr := v.views.records.encoder.Pod(nil, pod)
+		nodeRecord, err := v.views.records.encoder.Node(nil, ni)
+		if err := errors.Join(podErr, err); err != nil {
+			t.Fatal(err)
+		}
+		return sample{pod: podRecord, node: nodeRecord, verdict: &guest.Verdict{Code: said}}
+	}
+	batch := append(slices.Repeat([]sample{of(heavy, x.nodes[0], abi.Success)}, 100), of(light, x.nodes[1], abi.Unschedulable))
+	if v.auditSamples(batch, v.views.table()); !strings.Contains(v.memo.whyOff(), "filter said") {
+		t.Errorf("want the wrong answer found, got %q", v.memo.whyOff())
 	}
 }

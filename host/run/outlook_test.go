@@ -56,3 +56,19 @@ func TestChangedNodesTogether(t *testing.T) {
 		t.Errorf("-without kept answers +with them\n%s", diff)
 	}
 }
+
+// A call is never about more nodes than the cycles before have come to: a policy that needs more than the
+// fuel of a node for each would run out.
+func TestChunksStayAsTheyWorked(t *testing.T) {
+	const nodes = 1 + 2 + 4 + 8
+	x, pod := newCluster(t, settings{nodes: nodes, wasm: purePools, memo: 8, fit: true}), hosttest.ClusterPod("a", "a")
+	x.mustSchedule(pod, nodes, 1)
+	for i, ni := range x.nodes {
+		hosttest.AddPod(t, ni, fmt.Sprint("new-", i), "1m")
+	}
+	inst := x.versions[0].own.inst
+	before := inst.Calls()
+	if x.mustSchedule(pod, nodes, 1); inst.Calls() != before+4 {
+		t.Errorf("want two calls at Filter and two at Score, got %d in all", inst.Calls()-before)
+	}
+}

@@ -67,7 +67,7 @@ func (s *scoreStore) dropBefore(set *scoreSet) {
 // dropOldest leaves a set without nodes, and its room to the next one.
 func (s *scoreStore) dropOldest() {
 	old := s.sets[s.oldest]
-	s.spare, old.room, old.nodes = old.room, nil, nil
+	s.spare, old.room, old.slots, old.nodes = old.room, nil, nil, nil
 	delete(s.sets, s.oldest)
 	s.oldest++
 }

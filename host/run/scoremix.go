@@ -25,7 +25,8 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 	room := vectorOf(2 * len(scores))
 	defer vectors.Put(room)
 	raw, sum, whole := (*room)[:len(scores)], (*room)[len(scores):], now.whole(scores)
-	if clear(sum); whole {
+	clear(sum)
+	if whole {
 		now.store.dropBefore(now)
 	}
 	var weights int64

@@ -72,6 +72,7 @@ func (set *scoreSet) recall(known bool) {
 		var table *answers.Table
 		if known && ps.cp.known.row != nil {
 			ps.row, table = ps.cp.known.row, &ps.cp.known.row.Table
+			ps.chunk.begin(ps.cp, abi.Score)
 		}
 		ps.raw.Recall(set.room[(1+k)*n:(2+k)*n], table, set.slots, stale, set.lacks)
 	}
@@ -170,7 +171,7 @@ func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) (said guest.
 			said = t.Result.Verdicts[j]
 		}
 	}
-	ps.chunk.grow(4)
+	ps.chunk.grow(len(t.pending), 4)
 	return said, nil
 }
 
@@ -278,8 +279,8 @@ func (x *Cycles) tokenOf(state fwk.CycleState, ni fwk.NodeInfo) (set *scoreSet, 
 	return cs.scores, pos, cs.scores.id<<tokenBits | int64(pos), nil
 }
 
-// Raw are the scores of each policy as it gave them, by its name, for a token; nil when it is
-// past its life.
+// Raw are the scores of each policy as it gave them, by its name, for a token; nil once its set
+// is dropped.
 func (s *scoreStore) Raw(token int64) map[string]int64 {
 	set, pos, ok := s.get(token)
 	if !ok {

@@ -122,7 +122,7 @@ func (x Part) byNode(p abi.Point, anywhere bool, known func() bool, chunk func(t
 // onWorker says whether a worker has answered. A policy that may keep a state for the cycle has none.
 func (x Part) onWorker(p abi.Point, chunk func(t *Talk) error) bool {
 	v := x.Cp.Version
-	if v.Points[abi.PreFilter] || v.Points[abi.PreScore] {
+	if v.keepsState() {
 		return false
 	}
 	w := v.pool.take(v, x.scene)

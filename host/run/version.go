@@ -246,6 +246,9 @@ func (v *Version) First(ctx context.Context) (*guest.Instance, []byte, error) {
 	return s.inst, record, err
 }
 
+// keepsState says whether Filter and Score may go by a state of the cycle.
+func (v *Version) keepsState() bool { return v.Points[abi.PreFilter] || v.Points[abi.PreScore] }
+
 // Unsignable says why equal pods can't be scheduled in a batch; "" if they can. Each
 // pod of a batch changes what pods are counted for the next.
 func (v *Version) Unsignable() string {
