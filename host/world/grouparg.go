@@ -188,6 +188,9 @@ func readGroup(r *Reading) readAnswer {
 	if err != nil {
 		return absent
 	}
+	if !r.enter(pg.Namespace) {
+		return tooLarge
+	}
 	if err := r.pay(state.AllPodsCount(), fuel.Given); err != nil { // to copy and sort them
 		return r.broken(err)
 	}

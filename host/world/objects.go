@@ -45,6 +45,9 @@ func readPodOnNode(r *Reading) readAnswer {
 	if p == nil {
 		return absent
 	}
+	if !r.enter(p.GetPod().Namespace) {
+		return tooLarge
+	}
 	return r.object(p.GetPod())
 }
 

@@ -32,6 +32,9 @@ type Reading struct {
 	key    []string
 	purse  fuel.Purse   // what the read may take
 	writer *view.Writer // kept from call to call
+
+	owner string           // the namespace of what is read, unless it is the pod's
+	taken map[string]int64 // fuel of the call, by owner
 }
 
 // writers are those that wrote large records. What they have of memory is worth using again:
@@ -94,12 +97,39 @@ const maxParts = 3
 // that it has left: whoever makes the object that is read, or many of them, can't end
 // the call by it.
 func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int64) {
-	r.purse = fuel.Purse{}
+	r.purse, r.owner = fuel.Purse{}, ""
 	if r.Inst != nil {
 		r.purse = fuel.NewPurse(r.Inst.LeftFuel() / 2)
 	}
 	record, code = r.answer(what, key)
+	if r.owner != "" {
+		if r.taken == nil {
+			r.taken = map[string]int64{}
+		}
+		r.taken[r.owner] += r.purse.Spent() + int64(len(record))*fuel.Byte
+	}
 	return record, code, r.purse.Spent()
+}
+
+// enter keeps the read within the share of a namespace, and is false if that is used up. The objects
+// of another namespace than the pod's may take twice as much of a call's fuel as they leave: else
+// a dozen halves would end the call.
+func (r *Reading) enter(namespace string) bool {
+	if r.Inst == nil || namespace == "" || namespace == r.namespace() || len(namespace) > abi.MaxNameBytes {
+		return true
+	}
+	r.owner = strings.Clone(namespace)
+	spent := r.purse.Spent()
+	share := (2*r.Inst.LeftFuel()-r.taken[namespace])/3 - spent
+	if share >= r.purse.Left() {
+		return true
+	}
+	if share < fuel.Refusal { // which wouldn't pay for the line in the log
+		r.Client.Over(metrics.LimitRead)
+		return false
+	}
+	r.purse = fuel.NewPurse(spent + share)
+	return r.purse.Pay(spent)
 }
 
 // answer is read for what is in the purse.
@@ -121,6 +151,8 @@ func (r *Reading) answer(what abi.Read, key string) (record []byte, code int64) 
 		most, purse := r.most(), &r.purse
 		if a.given {
 			most, purse = abi.MaxValueBytes, new(fuel.Purse)
+		} else if r.owner != "" { // the guest pays for the bytes again
+			most = min(most, int(purse.Left()/fuel.Byte/2))
 		}
 		var err error
 		if a.record, err = r.writer.Write(a.tree, most, purse); err != nil {
@@ -156,6 +188,14 @@ func (r *Reading) log(level uint32, line string) { r.Client.Log(NamespaceOf(r.Po
 
 // most is how many bytes an answer may have.
 func (r *Reading) most() int { return int(r.Client.Policy.Limits.Read) }
+
+// namespace is that of the call's pod or group.
+func (r *Reading) namespace() string {
+	if r.Pod == nil && r.Scene != nil {
+		return NamespaceOf(r.Scene.About())
+	}
+	return NamespaceOf(r.Pod)
+}
 
 // now is the time by which ages are told: in a cycle that of its begin.
 func (r *Reading) now() time.Time {

@@ -193,6 +193,9 @@ func readObject(r *Reading) readAnswer {
 		r.purse.Pay(fuel.Missing)
 		return absent
 	}
+	if !r.enter(o.Meta().GetNamespace()) {
+		return tooLarge
+	}
 	return readAnswer{tree: o.Object}
 }
 
@@ -203,6 +206,9 @@ func readObjects(r *Reading) readAnswer {
 	own := r.Client.own[resource]
 	if !r.Client.mayRead(resource) || own.inSnapshot() && r.Scene == nil {
 		return refused
+	}
+	if !r.enter(namespace) {
+		return tooLarge
 	}
 	q, err := r.query(r.part(2))
 	if err == nil {
