@@ -202,6 +202,9 @@ func (h *Health) Restore(times int, until time.Time, namespaces []string) {
 func (h *Health) Namespaces() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.faults.failed != nil && len(h.faults.failed) == 0 {
+		return []string{""} // it has worked for each of them since, which mustn't read as all
+	}
 	return slices.Sorted(maps.Keys(h.faults.failed))
 }
 

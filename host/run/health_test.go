@@ -166,3 +166,18 @@ func TestLongSearch(t *testing.T) {
 		}
 	}
 }
+
+// A quarantine is written down later than it begins. An attempt that was under way may have
+// ended it for its only namespace by then.
+func TestQuarantineOfNobody(t *testing.T) {
+	var h, restored Health
+	now := time.Now()
+	for range QuarantineAfter {
+		h.faultOf(InCycles, "bad", false, now)
+	}
+	h.okOf(InCycles, "bad", now)
+	restored.Restore(1, h.faults.until, h.Namespaces())
+	if out, _ := restored.quarantinedFor("good", now); out {
+		t.Error("want others' pods tried after a restart")
+	}
+}
