@@ -146,6 +146,11 @@ type keyBook struct {
 	pods   map[types.UID]podKey
 	groups map[groupName]*sortGroup
 	gone   []gonePod // by time
+
+	// A composite group may have thousands of groups, and is compared with each pod that is queued.
+	lowests map[*framework.PodGroupInfo]int64     // until a pod of it passes PreEnqueue
+	roots   map[groupName]*framework.PodGroupInfo // of their groups
+	cleared time.Time                             // nobody tells when such a group is gone
 }
 
 // change lets the keys be changed.
@@ -190,6 +195,7 @@ func (k *sortKeys) groupHasKey(pod *v1.Pod) (has bool) {
 		return false
 	}
 	k.change(func(b *keyBook) {
+		delete(b.lowests, b.roots[name])
 		if g := b.groups[name]; g != nil && g.owner != "" && g.owner != pod.UID {
 			g.members[pod.UID] = struct{}{}
 			b.pods[pod.UID] = podKey{g.key, name}
@@ -213,6 +219,7 @@ func (k *sortKeys) set(pod *v1.Pod, key int64, now time.Time) {
 				g = &sortGroup{members: map[types.UID]struct{}{}}
 				b.groups[name] = g
 			}
+			delete(b.lowests, b.roots[name])
 			g.key, g.owner = key, pod.UID
 			g.members[pod.UID] = struct{}{}
 		}
@@ -227,6 +234,7 @@ func (k *sortKeys) unset(pod *v1.Pod) {
 	}
 	k.change(func(b *keyBook) {
 		if name, ok := groupOf(pod); ok {
+			delete(b.lowests, b.roots[name])
 			delete(b.groups, name)
 		}
 		delete(b.pods, pod.UID)
@@ -250,6 +258,9 @@ func (k *sortKeys) forget(uid types.UID) {
 
 // sweep drops what has been gone for long enough.
 func (b *keyBook) sweep(now time.Time) {
+	if now.Sub(b.cleared) >= keyLinger {
+		b.lowests, b.roots, b.cleared = nil, nil, now
+	}
 	for len(b.gone) > 0 && now.Sub(b.gone[0].at) >= keyLinger {
 		uid := b.gone[0].uid
 		b.gone = b.gone[1:]
@@ -273,8 +284,8 @@ func (k *sortKeys) of(one, other fwk.QueuedEntityInfo) (int64, int64) {
 	if k.count.Load() == 0 {
 		return 0, 0
 	}
-	b := k.book.RLock()
-	defer k.book.RUnlock()
+	b := k.book.Lock()
+	defer k.book.Unlock()
 	return b.key(one), b.key(other)
 }
 
@@ -284,18 +295,36 @@ func (b *keyBook) key(e fwk.QueuedEntityInfo) int64 {
 	case *framework.QueuedPodInfo:
 		return b.pods[e.Pod.UID].key
 	case *framework.QueuedPodGroupInfo:
-		key, _ := b.lowest(e.PodGroupInfo)
-		return key
+		if len(e.Children) > 0 {
+			return b.composite(e.PodGroupInfo)
+		}
+		if g := b.groups[groupName{e.Namespace, e.Name}]; g != nil {
+			return g.key
+		}
 	}
 	return 0
 }
 
-func (b *keyBook) lowest(g *framework.PodGroupInfo) (key int64, found bool) {
-	if own := b.groups[groupName{g.Namespace, g.Name}]; own != nil {
+func (b *keyBook) composite(root *framework.PodGroupInfo) int64 {
+	key, known := b.lowests[root]
+	if !known {
+		if b.lowests == nil {
+			b.lowests, b.roots = map[*framework.PodGroupInfo]int64{}, map[groupName]*framework.PodGroupInfo{}
+		}
+		key, _ = b.lowest(root, root)
+		b.lowests[root] = key
+	}
+	return key
+}
+
+func (b *keyBook) lowest(root, g *framework.PodGroupInfo) (key int64, found bool) {
+	name := groupName{g.Namespace, g.Name}
+	b.roots[name] = root
+	if own := b.groups[name]; own != nil {
 		key, found = own.key, true
 	}
 	for _, child := range g.Children {
-		if c, ok := b.lowest(child); ok && (!found || c < key) {
+		if c, ok := b.lowest(root, child); ok && (!found || c < key) {
 			key, found = c, true
 		}
 	}

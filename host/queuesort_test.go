@@ -3,6 +3,7 @@
 package host
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -154,4 +155,31 @@ func TestKeyWithoutAnswer(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A tenant's group of many groups is compared with each pod that is queued, under the queue's lock.
+func TestKeyOfManyGroups(t *testing.T) {
+	var k sortKeys
+	root := &framework.QueuedPodGroupInfo{PodGroupInfo: &framework.PodGroupInfo{Namespace: "default", Name: "root"}}
+	for i := range 5000 {
+		root.Children = append(root.Children, &framework.PodGroupInfo{Namespace: "default", Name: fmt.Sprint("g", i)})
+	}
+	k.set(inGroup("a", "g7"), 5, hosttest.Now)
+	k.of(root, root)
+	other, children := inGroup("other", "other"), root.Children
+	root.Children = children[:1] // a walk would find no key
+	k.set(other, 1, hosttest.Now)
+	if key, _ := k.of(root, queued(other, 0, hosttest.Now)); key != 5 {
+		t.Errorf("want key 5 without a look at the groups, got %d", key)
+	}
+	root.Children = children
+	k.set(inGroup("b", "g8"), 3, hosttest.Now)
+	if key, _ := k.of(root, root); key != 3 {
+		t.Errorf("one of its groups has a new key: want 3, got %d", key)
+	}
+	k.change(func(b *keyBook) {
+		if b.sweep(hosttest.Now.Add(keyLinger)); len(b.lowests)+len(b.roots) > 0 {
+			t.Error("want nothing kept for long of a group that may be gone")
+		}
+	})
 }
