@@ -45,7 +45,9 @@ func (a around) Changed(policy string, before, after any) {
 }
 
 // Wake has pods tried again, by namespace/name, if the policy matches them.
-func (a around) Wake(policy string, pods []string) { a.h.desk.Waker.WakeNamed(policy, pods) }
+func (a around) Wake(policy, namespace string, pods []string) {
+	a.h.desk.Waker.WakeNamed(policy, namespace, pods)
+}
 
 // Held are the first of the pods that wait in Permit for a policy under a name.
 func (a around) Held(policy, name string, most int) []world.HeldPod {

@@ -61,6 +61,7 @@ type duePod struct {
 type duePolicy struct {
 	at, last time.Time           // at zero: nothing is due
 	names    map[string]struct{} // namespace/name of pods to wake
+	named    map[string]int      // how many, by the namespace of the calls that named them
 }
 
 // newWaker makes the waker of a desk.
@@ -290,15 +291,16 @@ func (d *Desk) findPending(policy, namespace, name string) *v1.Pod {
 }
 
 // WakeNamed wakes pods that a policy names. It is bounded as every wake-up for a policy's
-// sake is.
-func (w *waker) WakeNamed(policy string, pods []string) {
+// sake is. Calls for one namespace may name twice as many as they leave to others.
+func (w *waker) WakeNamed(policy, namespace string, pods []string) {
 	w.forPolicy(policy, func(p *duePolicy) {
 		if p.names == nil {
-			p.names = map[string]struct{}{}
+			p.names, p.named = map[string]struct{}{}, map[string]int{}
 		}
 		for _, name := range pods {
-			if len(p.names) < maxNames {
+			if _, known := p.names[name]; !known && p.named[namespace] < 2*(maxNames-len(p.names)) {
 				p.names[name] = struct{}{}
+				p.named[namespace]++
 			}
 		}
 	})

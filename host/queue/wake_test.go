@@ -146,6 +146,21 @@ func TestWakeNamed(t *testing.T) {
 	}
 }
 
+// What a policy names for one tenant leaves room for what it names for another.
+func TestWakeNamedShares(t *testing.T) {
+	h, _ := testHost()
+	w, many := h.desk.Waker, make([]string, 2*maxNames)
+	for i := range many {
+		many[i] = fmt.Sprint("ns-", i, "/p")
+	}
+	w.WakeNamed("p", "evil", many)
+	w.WakeNamed("p", "victim", []string{"victim/p"})
+	names := w.Agenda.policies["p"].names
+	if _, ok := names["victim/p"]; !ok || len(names) < maxNames/2 || len(names) > maxNames {
+		t.Errorf("want the victim's pod among %d to %d, got %t, %d", maxNames/2, maxNames, ok, len(names))
+	}
+}
+
 // A policy wakes pods that it may decide about, and no others.
 func TestWakeOwn(t *testing.T) {
 	factory := informers.NewSharedInformerFactory(fake.NewClientset(), 0)

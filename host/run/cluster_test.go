@@ -114,7 +114,7 @@ func (quiet) Leads() bool                              { return true }
 func (quiet) Has(string) bool                          { return true }
 func (quiet) Decides(*world.Client) bool               { return true }
 func (quiet) Changed(string, any, any)                 {}
-func (quiet) Wake(string, []string)                    {}
+func (quiet) Wake(string, string, []string)            {}
 func (quiet) Held(string, string, int) []world.HeldPod { return nil }
 func (quiet) CountHeld(string, string) int             { return 0 }
 func (quiet) End(string, types.UID, bool, string)      {}

@@ -211,7 +211,7 @@ func (nobody) Leads() bool                              { return false }
 func (nobody) Has(string) bool                          { return false }
 func (nobody) Decides(*world.Client) bool               { return false }
 func (nobody) Changed(string, any, any)                 {}
-func (nobody) Wake(string, []string)                    {}
+func (nobody) Wake(string, string, []string)            {}
 func (nobody) Held(string, string, int) []world.HeldPod { return nil }
 func (nobody) CountHeld(string, string) int             { return 0 }
 func (nobody) End(string, types.UID, bool, string)      {}

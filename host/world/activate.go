@@ -29,5 +29,5 @@ func activate(a *Asking, v abi.Value) {
 	for i := range pods {
 		pods[i] = list.At(i).Text()
 	}
-	a.World.scheduler.Wake(a.Client.Name, pods)
+	a.World.scheduler.Wake(a.Client.Name, a.Namespace, pods)
 }

@@ -60,8 +60,9 @@ type Scheduler interface {
 	// Changed tells of something that a policy reads: what it was and what it is, either of
 	// which may be nil.
 	Changed(policy string, before, after any)
-	// Wake has pods tried again, by namespace/name, if the policy matches them.
-	Wake(policy string, pods []string)
+	// Wake has pods tried again, by namespace/name, if the policy matches them. The call that
+	// names them is for a namespace.
+	Wake(policy, namespace string, pods []string)
 	// Held are the first of the pods that wait in Permit for a policy under a name, and CountHeld is
 	// how many there are.
 	Held(policy, name string, most int) []HeldPod

@@ -23,7 +23,7 @@ func (q *quiet) Leads() bool                         { return !q.follows }
 func (q *quiet) Has(string) bool                     { return !q.gone }
 func (q *quiet) Decides(*Client) bool                { return !q.gone }
 func (q *quiet) Changed(string, any, any)            {}
-func (q *quiet) Wake(string, []string)               {}
+func (q *quiet) Wake(string, string, []string)       {}
 func (q *quiet) Held(string, string, int) []HeldPod  { return nil }
 func (q *quiet) CountHeld(string, string) int        { return 0 }
 func (q *quiet) End(string, types.UID, bool, string) {}
