@@ -28,6 +28,7 @@ type Call struct {
 	Group  uint32 // state of the pod's group
 	Arg    []byte
 	Scores []int64 // normalize_score has them in place of Arg, and changes them
+	Owner  string  // the namespace whose share has the strings that the guest interns
 	budget uint64  // 0: by the point
 }
 
@@ -98,8 +99,9 @@ func (in *Instance) Call(c *Call, out *Result) error {
 	}
 	in.stack[0] = uint64(in.frame.ptr)
 	in.calling = c.Point != abi.Describe && c.Point != abi.Configure
+	in.owner = c.Owner
 	err := in.run(f, in.stack[:], budget, c.Point)
-	in.calling, in.lastRead = false, reading{}
+	in.calling, in.owner, in.lastRead = false, "", reading{}
 	in.endTurn()
 	if err != nil {
 		if f, ok := AsFault(err); ok {

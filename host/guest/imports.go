@@ -118,7 +118,7 @@ func hostIntern(in *Instance, stack []uint64) error {
 	if err != nil {
 		return fmt.Errorf("intern: %w", err)
 	}
-	id, ok := in.opts.Strings.IDBytes(b)
+	id, ok := in.opts.Strings.IDBytesFor(in.owner, b)
 	if !ok {
 		return fmt.Errorf("intern: the table of %d strings is full", in.opts.Strings.Len())
 	}

@@ -187,6 +187,29 @@ func TestIntern(t *testing.T) {
 	}
 }
 
+// What a guest interns for one tenant's pods counts for that tenant, which isolates it. The
+// cluster's need for room would begin new tables without end.
+func TestInternShares(t *testing.T) {
+	table := intern.New(1<<20, 1000)
+	g := &fakeGuest{}
+	in := fake(t, g, Options{Strings: table})
+	g.answer = func(_ *fakeGuest, frame []byte) uint32 {
+		for i := range 600 {
+			if err := hostIntern(in, []uint64{64, uint64(copy(g.memory[64:], fmt.Sprint(i)))}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		set(g.result(frame), abi.ResultCode, uint32(abi.Success))
+		return abi.Answered
+	}
+	if err := in.Call(&Call{Point: abi.PreFilter, Owner: "evil"}, new(Result)); err != nil {
+		t.Fatal(err)
+	}
+	if evil, victim, all := table.CrowdedFor("evil"), table.CrowdedFor("victim"), table.CrowdedFor(""); !evil || victim || all {
+		t.Errorf("want the table crowded for evil alone, got %t, for victim %t, for the cluster %t", evil, victim, all)
+	}
+}
+
 // A record that doesn't fit is read by the host once and written when there is
 // room; refusals and outsiders are answered with numbers.
 func TestRead(t *testing.T) {

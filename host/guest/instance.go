@@ -17,7 +17,7 @@ import (
 
 // Strings is the policy's intern table (host/intern.Table): ids only grow.
 type Strings interface {
-	IDBytes(b []byte) (id uint32, ok bool)
+	IDBytesFor(owner string, b []byte) (id uint32, ok bool)
 	Len() int
 	Text(id uint32) string
 }
@@ -96,7 +96,8 @@ type Instance struct {
 	stack    [1]uint64
 	reasons  reasonCache
 
-	calling  bool // Call is under way
+	calling  bool   // Call is under way
+	owner    string // of that call
 	lastRead reading
 
 	now       int64  // what the clock stands at

@@ -75,7 +75,11 @@ func (t *Table) IDOf(owner, s string) (uint32, bool) {
 }
 
 // IDBytes is ID of a string in b, which is copied only if it is new.
-func (t *Table) IDBytes(b []byte) (uint32, bool) {
+func (t *Table) IDBytes(b []byte) (uint32, bool) { return t.IDBytesFor("", b) }
+
+// IDBytesFor is IDBytes of a string that a guest wants in a call for owner. Past the owner's share it
+// is the cluster's: it may stem from anybody's object, and a refusal would end the call.
+func (t *Table) IDBytesFor(owner string, b []byte) (uint32, bool) {
 	if len(b) == 0 {
 		return 0, true
 	}
@@ -84,6 +88,9 @@ func (t *Table) IDBytes(b []byte) (uint32, bool) {
 	t.mu.RUnlock()
 	if ok {
 		return id, true
+	}
+	if id, ok = t.add(owner, string(b)); ok || owner == "" {
+		return id, ok
 	}
 	return t.add("", string(b))
 }
