@@ -58,6 +58,7 @@ func (l *lines) of(team berth.ID, bound amounts) *line {
 	}
 	for i := range bound {
 		(*at).bound[i] = bound[i] - (*at).before[i]
+		(*at).came[i] = max((*at).came[i], (*at).bound[i]) // a group's other pods are bound without a place
 	}
 	return *at
 }
@@ -66,15 +67,6 @@ func (l *lines) of(team berth.ID, bound amounts) *line {
 // was asked about lately, since pods that were deleted are never bound.
 func (l *line) waiting(i int) float64 {
 	return max(0, min(l.came[i]-l.bound[i], l.recent[i]))
-}
-
-// behind is what is in line with a pod behind all others.
-func (l *line) behind(cost amounts) amounts {
-	sum := make(amounts, len(cost))
-	for i := range sum {
-		sum[i] = l.waiting(i) + cost[i]
-	}
-	return sum
 }
 
 // place is what is in line up to a pod and with it. The pod gets a place if it

@@ -103,13 +103,3 @@ func TestOtherTeam(t *testing.T) {
 		t.Errorf("want the old line empty, got %v", got)
 	}
 }
-
-// A pod of a group is behind all others and has no place.
-func TestBehind(t *testing.T) {
-	q := newQueue()
-	q.ask(red, "a", 2)
-	if got := q.of(red, amounts{0}).behind(amounts{5}); got[0] != 7 {
-		t.Errorf("want 7, got %v", got[0])
-	}
-	q.want(t, red, "b", 1, 3)
-}

@@ -24,7 +24,7 @@ const (
 var policy = berth.Policy{
 	Name:       "fair-share",
 	Version:    "1.0.0",
-	Reads:      []berth.Section{berth.PodLabels, berth.PodResources, berth.PodIdentity, berth.PodGroup},
+	Reads:      []berth.Section{berth.PodLabels, berth.PodResources, berth.PodIdentity},
 	Actions:    []berth.Action{berth.ActionStore},
 	Aggregates: []string{byNamespace, byLabel},
 }
@@ -135,14 +135,8 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 	}
 	t := p.team(pod)
 	line := p.lines.of(t, p.bound(c, t))
-	cost := p.cost(pod)
-	var ahead amounts
-	if pod.Group() != "" {
-		// One pod is asked about for all of its group: it has no place in line.
-		ahead = line.behind(cost)
-	} else {
-		ahead = p.lines.place(line, string([]byte(pod.UID())), cost, c.Now())
-	}
+	// One pod is asked about for all of its group, which gets that pod's place.
+	ahead := p.lines.place(line, string([]byte(pod.UID())), p.cost(pod), c.Now())
 	share := 0.0
 	held, s := c.Aggregate(p.aggregate, t.String())
 	if s != nil {
@@ -164,7 +158,7 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 
 // PostBind notes what was bound of a team.
 func (p *fairShare) PostBind(c *berth.Cycle, pod berth.Pod, _ berth.Node) {
-	if pod.Group() != "" || int64(pod.Priority()) >= p.urgent {
+	if int64(pod.Priority()) >= p.urgent {
 		return // was not in line
 	}
 	t := p.team(pod)

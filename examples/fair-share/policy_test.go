@@ -159,7 +159,7 @@ func TestUrgent(t *testing.T) {
 	}
 }
 
-// A group has one key, at the end of its team's line, and no place in it.
+// A group has one key, at the end of its team's line, and leaves it when it is bound.
 func TestGroup(t *testing.T) {
 	h := newHost(t, config())
 	h.QueueKey(pod("red", "single"))
@@ -173,7 +173,7 @@ func TestGroup(t *testing.T) {
 	c.PostBind(berthtest.Node("n1"))
 	c.End()
 	if got := h.QueueKey(pod("red", "next")); got != keysPerShare*2/10 {
-		t.Errorf("want the group to have taken no place, got %d", got)
+		t.Errorf("want the group's place free, got %d", got)
 	}
 }
 
@@ -244,5 +244,32 @@ func TestForgetInSteps(t *testing.T) {
 	q.ask(blue, "new", 1)
 	if n := len(q.places); n < 900 || n >= 1000 {
 		t.Errorf("want 900 to 999 places left, got %d", n)
+	}
+}
+
+// A team doesn't come first by making a group of each pod.
+func TestGroupsOfOne(t *testing.T) {
+	h := newHost(t, config())
+	pods := map[string]*berthtest.PodBuilder{}
+	names := append(crowd(pods, "red", 3), crowd(pods, "blue", 3)...)
+	for _, name := range names[:3] {
+		pods[name].Group(name)
+	}
+	if got, want := strings.Join(inOrder(h, pods, names...), " "), "red1 blue1 red2 blue2 red3 blue3"; got != want {
+		t.Errorf("want %s, got %s", want, got)
+	}
+}
+
+// A group has the place of one pod. Its other pods, once bound, make no free places for later ones.
+func TestBoundGroup(t *testing.T) {
+	h := newHost(t, config())
+	h.QueueKey(pod("red", "gang-0").Group("gang"))
+	for i := range 5 {
+		c := h.Cycle(pod("red", fmt.Sprint("gang-", i)).Group("gang"))
+		c.PostBind(berthtest.Node("n1"))
+		c.End()
+	}
+	if a, b := h.QueueKey(pod("red", "a")), h.QueueKey(pod("red", "b")); b <= a {
+		t.Errorf("want growing keys, got %d and %d", a, b)
 	}
 }
