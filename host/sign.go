@@ -23,8 +23,8 @@ import (
 const signKey = "berth.dev/PodHash()"
 
 // maxSigned is the most that a pod's template may have to be signed, in bytes: the hash
-// of so much takes about a millisecond.
-const maxSigned = 256 << 10
+// of so much takes about a millisecond, if JSON escapes each character.
+const maxSigned = 64 << 10
 
 // SignPod signs pods. Without policies there is nothing to add. A pod matched by
 // a policy that isn't node-local, or reads what equal pods don't share, can't be

@@ -57,6 +57,15 @@ func TestSignLarge(t *testing.T) {
 	}
 }
 
+// JSON has six bytes for some characters: annotations that the API server takes locked the queue for 4 ms.
+func TestSignEscaped(t *testing.T) {
+	pod := hosttest.Pod("p")
+	pod.Annotations = map[string]string{"a": strings.Repeat("\x01", 100_000)}
+	if !slowToSign(pod) {
+		t.Error("want it not signed")
+	}
+}
+
 // The queue isn't locked while a quantity of 100,000 digits is printed, which takes seconds.
 func TestSignManyDigits(t *testing.T) {
 	v := runtest.Version(t, "p", "", abi.Filter)
