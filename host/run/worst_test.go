@@ -100,6 +100,31 @@ func (h *eventless) NominatedPodsForNode(string) []fwk.PodInfo {
 	return list
 }
 
+// holding is a scheduler in which pods wait: under the name "long" with the longest names, which
+// differ at their ends.
+type holding struct {
+	quiet
+	held map[string][]world.HeldPod
+}
+
+func newHolding(n int) holding {
+	h := holding{held: map[string][]world.HeldPod{}}
+	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(n) {
+		for name, width := range map[string]int{"": 1, "long": 253} {
+			pod := hosttest.PodOn("", strings.Repeat("n", min(width, 63)), fmt.Sprintf("%0*d", width, i), nil)
+			pod.UID = usualUID(i)
+			h.held[name] = append(h.held[name], world.HeldPod{Pod: pod, Node: pod.Name, Since: hosttest.Now})
+		}
+	}
+	return h
+}
+
+func (h holding) CountHeld(_, name string) int { return len(h.held[name]) }
+
+func (h holding) Held(_, name string, most int) []world.HeldPod {
+	return slices.Clone(h.held[name][:min(most, len(h.held[name]))])
+}
+
 func newArena(tb testing.TB, objects int) *arena {
 	x := &arena{TB: tb}
 	many := func(n int) map[string]string {
@@ -157,6 +182,9 @@ func newArena(tb testing.TB, objects int) *arena {
 
 	v := testVersion(tb, "worst", "")
 	h, b, _ := testHost(entryOf(v))
+	clock := h.world.Clock
+	h.world.Open(newHolding(objects))
+	h.world.Clock = clock
 	lines := pace.Rates{PerSecond: 10, Burst: 100}
 	v.Log = func(_ string, _ uint32, line string) { // as the scheduler does
 		if ok, _ := lines.Take("worst"); ok {
@@ -238,7 +266,8 @@ func newArena(tb testing.TB, objects int) *arena {
 	x.keys[abi.ReadState] = []string{"k", "none"}
 	x.keys[abi.ReadDataSet] = []string{"few\x00", "many\x00", "many\x00node-1", "few\x00none", "none"}
 	x.keys[abi.ReadAggregate] = []string{"namespace\x00a", "none"}
-	x.keys[abi.ReadWaiting] = []string{""}
+	x.keys[abi.ReadWaiting] = []string{"", "long", "none"}
+	x.keys[abi.ReadHeld] = x.keys[abi.ReadWaiting]
 	for _, g := range groups {
 		x.keys[abi.ReadGroup] = append(x.keys[abi.ReadGroup], "groups\x00"+g.Name)
 	}
@@ -346,6 +375,7 @@ func (x *arena) cost(d deed, most uint64) (took time.Duration, spent uint64, fai
 	v := x.cp.Version
 	v.Policy.Limits.Fuel.Base, v.Policy.Limits.Fuel.PerNode = int64(most), 0
 	name := deeds[d.What%len(deeds)]
+	x.cycle.Pod.Namespace = []string{"a", "b", "groups"}[d.Text%3] // its own objects may take all fuel
 	call := &guest.Call{Point: abi.Permit}
 	if name == "read group_pods" || name == "read assignments" {
 		call.Point = abi.ScorePlacement
