@@ -264,8 +264,14 @@ func (v *Version) answered(p abi.Point, pod *v1.Pod, err error) *guest.Fault {
 // the queue's lock.
 const HeavyEntries = 1024
 
+// HeavyText is how many bytes they may have. New strings are copied into the table and into the
+// guest, whose memory may have to grow for them.
+const HeavyText = 64 << 10
+
 // Heavy says whether a pod has so much in it that to show it takes long.
-func Heavy(pod *v1.Pod) bool { return view.Entries(pod)+view.ImageEntries(pod) > HeavyEntries }
+func Heavy(pod *v1.Pod) bool {
+	return view.Entries(pod)+view.ImageEntries(pod) > HeavyEntries || view.TextBytes(pod) > HeavyText
+}
 
 // GiveBack releases a version where the queue's lock is held: what it costs to
 // close the last instance isn't paid there.

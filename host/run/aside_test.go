@@ -106,3 +106,26 @@ func TestNotAtOnce(t *testing.T) {
 		t.Error("want one fault counted, and no instance started")
 	}
 }
+
+// A few entries with a megabyte of new text held the lock for up to 23 ms, and had the policy
+// answer late for everybody.
+func TestHeavyText(t *testing.T) {
+	long := strings.Repeat("x", 200_000)
+	for name, change := range map[string]func(*v1.Pod){
+		"annotation": func(p *v1.Pod) { p.Annotations = map[string]string{"a": long} },
+		"claim": func(p *v1.Pod) {
+			p.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: long}}}}
+		},
+		"affinity": func(p *v1.Pod) {
+			p.Spec.Affinity = &v1.Affinity{PodAffinity: &v1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{{TopologyKey: long}}}}
+		},
+	} {
+		pod := hosttest.ClusterPod("a", "a")
+		if Heavy(pod) {
+			t.Fatal("want an ordinary pod asked about at once")
+		}
+		if change(pod); !Heavy(pod) {
+			t.Errorf("%s: want the pod asked about without the lock", name)
+		}
+	}
+}

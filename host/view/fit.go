@@ -72,6 +72,30 @@ func Entries(pod *v1.Pod) int {
 	return n
 }
 
+// TextBytes is about how much text a pod's entries have. It takes time for each of them.
+func TextBytes(pod *v1.Pod) int {
+	spec := &pod.Spec
+	n := spec.Affinity.Size()
+	for _, m := range [...]map[string]string{pod.Labels, pod.Annotations, spec.NodeSelector} {
+		for key, value := range m {
+			n += len(key) + len(value)
+		}
+	}
+	for i := range pod.OwnerReferences {
+		n += pod.OwnerReferences[i].Size()
+	}
+	for i := range spec.Tolerations {
+		n += spec.Tolerations[i].Size()
+	}
+	for i := range spec.TopologySpreadConstraints {
+		n += spec.TopologySpreadConstraints[i].Size()
+	}
+	for i := range spec.Volumes {
+		n += spec.Volumes[i].PersistentVolumeClaim.Size() + spec.Volumes[i].Image.Size()
+	}
+	return n
+}
+
 func nodeEntries(a *v1.NodeAffinity) (n int) {
 	if a == nil {
 		return 0
