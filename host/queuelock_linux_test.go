@@ -8,12 +8,14 @@ import (
 	"reflect"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -29,20 +31,86 @@ type holding struct {
 	How        int // of hows
 	Policies   int // that turned each pod down
 	Hint, Gate bool
+	Key, Sign  bool // one more policy has sign_pod
 	Ignore     bool // failurePolicy
-	Labels     int  // of each pod that waits
+	Field      int  // of podFields
+	Entries    int  // that each pod that waits has there
 	Tenants    int  // whose pods these are
 	Moves      bool // another plugin's hint moves all pods, which were tried since the last event
 }
 
 // hows are what a policy does when it is asked.
-var hows = []string{"", "gate panic", "gate loop", "gate memory", "gate error", "hint panic", "hint loop"}
+var hows = []string{"", "gate panic", "gate loop", "gate memory", "gate error", "hint panic", "hint loop", "key panic", "key loop"}
+
+// podFields give a pod so many entries, with a megabyte of text where the API server takes it.
+var podFields = []func(p *v1.Pod, n int){
+	func(p *v1.Pod, n int) { p.Labels = manyLabels(n) },
+	func(p *v1.Pod, n int) {
+		p.Annotations = manyLabels(n)
+		for key := range p.Annotations {
+			p.Annotations[key] = key + strings.Repeat("<", 250_000/n)
+		}
+	},
+	func(p *v1.Pod, n int) {
+		for key := range manyLabels(n) {
+			p.Spec.Tolerations = append(p.Spec.Tolerations, v1.Toleration{Key: strings.Repeat("k", 250) + key, Value: key})
+		}
+	},
+	func(p *v1.Pod, n int) {
+		for key := range manyLabels(n / 4) {
+			p.Spec.Containers = append(p.Spec.Containers, v1.Container{Name: key, Image: key, Resources: v1.ResourceRequirements{
+				Requests: v1.ResourceList{v1.ResourceName("example.com/" + key): resource.MustParse("1")},
+			}})
+		}
+	},
+	func(p *v1.Pod, n int) {
+		for key := range manyLabels(min(n, 1)) {
+			p.Spec.Containers = append(p.Spec.Containers, v1.Container{Name: key, Env: make([]v1.EnvVar, 50*n)})
+		}
+	},
+	func(p *v1.Pod, n int) {
+		in := v1.NodeSelectorRequirement{Key: "k", Operator: v1.NodeSelectorOpIn}
+		for key := range manyLabels(n) {
+			in.Values = append(in.Values, strings.Repeat("v", 1<<20/n)+key)
+		}
+		p.Spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{PreferredDuringSchedulingIgnoredDuringExecution: []v1.PreferredSchedulingTerm{
+			{Weight: 1, Preference: v1.NodeSelectorTerm{MatchExpressions: []v1.NodeSelectorRequirement{in}}},
+		}}}
+	},
+	func(p *v1.Pod, n int) {
+		for key := range manyLabels(n) {
+			p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: key, VolumeSource: v1.VolumeSource{
+				PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: strings.Repeat("c", 1<<20/n) + key},
+			}})
+		}
+	},
+}
+
+// readsAll is a guest that is shown all of a pod that leaves it signable.
+func readsAll(load func() (*guestModule, error)) func() (*guestModule, error) {
+	return func() (*guestModule, error) {
+		g, err := load()
+		if err != nil {
+			return nil, err
+		}
+		desc := *g.desc
+		desc.Reads, desc.Pure = slices.Clone(desc.Reads), true
+		for i, s := range abi.PodSections {
+			if i != int(abi.PodIdentity) && i != int(abi.PodCounts) && !slices.Contains(desc.Reads, s.Name) {
+				desc.Reads = append(desc.Reads, s.Name)
+			}
+		}
+		return &guestModule{g.module, &desc}, nil
+	}
+}
+
+var signerGuest = sync.OnceValues(func() (*guestModule, error) { return loadGuest("../test/conformance/guests/signer", "") })
 
 func randomHolding(r *rand.Rand) holding {
 	return holding{
 		How: r.IntN(len(hows)), Policies: 1 << r.IntN(4), Hint: r.IntN(2) == 0, Gate: r.IntN(4) > 0,
-		Ignore: r.IntN(2) == 0, Labels: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)], Moves: r.IntN(4) > 0,
-		Tenants: []int{1, 100}[r.IntN(2)],
+		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)], Moves: r.IntN(4) > 0,
+		Tenants: []int{1, 100}[r.IntN(2)], Key: r.IntN(2) == 0, Sign: r.IntN(2) == 0, Field: r.IntN(len(podFields)),
 	}
 }
 
@@ -61,7 +129,7 @@ func BenchmarkQueueLock(b *testing.B) {
 	hosttest.TouchHeap(b)
 	own := hosttest.Pod("own")
 	own.Labels = manyLabels(118_000)
-	const tries = 40
+	const tries = 60
 	for b.Loop() {
 		r := rand.New(rand.NewPCG(1, 2))
 		var worst time.Duration
@@ -98,20 +166,30 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	if h.Ignore {
 		fields += "failurePolicy: Ignore\n"
 	}
-	x := newCluster(b, settings{wasm: queueingGuest, fields: fields, policies: h.Policies})
+	x := newCluster(b, settings{wasm: readsAll(queueingGuest), fields: fields, policies: h.Policies})
 	defer x.close()
 	queue := &sync.Mutex{}
 	x.host.world.Handle = lockingHandle{queue: queue}
 	entries := make([]*run.Entry, len(x.versions))
 	for i, v := range x.versions {
-		v.Points = [64]bool{abi.Filter: true, abi.QueueingHint: h.Hint, abi.PreEnqueue: h.Gate}
+		v.Points = [64]bool{abi.Filter: true, abi.QueueingHint: h.Hint, abi.PreEnqueue: h.Gate, abi.QueueKey: h.Key}
 		v.Desc.Events = nil
 		v.Reads["node.pods"] = true
 		entries[i] = runtest.Entry(v)
 	}
 	x.host.gate.release()
-	x.host.cycles.Active.Store(run.NewActiveSet(2, entries))
-	labels := manyLabels(h.Labels)
+	active := slices.Clone(entries)
+	if h.Sign {
+		g, err := signerGuest()
+		if err != nil {
+			b.Fatal(err)
+		}
+		v := x.load(b, g, hosttest.Policy(b, "a-signer", "config: {how: '"+strings.TrimPrefix(hows[h.How], "key ")+"'}"))
+		x.versions, active = append(x.versions, v), append(active, runtest.Entry(v))
+	}
+	x.host.cycles.Active.Store(run.NewActiveSet(2, active))
+	order, template := &QueueSort{host: x.host, profile: "berth"}, hosttest.ClusterPod("x", "p")
+	podFields[h.Field](template, h.Entries)
 	pods := make([]*v1.Pod, 5000)
 	turnDown := func(pod *v1.Pod) {
 		for _, e := range entries {
@@ -120,7 +198,8 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	}
 	for i := range pods {
 		pods[i] = hosttest.ClusterPod("x", fmt.Sprint("p-", i))
-		pods[i].Namespace, pods[i].Labels = fmt.Sprint("tenant-", i%h.Tenants), labels
+		pods[i].Namespace = fmt.Sprint("tenant-", i%h.Tenants)
+		pods[i].Labels, pods[i].Annotations, pods[i].Spec = template.Labels, template.Annotations, template.Spec
 		turnDown(pods[i])
 	}
 	hint := x.plugin.hint(eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == "assigned_pod/label" })])
@@ -139,13 +218,16 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 		queue.Lock()
 		runtime.LockOSThread()
 		begun, began := threadTime(b), time.Now()
+		if h.Sign { // the queue signs the pod that an event is about
+			x.plugin.SignPod(b.Context(), pods[i])
+		}
 		for _, pod := range pods {
 			said, err := hint(x.host.world.Logger, pod, before, after)
 			if err != nil {
 				b.Fatal(err)
 			}
-			if said == fwk.Queue || h.Moves {
-				x.plugin.PreEnqueue(b.Context(), pod)
+			if (said == fwk.Queue || h.Moves) && x.plugin.PreEnqueue(b.Context(), pod).IsSuccess() && h.Key {
+				order.PreEnqueue(b.Context(), pod)
 			}
 		}
 		took[i] = min(threadTime(b)-begun, time.Since(began))
