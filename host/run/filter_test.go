@@ -128,7 +128,7 @@ func TestPick(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cs := h.cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("p"), list)
 			cp := cs.Policies[0]
-			cp.chunk.Store(int32(c.chunk))
+			cp.chunk.next.Store(int32(c.chunk))
 			cp.alone.Store(c.alone)
 			if c.allowed != nil {
 				cs.Order = h.world.Index.Places(sets.New(c.allowed...))
