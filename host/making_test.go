@@ -8,6 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
 	fwk "k8s.io/kube-scheduler/framework"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -90,6 +95,49 @@ func TestMakingShareOfAllPolicies(t *testing.T) {
 		}
 		if got := took.Seconds() / time.Since(begun).Seconds(); got < 0.8*run.MakingShare || got > 1.2*run.MakingShare {
 			t.Errorf("want %.2f of the time for whole attempts, got %.2f", run.MakingShare, got)
+		}
+	})
+}
+
+// slowBudgets takes seconds to find the disruption budgets.
+type slowBudgets struct{ *hosttest.Handle }
+
+func (h slowBudgets) SharedInformerFactory() informers.SharedInformerFactory {
+	time.Sleep(3 * time.Second)
+	return h.Factory
+}
+
+// A tenant's budgets can be slow to check, and refuse each eviction so that they are checked again.
+func TestMakingShareOfBudgets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newCluster(t, settings{
+			wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+			fields: "permissions: [{action: evict}]\nconfig: {how: all, node: n0}\n",
+		})
+		pod, victim := hosttest.Pod("x"), hosttest.Pod("victim")
+		pod.Spec.Priority, victim.Spec.NodeName = new(int32(1)), "n0"
+		handle := &hosttest.Handle{
+			Factory:  informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0),
+			Snapshot: internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}}),
+		}
+		budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: "b"}}
+		budget.Spec.Selector = &metav1.LabelSelector{}
+		if err := handle.Factory.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {
+			t.Fatal(err)
+		}
+		x.plugin.handle = slowBudgets{handle}
+		nodes, _ := handle.Snapshot.List()
+		var took time.Duration
+		begun := time.Now()
+		for ; time.Since(begun) < 20*time.Minute; time.Sleep(time.Second) {
+			state := framework.NewCycleState()
+			cs, at := x.host.cycles.Begin(state, "berth", pod, nodes), time.Now()
+			x.plugin.PostFilter(t.Context(), state, pod, framework.NewDefaultNodeToStatus())
+			cs.End()
+			took += time.Since(at)
+		}
+		if got := took.Seconds() / time.Since(begun).Seconds(); got < 0.8*run.MakingShare || got > 1.2*run.MakingShare {
+			t.Errorf("want %.2f of the time, got %.2f", run.MakingShare, got)
 		}
 	})
 }

@@ -37,6 +37,7 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 	if n := b.remainingOf(cs.Pods, b.handle.SnapshotSharedLister().NodeInfos()); n > 0 && cs.Implements(abi.PodGroupPostFilter) {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}
+	defer b.host.madeRoom(cs.Info.GetNamespace(), time.Now())
 	var reasons []string
 	first := true
 	for i, cp := range cs.Policies {
@@ -51,9 +52,7 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 			}
 			first = false
 		}
-		begun := time.Now()
 		verdict, reply, intents, f := t.run(ctx, i)
-		b.host.making.Took(cs.Info.GetNamespace(), time.Since(begun))
 		if f != nil {
 			if s := cp.OnFault(abi.PodGroupPostFilter, f); s != nil {
 				return nil, s

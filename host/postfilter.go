@@ -73,6 +73,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 
 // run asks the policies.
 func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
+	defer q.host.madeRoom(q.pod.Namespace, time.Now())
 	var reasons []string
 	first := true
 	for i, cp := range q.cs.Policies {
@@ -85,9 +86,7 @@ func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
 			}
 			first = false
 		}
-		begun := time.Now()
 		verdict, reply, intents, f := q.ask(i)
-		q.host.making.Took(q.pod.Namespace, time.Since(begun))
 		if err := q.ctx.Err(); err != nil {
 			return nil, fwk.AsStatus(err)
 		}
@@ -145,6 +144,12 @@ func (h *Host) makesRoomLater(cp *run.CyclePolicy, pods ...*v1.Pod) *fwk.Status 
 		h.desk.WakeAfter(wait, p)
 	}
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
+}
+
+// madeRoom counts the time of an attempt. The check of its victims belongs to it: tenants write the
+// disruption budgets.
+func (h *Host) madeRoom(namespace string, begun time.Time) {
+	h.making.Took(namespace, time.Since(begun))
 }
 
 // noRoom leaves a pod to the next plugin. If there is none, a nomination from before is
