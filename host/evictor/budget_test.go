@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 )
 
 func testBudget(name string, allowed int32, labels map[string]string) *policyv1.PodDisruptionBudget {
@@ -61,6 +62,46 @@ func TestBudget(t *testing.T) {
 				t.Error(diff)
 			}
 		})
+	}
+}
+
+// A budget selects the pods that Kubernetes says it does.
+func TestBudgetSelectors(t *testing.T) {
+	selectors := []*metav1.LabelSelector{nil, {}, {MatchLabels: map[string]string{"app": ""}}}
+	for _, r := range []metav1.LabelSelectorRequirement{
+		{Key: "app", Operator: metav1.LabelSelectorOpIn, Values: []string{"web", ""}},
+		{Key: "app", Operator: metav1.LabelSelectorOpNotIn, Values: []string{"web", ""}},
+		{Key: "app", Operator: metav1.LabelSelectorOpExists},
+		{Key: "app", Operator: metav1.LabelSelectorOpDoesNotExist},
+		{Key: "app", Operator: "Other"},
+	} {
+		list := []metav1.LabelSelectorRequirement{r}
+		selectors = append(selectors, &metav1.LabelSelector{MatchExpressions: list}, &metav1.LabelSelector{MatchExpressions: list, MatchLabels: map[string]string{"tier": "a"}})
+	}
+	e := newStage(t).evictor
+	for _, selector := range selectors {
+		parsed, err := metav1.LabelSelectorAsSelector(selector)
+		for _, set := range []labels.Set{nil, {"app": ""}, {"app": "web"}, {"app": "db"}, {"tier": "a"}, {"app": "web", "tier": "a"}, {"app": "db", "tier": "b"}} {
+			budget, victims := testBudget("b", 0, nil), []Victim{{Pod: testPod("a", "n1", 1)}}
+			budget.Spec.Selector, victims[0].Pod.Labels = selector, set
+			e.Budget([]*policyv1.PodDisruptionBudget{budget}, victims)
+			if want, got := err == nil && parsed.Matches(set), victims[0].Violates != ""; got != want {
+				t.Errorf("%v selects %v: want %t, got %t", selector, set, want, got)
+			}
+		}
+	}
+}
+
+// Nobody is scheduled while budgets are checked, and a victim's owner makes them as long as may be.
+func TestLongBudget(t *testing.T) {
+	budget := testBudget("b", 0, nil)
+	for i := range 50_000 {
+		budget.Spec.Selector.MatchExpressions = append(budget.Spec.Selector.MatchExpressions, metav1.LabelSelectorRequirement{Key: fmt.Sprint("k", i), Operator: metav1.LabelSelectorOpDoesNotExist})
+	}
+	e, victims := newStage(t).evictor, []Victim{{Pod: testPod("a", "n1", 1)}}
+	allocs := testing.AllocsPerRun(5, func() { e.Budget([]*policyv1.PodDisruptionBudget{budget}, victims) })
+	if allocs > 1000 || victims[0].Violates != "b" {
+		t.Errorf("want the budget violated without parsing it, got %q and %.0f allocations", victims[0].Violates, allocs)
 	}
 }
 
