@@ -28,10 +28,15 @@ const maxEnded = 1000
 func (f *wrapped) RunBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
 	status := f.Framework.RunBindPlugins(ctx, state, pod, node)
 	if err := status.AsError(); alreadyBound(err) {
-		metrics.LostPlacements.WithLabelValues(metrics.AlreadyBound).Inc()
-		return fwk.AsStatus(fmt.Errorf("another scheduler placed the pod first, which happens if two schedulers have a profile %q: %w", pod.Spec.SchedulerName, err)).WithPlugin(status.Plugin())
+		return placedFirst(pod, err).WithPlugin(status.Plugin())
 	}
 	return status
+}
+
+// placedFirst counts a pod that was bound already, and is its status.
+func placedFirst(pod *v1.Pod, err error) *fwk.Status {
+	metrics.LostPlacements.WithLabelValues(metrics.AlreadyBound).Inc()
+	return fwk.AsStatus(fmt.Errorf("another scheduler placed the pod first, which happens if two schedulers have a profile %q: %w", pod.Spec.SchedulerName, err))
 }
 
 // alreadyBound says whether the API server refused a binding because the pod has a node.

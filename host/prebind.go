@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"errors"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -79,10 +80,11 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 			return status
 		}
 	}
-	if err := changes.Send(ctx, b.handle, pod); err != nil {
-		return fwk.AsStatus(err)
+	err := changes.Send(ctx, b.handle.ClientSet(), pod)
+	if errors.Is(err, world.ErrBound) {
+		return placedFirst(pod, err)
 	}
-	return nil
+	return fwk.AsStatus(err)
 }
 
 func askPreBind(cs *run.CycleState, i int, changes *world.Patch) *fwk.Status {

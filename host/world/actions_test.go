@@ -184,11 +184,10 @@ func TestPatch(t *testing.T) {
 		}
 	}
 	client := fake.NewClientset(hosttest.Pod("p"))
-	handle := &hosttest.Handle{Client: client}
-	if err := (&Patch{}).Send(context.Background(), handle, hosttest.Pod("p")); err != nil || len(client.Actions()) != 0 {
+	if err := (&Patch{}).Send(context.Background(), client, hosttest.Pod("p")); err != nil || len(client.Actions()) != 0 {
 		t.Errorf("want no call without a change, got %v, %v", client.Actions(), err)
 	}
-	if err := m.Send(context.Background(), handle, hosttest.Pod("p")); err != nil {
+	if err := m.Send(context.Background(), client, hosttest.Pod("p")); err != nil {
 		t.Fatal(err)
 	}
 	var got any
@@ -197,11 +196,11 @@ func TestPatch(t *testing.T) {
 	}
 	want := map[string]any{"metadata": map[string]any{
 		"uid": "p", "labels": map[string]any{"a": "1", "b": nil}, "annotations": map[string]any{"c": "2"},
-	}}
+	}, "spec": map[string]any{"nodeName": nil}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
-	if err := m.Send(context.Background(), handle, hosttest.Pod("gone")); err == nil || !strings.Contains(err.Error(), "patch pod") {
+	if err := m.Send(context.Background(), client, hosttest.Pod("gone")); err == nil || !strings.Contains(err.Error(), "patch pod") {
 		t.Errorf("want the API server's error, got %v", err)
 	}
 }

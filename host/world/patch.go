@@ -5,12 +5,15 @@ package world
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -48,19 +51,30 @@ func (m *Patch) Add(v abi.Value) error {
 	return nil
 }
 
-// Send patches the pod, and only this one: not another of its name.
-func (m *Patch) Send(ctx context.Context, handle fwk.Handle, pod *v1.Pod) error {
+// ErrBound is why a pod that has a node isn't patched.
+var ErrBound = errors.New("it is already assigned to a node")
+
+// Send patches the pod, and only this one: not another of its name, and not once it has a node. If the
+// answer to a binding is lost, the scheduler tries the pod again, and this patch is for another node.
+func (m *Patch) Send(ctx context.Context, client kubernetes.Interface, pod *v1.Pod) error {
 	if len(m.Labels)+len(m.Annotations) == 0 {
 		return nil
 	}
-	body, err := json.Marshal(map[string]any{"metadata": struct {
-		UID types.UID `json:"uid"`
-		*Patch
-	}{pod.UID, m}})
+	body, err := json.Marshal(map[string]any{ // the API server refuses to change the UID or the node
+		"metadata": struct {
+			UID types.UID `json:"uid"`
+			*Patch
+		}{pod.UID, m},
+		"spec": map[string]any{"nodeName": nil},
+	})
 	if err != nil {
 		return err
 	}
-	if _, err := handle.ClientSet().CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.MergePatchType, body, metav1.PatchOptions{}); err != nil {
+	_, err = client.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.MergePatchType, body, metav1.PatchOptions{})
+	if cause, ok := apierrors.StatusCause(err, metav1.CauseTypeForbidden); ok && cause.Field == "spec" && strings.Contains(cause.Message, "NodeName") {
+		err = ErrBound // in place of a page about its spec
+	}
+	if err != nil {
 		return fmt.Errorf("patch pod: %w", err)
 	}
 	return nil
