@@ -63,7 +63,7 @@ var callLimits = []limit{
 	{"share of the time for calls that block the scheduling queue", run.LockShare, "", noFault + `{limit="queue"}`, "lockShare", "host/run/aside_test.go TestLockShare"},
 	{"time of one call that blocks the scheduling queue. After a longer call or a failure, the policy is called without blocking for a minute.", run.SlowAnswer, "", noFault + `{limit="queue"}`, "slowAnswer", "host/run/aside_test.go TestSlowAnswer"},
 	{"labels, containers and other entries of a pod, for such a call", run.HeavyEntries, "", noFault + `{limit="queue"}`, "heavyEntries", "host/run/aside_test.go TestNotAtOnce"},
-	{"text in these entries, bytes", run.HeavyText, "", noFault + `{limit="queue"}`, "heavyText", "host/run/aside_test.go TestHeavyText"},
+	{"text in these entries, except in the values of annotations, bytes", run.HeavyText, "", noFault + `{limit="queue"}`, "heavyText", "host/run/aside_test.go TestHeavyText"},
 	{"size of a pod at `sign_pod`, bytes", maxSigned, "", "", "maxSigned", "host/sign_test.go TestSignLarge"},
 	{"labels or annotations of an object in an event. More are left out.", queue.MaxEventEntries, "", "", "maxEventEntries", "host/queue/hearing_test.go TestHappeningEncode"},
 	{"size of an object in an event, bytes. Larger objects are shown without spec and status.", queue.MaxEventBytes, "", "", "a large spec", "host/queue/hearing_test.go TestHappeningEncode"},

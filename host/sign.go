@@ -8,6 +8,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -23,8 +25,8 @@ import (
 const signKey = "berth.dev/PodHash()"
 
 // maxSigned is the most that a pod's template may have to be signed, in bytes: the hash
-// of so much takes about a millisecond, if JSON escapes each character.
-const maxSigned = 64 << 10
+// of so much takes about a millisecond.
+const maxSigned = 256 << 10
 
 // SignPod signs pods. Without policies there is nothing to add. A pod matched by
 // a policy that isn't node-local, or reads what equal pods don't share, can't be
@@ -87,7 +89,11 @@ func slowToSign(pod *v1.Pod) bool {
 	for _, v := range t.Volumes {
 		size += len(v.Name) + len(v.Claim) + len(v.Image)
 	}
-	return size > maxSigned
+	escaped := size // JSON has six bytes for some characters
+	for _, value := range pod.Annotations {
+		escaped -= len(value)
+	}
+	return size > maxSigned || escaped > run.HeavyText
 }
 
 // askSignPod asks a policy for its key. A policy that can't be asked, or fails,
@@ -118,12 +124,16 @@ func (b *Berth) askSignPod(v *run.Version, pod *v1.Pod) (key string, status *fwk
 }
 
 // podHash hashes what pods of the same template share. encoding/json sorts the
-// keys of maps.
+// keys of maps. Annotations may be long, and are hashed as they are.
 func podHash(pod *v1.Pod) (string, error) {
-	b, err := json.Marshal(view.TemplateOf(pod))
-	if err != nil {
+	t, sum := view.TemplateOf(pod), sha256.New()
+	t.Annotations = nil
+	if err := json.NewEncoder(sum).Encode(t); err != nil {
 		return "", fmt.Errorf("hash pod: %w", err)
 	}
-	sum := sha256.Sum256(b)
-	return hex.EncodeToString(sum[:]), nil
+	for _, key := range slices.Sorted(maps.Keys(pod.Annotations)) {
+		value := pod.Annotations[key]
+		_, _ = fmt.Fprintf(sum, "%q %d %s", key, len(value), value)
+	}
+	return hex.EncodeToString(sum.Sum(nil)), nil
 }

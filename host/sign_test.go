@@ -57,10 +57,10 @@ func TestSignLarge(t *testing.T) {
 	}
 }
 
-// JSON has six bytes for some characters: annotations that the API server takes locked the queue for 4 ms.
+// JSON has six bytes for some characters: text that the API server takes locked the queue for 4 ms.
 func TestSignEscaped(t *testing.T) {
 	pod := hosttest.Pod("p")
-	pod.Annotations = map[string]string{"a": strings.Repeat("\x01", 100_000)}
+	pod.Spec.ServiceAccountName = strings.Repeat("\x01", 100_000)
 	if !slowToSign(pod) {
 		t.Error("want it not signed")
 	}

@@ -112,7 +112,7 @@ func TestNotAtOnce(t *testing.T) {
 func TestHeavyText(t *testing.T) {
 	long := strings.Repeat("x", 200_000)
 	for name, change := range map[string]func(*v1.Pod){
-		"annotation": func(p *v1.Pod) { p.Annotations = map[string]string{"a": long} },
+		"selector": func(p *v1.Pod) { p.Spec.NodeSelector = map[string]string{"a": long} },
 		"claim": func(p *v1.Pod) {
 			p.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: long}}}}
 		},

@@ -72,14 +72,18 @@ func Entries(pod *v1.Pod) int {
 	return n
 }
 
-// TextBytes is about how much text a pod's entries have. It takes time for each of them.
+// TextBytes is about how much text a pod's entries have. It takes time for each of them. The values
+// of annotations don't count: they are only copied, and the API server takes 256 KiB at most.
 func TextBytes(pod *v1.Pod) int {
 	spec := &pod.Spec
 	n := spec.Affinity.Size()
-	for _, m := range [...]map[string]string{pod.Labels, pod.Annotations, spec.NodeSelector} {
+	for _, m := range [...]map[string]string{pod.Labels, spec.NodeSelector} {
 		for key, value := range m {
 			n += len(key) + len(value)
 		}
+	}
+	for key := range pod.Annotations {
+		n += len(key)
 	}
 	for i := range pod.OwnerReferences {
 		n += pod.OwnerReferences[i].Size()
