@@ -74,11 +74,8 @@ func (t *Table) IDOf(owner, s string) (uint32, bool) {
 	return t.add(owner, s)
 }
 
-// IDBytes is ID of a string in b, which is copied only if it is new.
-func (t *Table) IDBytes(b []byte) (uint32, bool) { return t.IDBytesFor("", b) }
-
-// IDBytesFor is IDBytes of a string that a guest wants in a call for owner. Past the owner's share it
-// is the cluster's: it may stem from anybody's object, and a refusal would end the call.
+// IDBytesFor is IDOf of a string in b, which is copied only if it is new. A guest wants it in a call for owner.
+// Past the owner's share it is the cluster's: it may stem from anybody's object, and a refusal would end the call.
 func (t *Table) IDBytesFor(owner string, b []byte) (uint32, bool) {
 	if len(b) == 0 {
 		return 0, true

@@ -23,7 +23,7 @@ func TestTable(t *testing.T) {
 			if id, ok := table.ID(s); !ok || id != uint32(i) {
 				t.Errorf("ID(%q): want %d, got %d, %t", s, i, id, ok)
 			}
-			if id, ok := table.IDBytes([]byte(s)); !ok || id != uint32(i) {
+			if id, ok := table.IDBytesFor("", []byte(s)); !ok || id != uint32(i) {
 				t.Errorf("IDBytes(%q): want %d, got %d, %t", s, i, id, ok)
 			}
 		}
@@ -31,7 +31,7 @@ func TestTable(t *testing.T) {
 			t.Errorf("Text(%d): want %q, got %q", i, s, got)
 		}
 	}
-	if id, ok := table.IDBytes([]byte("new")); !ok || id != 4 {
+	if id, ok := table.IDBytesFor("", []byte("new")); !ok || id != 4 {
 		t.Errorf("IDBytes(new): want 4, got %d, %t", id, ok)
 	}
 	if got := table.Len(); got != 5 {
@@ -71,7 +71,7 @@ func TestTableFull(t *testing.T) {
 			if id, ok := table.ID("new"); ok || id != 0 {
 				t.Errorf("new string: want it refused, got %d", id)
 			}
-			if _, ok := table.IDBytes([]byte("new")); ok {
+			if _, ok := table.IDBytesFor("", []byte("new")); ok {
 				t.Error("new bytes: want them refused")
 			}
 			if id, ok := table.ID("bc"); !ok || id != 2 {
@@ -149,8 +149,8 @@ func TestTableConcurrent(t *testing.T) {
 func TestTableAllocs(t *testing.T) {
 	table := intern.New(1000, 100)
 	b := []byte("topology.kubernetes.io/zone")
-	table.IDBytes(b)
-	if n := testing.AllocsPerRun(100, func() { table.IDBytes(b) }); n != 0 {
+	table.IDBytesFor("", b)
+	if n := testing.AllocsPerRun(100, func() { table.IDBytesFor("", b) }); n != 0 {
 		t.Errorf("IDBytes of a known string: want no allocation, got %v", n)
 	}
 }

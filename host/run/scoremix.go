@@ -204,8 +204,7 @@ func normalizeMax(raw []int64, reversed bool) (negative int) {
 	return -1
 }
 
-// highestOf takes negative scores for the highest. Comparisons that don't wait for each other take
-// half the time.
+// highestOf takes negative scores for the highest. Its four comparisons don't wait for each other.
 func highestOf(raw []int64) uint64 {
 	var a, b, c, d uint64
 	for ; len(raw) >= 4; raw = raw[4:] {
