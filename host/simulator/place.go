@@ -103,8 +103,11 @@ func (p *patches) apply(pod *v1.Pod) error {
 	if err != nil {
 		return err
 	}
+	node := pod.Spec.NodeName // the API server's pod has none yet, and the patch insists on that
 	*pod = v1.Pod{}
-	return json.Unmarshal(doc, pod)
+	err = json.Unmarshal(doc, pod)
+	pod.Spec.NodeName = node
+	return err
 }
 
 func (p *patches) CoreV1() corev1.CoreV1Interface { return patchedCore{p.Interface.CoreV1(), p} }
