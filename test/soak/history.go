@@ -199,8 +199,12 @@ var stampedPoints = []string{"pre_filter", "reserve", "permit", "pre_bind"}
 // judge says which version decided about a pod, or that it wasn't one alone:
 // every point must have left the same tag, once and in order, and the node must
 // be of the pool that its Filter allows and of the shard that its Score prefers.
+// No node is scored if the one passes Filter for which an earlier attempt has nominated the pod.
 func judge(stamps, node string) (tag int64, err error) {
-	parts := strings.Fields(stamps)
+	parts, scored := strings.Fields(stamps), true
+	if len(parts) > 0 && strings.HasPrefix(parts[0], "nominated=") {
+		parts, scored = parts[1:], parts[0] != "nominated="+node
+	}
 	if len(parts) != len(stampedPoints) {
 		return 0, fmt.Errorf("stamps: want one of each of %v, got %q", stampedPoints, stamps)
 	}
@@ -212,7 +216,7 @@ func judge(stamps, node string) (tag int64, err error) {
 		}
 		tag = t
 	}
-	if pool, shard := placeOf(node); pool != tag%pools || shard != tag%shards {
+	if pool, shard := placeOf(node); pool != tag%pools || scored && shard != tag%shards {
 		return 0, fmt.Errorf("tag %d allows pool %d and prefers shard %d, the node is of pool %d and shard %d", tag, tag%pools, tag%shards, pool, shard)
 	}
 	return tag, nil

@@ -50,6 +50,9 @@ func TestJudge(t *testing.T) {
 		{"another order", "reserve=7 pre_filter=7 permit=7 pre_bind=7", "node-p3-s1-7", "same tag"},
 		{"filtered by another", all("7", "7", "7", "7"), "node-p2-s1-7", "allows pool 3"},
 		{"scored by another", all("7", "7", "7", "7"), "node-p3-s0-7", "prefers shard 1"},
+		{"nominated before", "nominated=node-p3-s0-7 " + all("7", "7", "7", "7"), "node-p3-s0-7", ""},
+		{"nominated, but filtered by another", "nominated=node-p2-s1-7 " + all("7", "7", "7", "7"), "node-p2-s1-7", "allows pool 3"},
+		{"nominated for another node", "nominated=node-p2-s0-7 " + all("7", "7", "7", "7"), "node-p3-s0-7", "prefers shard 1"},
 		{"a node of no place", all("7", "7", "7", "7"), "node", "pool -1"},
 	}
 	for _, test := range tests {

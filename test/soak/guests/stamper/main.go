@@ -116,7 +116,11 @@ func deep(n int) int {
 // PreFilter implements berth.PreFilterPlugin.
 func (s *stamper) PreFilter(c *berth.Cycle, pod berth.Pod) (*berth.NodeSet, *berth.Status) {
 	if s.trouble == "" {
-		c.SetState(&stamps{pod: string([]byte(pod.UID()))})
+		st := &stamps{pod: string([]byte(pod.UID()))}
+		if node := pod.NominatedNode(); node != "" {
+			st.text = " nominated=" + node
+		}
+		c.SetState(st)
 	}
 	return nil, s.stamp(c, "pre_filter", pod)
 }
