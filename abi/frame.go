@@ -99,9 +99,13 @@ const (
 	ResultPayloadPtr = 32
 	ResultPayloadLen = 36
 	ResultNext       = 40
-	ResultReserved   = 44
+	ResultFlags      = 44
 	ResultSize       = 48
 )
+
+// ResultStatic is a flag: the verdicts don't depend on what the nodes' pods take, so a pure policy's
+// hold while pods come and go.
+const ResultStatic = 1
 
 // ResultStruct is the layout of a result's head.
 var ResultStruct = &Struct{"result", ResultSize, []Field{
@@ -116,7 +120,7 @@ var ResultStruct = &Struct{"result", ResultSize, []Field{
 	{"payload_ptr", ResultPayloadPtr, Ptr, "a value record: describe's document, else a map"},
 	{"payload_len", ResultPayloadLen, U32, "bytes of that value record"},
 	{"next", ResultNext, U32, "post_filter, pod_group_post_filter: 1 asks for another call, phase step, with the answers in arg"},
-	{"reserved", ResultReserved, U32, "0"},
+	{"flags", ResultFlags, Flags, "1 static: filter has read no section of a node from node.resources on"},
 }}
 
 // Offsets in a verdict, the item of pre_filter, filter and pre_score.

@@ -21,6 +21,7 @@ func (g *guest) filter(f frame) bool {
 	pod := f.pod()
 	plugin, n := g.plugin.filter, f.nodes()
 	ref, verdict := at(u32(f.at, abi.FrameNodesPtr)), unsafe.Add(f.result, abi.ResultSize)
+	readLoad = false
 	for range n {
 		if s := plugin.Filter(&g.cycle, pod, Node{at(u32(ref, abi.NodeRefPtr))}); s != nil {
 			s.verdict(verdict)
@@ -28,6 +29,9 @@ func (g *guest) filter(f frame) bool {
 			setU32(verdict, abi.VerdictCode, uint32(abi.Success))
 		}
 		ref, verdict = unsafe.Add(ref, abi.NodeRefSize), unsafe.Add(verdict, abi.VerdictSize)
+	}
+	if !readLoad {
+		setU32(f.result, abi.ResultFlags, abi.ResultStatic)
 	}
 	f.done(nil)
 	return true

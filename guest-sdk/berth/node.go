@@ -16,6 +16,15 @@ type Node struct{ rec unsafe.Pointer }
 
 func (n Node) meta() item { return item{n.rec, section(n.rec, abi.NodeMeta)} }
 
+// load is the record for who reads a section from NodeResources on: these change as pods come and go.
+func (n Node) load() unsafe.Pointer {
+	readLoad = true
+	return n.rec
+}
+
+// readLoad says that Node.load was called.
+var readLoad bool
+
 // Name is the node's name.
 func (n Node) Name() string { return n.meta().str(abi.NodeMetaName) }
 
@@ -28,7 +37,7 @@ func (n Node) Created() Time { return n.meta().time(abi.NodeMetaCreated) }
 // Incomplete says that a section has more than a policy can be shown, as the ports or
 // pods of a node that a tenant has filled with very many. It then lacks what the pods of
 // that namespace add, or some images, or is empty.
-func (n Node) Incomplete(s Section) bool { return incomplete(n.rec, nodeSections, s) }
+func (n Node) Incomplete(s Section) bool { return incomplete(n.load(), nodeSections, s) }
 
 // Unschedulable says whether the node is cordoned.
 func (n Node) Unschedulable() bool { return n.meta().u32(abi.NodeMetaUnschedulable) != 0 }
@@ -82,24 +91,24 @@ func (n Node) Condition(kind Key) ConditionStatus {
 
 // Resources are what the node has of each resource. It reads NodeResources.
 func (n Node) Resources() List[NodeResource] {
-	return list[NodeResource](n.rec, abi.NodeResources)
+	return list[NodeResource](n.load(), abi.NodeResources)
 }
 
 // Resource is what the node has of a resource; all its amounts are 0 where the
 // node has nothing of it. It reads NodeResources.
 func (n Node) Resource(name Key) NodeResource {
-	return NodeResource{n.rec, seek(n.rec, abi.NodeResources, name, inNodes)}
+	return NodeResource{n.rec, seek(n.load(), abi.NodeResources, name, inNodes)}
 }
 
 // Ports are the host ports in use. It reads NodePorts.
-func (n Node) Ports() List[Port] { return list[Port](n.rec, abi.NodePorts) }
+func (n Node) Ports() List[Port] { return list[Port](n.load(), abi.NodePorts) }
 
 // Images are the images on the node, one element a name. It reads NodeImages.
-func (n Node) Images() List[NodeImage] { return list[NodeImage](n.rec, abi.NodeImages) }
+func (n Node) Images() List[NodeImage] { return list[NodeImage](n.load(), abi.NodeImages) }
 
 // Image finds an image on the node. It reads NodeImages.
 func (n Node) Image(name Key) (NodeImage, bool) {
-	p := seek(n.rec, abi.NodeImages, name, inNodes)
+	p := seek(n.load(), abi.NodeImages, name, inNodes)
 	return NodeImage{n.rec, p}, p != nil
 }
 
@@ -116,20 +125,20 @@ func (n Node) HasImage(image Image) bool {
 }
 
 // Pods are the pods on the node, assumed ones included. It reads NodePods.
-func (n Node) Pods() List[NodePod] { return list[NodePod](n.rec, abi.NodePods) }
+func (n Node) Pods() List[NodePod] { return list[NodePod](n.load(), abi.NodePods) }
 
 // PVCs are the persistent volume claims that the node's pods use. It reads
 // NodePVCs.
-func (n Node) PVCs() List[NodePVC] { return list[NodePVC](n.rec, abi.NodePVCs) }
+func (n Node) PVCs() List[NodePVC] { return list[NodePVC](n.load(), abi.NodePVCs) }
 
 // HasFeature says whether the node declares a feature. It reads NodeFeatures.
 func (n Node) HasFeature(name Key) bool {
-	return seek(n.rec, abi.NodeFeatures, name, inNodes) != nil
+	return seek(n.load(), abi.NodeFeatures, name, inNodes) != nil
 }
 
 // Features are the node's declared features. It reads NodeFeatures.
-func (n Node) Features() List[Feature] { return list[Feature](n.rec, abi.NodeFeatures) }
+func (n Node) Features() List[Feature] { return list[Feature](n.load(), abi.NodeFeatures) }
 
 // PodAffinity are the terms of affinity and anti-affinity to pods that the
 // node's pods have. It reads NodePodAffinity.
-func (n Node) PodAffinity() List[PodTerm] { return list[PodTerm](n.rec, abi.NodePodAffinity) }
+func (n Node) PodAffinity() List[PodTerm] { return list[PodTerm](n.load(), abi.NodePodAffinity) }

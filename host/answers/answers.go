@@ -10,7 +10,8 @@ import (
 )
 
 // Table is what a policy said of nodes for one pod: verdicts and raw scores, by slot. An answer
-// holds until the node's view has another version. Any goroutine may use it.
+// holds until the node's view has another version; a static verdict, as long as only the node's load
+// changes. Any goroutine may use it.
 type Table struct {
 	// Take is asked whether the table may take so many bytes more; nil is always.
 	Take func(bytes int) bool
@@ -28,9 +29,10 @@ const pageCells = 64
 // page has the answers about views up to a version. Versions only grow, so one number says
 // which cells are out of date, and a cell is a single word.
 type page struct {
-	upTo  atomic.Uint64
-	large atomic.Pointer[[pageCells]atomic.Int64] // scores that don't fit a cell
-	cells [pageCells]atomic.Uint32                // the flags below, and above them a short score
+	upTo   atomic.Uint64
+	static atomic.Uint64                           // a bit per cell
+	large  atomic.Pointer[[pageCells]atomic.Int64] // scores that don't fit a cell
+	cells  [pageCells]atomic.Uint32                // the flags below, and above them a short score
 }
 
 // The flags of a cell. No score of a rejected node is needed, so its verdict's number takes the place of the score.
@@ -94,10 +96,18 @@ func (a *Table) current(slot uint32, generation int64) *page {
 	return p
 }
 
+// lasts says whether a cell has a static verdict, and only the node's load has changed since upTo.
+func (p *page) lasts(views *versionPage, at uint32, upTo uint64) bool {
+	return p.static.Load()>>at&1 != 0 && views != nil && views.wholes[at].Load() <= upTo
+}
+
 // Verdict finds the number of a node's verdict.
 func (a *Table) Verdict(slot uint32, generation int64) (uint32, bool) {
-	p := a.current(slot, generation)
-	if p == nil {
+	p, version := a.page(slot), a.views.Of(slot, generation)
+	if p == nil || version == 0 {
+		return 0, false
+	}
+	if upTo := p.upTo.Load(); version > upTo && !p.lasts(a.views.page(slot), slot%pageCells, upTo) {
 		return 0, false
 	}
 	cell := p.cells[slot%pageCells].Load()
@@ -127,7 +137,7 @@ func (a *Table) Has(slot uint32) bool {
 }
 
 // PutVerdict keeps a verdict about a version of a node's view. It is false where there is no room.
-func (a *Table) PutVerdict(slot uint32, version uint64, verdict uint32) bool {
+func (a *Table) PutVerdict(slot uint32, version uint64, verdict uint32, static bool) bool {
 	a.put.Lock()
 	defer a.put.Unlock()
 	p := a.ready(slot, version)
@@ -138,6 +148,11 @@ func (a *Table) PutVerdict(slot uint32, version uint64, verdict uint32) bool {
 		cell.Store(shortOf(cell.Load())<<flagBits | accepted)
 	} else {
 		cell.Store(verdict<<flagBits | rejected)
+	}
+	if bit := uint64(1) << (slot % pageCells); static {
+		p.static.Or(bit)
+	} else {
+		p.static.And(^bit)
 	}
 	return true
 }
@@ -183,9 +198,13 @@ func (a *Table) ready(slot uint32, version uint64) *page {
 		a.pages[slot/pageCells].Store(p)
 	}
 	if upTo := p.upTo.Load(); version > upTo {
-		for i := range p.cells {
-			if views.versions[i].Load() > upTo {
-				p.cells[i].Store(0)
+		for i := range uint32(pageCells) {
+			switch cell := &p.cells[i]; {
+			case views.versions[i].Load() <= upTo:
+			case !p.lasts(views, i, upTo):
+				cell.Store(0)
+			case cell.Load()&rejected == 0:
+				cell.And(accepted) // without its score
 			}
 		}
 		p.upTo.Store(newest)

@@ -36,9 +36,9 @@ func TestTableConcurrently(t *testing.T) {
 			wg.Go(func() {
 				for slot := part; slot < slots; slot += 2 {
 					show.Lock()
-					version := views.Show(slot, g, true)
+					version := views.Show(slot, g, WhollyChanged)
 					show.Unlock()
-					a.PutVerdict(slot, version, verdict)
+					a.PutVerdict(slot, version, verdict, g%5 != 0)
 					a.PutScore(slot, version, score)
 				}
 			})
@@ -49,12 +49,14 @@ func TestTableConcurrently(t *testing.T) {
 }
 
 // An answer holds exactly as long as the view that it is about, whatever happens to other nodes.
+// A static verdict holds beyond changes of the load.
 func TestTable(t *testing.T) {
 	type node struct {
 		generation, score    int64
 		version              uint64
 		verdict              uint32
 		hasVerdict, hasScore bool
+		static               bool
 	}
 	var (
 		views Versions
@@ -65,11 +67,11 @@ func TestTable(t *testing.T) {
 	scores := []int64{0, 1, 100, firstLarge - 1, firstLarge, -1, math.MaxInt64, math.MinInt64}
 	for step := range int64(5000) {
 		slot := random.Uint32N(uint32(len(nodes)))
-		switch n, what := &nodes[slot], random.IntN(4); {
+		switch n, what := &nodes[slot], random.IntN(5); {
 		case what == 0 || n.version == 0:
 			old := n.version
-			*n = node{generation: step + 1, version: views.Show(slot, step+1, true)}
-			if a.PutVerdict(slot, old, 1) {
+			*n = node{generation: step + 1, version: views.Show(slot, step+1, WhollyChanged)}
+			if a.PutVerdict(slot, old, 1, false) {
 				t.Fatalf("step %d: want no answer taken about an old view", step)
 			}
 		case what == 1:
@@ -77,10 +79,17 @@ func TestTable(t *testing.T) {
 			if _, ok := a.Verdict(slot, n.generation); ok {
 				t.Fatalf("step %d: want no answer until it is known that the view is the same", step)
 			}
-			views.Show(slot, n.generation, false)
+			views.Show(slot, n.generation, Unchanged)
+		case what == 4:
+			was := *n
+			*n = node{generation: step + 1, version: views.Show(slot, step+1, LoadChanged)}
+			if was.static {
+				n.verdict, n.hasVerdict, n.static = was.verdict, true, true
+			}
 		case what == 2:
+			n.static = random.IntN(2) == 0
 			n.verdict, n.hasVerdict = random.Uint32N(3)*(maxVerdicts/2+8), true
-			if a.PutVerdict(slot, n.version, n.verdict); n.verdict != 0 {
+			if a.PutVerdict(slot, n.version, n.verdict, n.static); n.verdict != 0 {
 				n.score, n.hasScore = 0, false
 			}
 		case n.verdict != 0:
@@ -114,11 +123,11 @@ func TestTable(t *testing.T) {
 func TestTableRoom(t *testing.T) {
 	var views Versions
 	a, room := New(&views, 10), 0
-	if a.PutVerdict(pageCells, views.Show(pageCells, 1, true), 1) || a.Has(pageCells) {
+	if a.PutVerdict(pageCells, views.Show(pageCells, 1, WhollyChanged), 1, false) || a.Has(pageCells) {
 		t.Error("want no room behind the last page")
 	}
 	a.Take = func(bytes int) bool { return bytes <= room }
-	version := views.Show(0, 2, true)
+	version := views.Show(0, 2, WhollyChanged)
 	if a.PutScore(0, version, 1) || a.Has(0) {
 		t.Error("want nothing kept where no page may be made")
 	}

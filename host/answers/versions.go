@@ -17,7 +17,18 @@ type Versions struct {
 type versionPage struct {
 	generations [pageCells]atomic.Int64
 	versions    [pageCells]atomic.Uint64
+	wholes      [pageCells]atomic.Uint64 // the last version that was WhollyChanged
 }
+
+// Change is how a view differs from the one before it.
+type Change int
+
+// A static verdict holds until a view is WhollyChanged, other answers until it changes at all.
+const (
+	Unchanged   Change = iota
+	LoadChanged        // pods came or went
+	WhollyChanged
+)
 
 func (v *Versions) page(slot uint32) *versionPage {
 	if pages := v.pages.Load(); pages != nil && int(slot/pageCells) < len(*pages) {
@@ -37,9 +48,9 @@ func (v *Versions) Of(slot uint32, generation int64) uint64 {
 	return 0
 }
 
-// Show notes that a node's view shows a generation, and whether it had to change for that. It returns
+// Show notes that a node's view shows a generation, and how it had to change for that. It returns
 // the view's version.
-func (v *Versions) Show(slot uint32, generation int64, changed bool) uint64 {
+func (v *Versions) Show(slot uint32, generation int64, change Change) uint64 {
 	for v.page(slot) == nil {
 		var pages []*versionPage
 		if old := v.pages.Load(); old != nil {
@@ -49,7 +60,10 @@ func (v *Versions) Show(slot uint32, generation int64, changed bool) uint64 {
 		v.pages.Store(&pages)
 	}
 	p, at := v.page(slot), slot%pageCells
-	if changed {
+	if change == WhollyChanged {
+		p.wholes[at].Store(v.Newest() + 1)
+	}
+	if change != Unchanged {
 		p.versions[at].Store(v.Newest() + 1)
 		v.newest.Add(1)
 	}

@@ -47,6 +47,7 @@ type Result struct {
 	List     []string  // pre_filter: node names
 	ListSet  bool      // List counts, even when empty
 	Verdicts []Verdict // one a node, where the point has items
+	Static   bool      // see abi.ResultStatic
 	Scores   []int64   // one a node, at score
 	Next     bool      // post_filter, pod_group_post_filter: Reply is a question
 	Payload  []byte    // a value record
@@ -273,7 +274,7 @@ func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSi
 	u32 := func(at int) uint32 { return binary.LittleEndian.Uint32(b[at:]) }
 
 	out.State, out.ListSet, out.Payload = u32(abi.ResultState), u32(abi.ResultListSet) == 1, nil
-	out.Next, out.Reply, out.Intents = false, abi.Value{}, nil
+	out.Static, out.Next, out.Reply, out.Intents = u32(abi.ResultFlags)&abi.ResultStatic != 0, false, abi.Value{}, nil
 	out.List, out.Verdicts, out.Scores = out.List[:0], out.Verdicts[:0], out.Scores[:0]
 	var err error
 	if out.Verdict, err = in.verdict(info, u32(abi.ResultCode), u32(abi.ResultReasonsLen), u32(abi.ResultReasonsPtr)); err != nil {

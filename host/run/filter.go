@@ -249,7 +249,7 @@ func (t *Talk) succeeds(call *guest.Call) error {
 func (cp *CyclePolicy) keepVerdict(slot uint32, view uint64, r *guest.Result, j int) guest.Verdict {
 	said, whole := cp.bound(r.Verdicts[j])
 	n, ok := cp.known.verdicts.Number(said, cp.Name)
-	cp.known.keepVerdict(slot, view, n, ok && whole && said.Code != abi.Error && len(r.Intents) == 0)
+	cp.known.keepVerdict(slot, view, n, ok && whole && said.Code != abi.Error && len(r.Intents) == 0, r.Static)
 	return said
 }
 

@@ -15,6 +15,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
@@ -36,7 +37,7 @@ func answered(t testing.TB, policies, nodes int, verdict guest.Verdict) (*plugin
 		number, _ := cp.known.verdicts.Number(verdict, "")
 		for _, ni := range list {
 			slot, _ := h.world.Index.Slot(ni.Node().Name)
-			cp.known.keepVerdict(slot, cp.known.versions.Show(slot, ni.GetGeneration(), true), number, false)
+			cp.known.keepVerdict(slot, cp.known.versions.Show(slot, ni.GetGeneration(), answers.WhollyChanged), number, false, false)
 		}
 	}
 	return b, state, list
@@ -140,7 +141,7 @@ func TestPick(t *testing.T) {
 				var got []string
 				for _, n := range talk.pending {
 					got = append(got, n.node.Node().Name)
-					cp.known.keepVerdict(n.slot, cp.known.versions.Show(n.slot, n.node.GetGeneration(), true), 0, false)
+					cp.known.keepVerdict(n.slot, cp.known.versions.Show(n.slot, n.node.GetGeneration(), answers.WhollyChanged), 0, false, false)
 				}
 				talk.end()
 				if fmt.Sprint(got) != c.want[i] {

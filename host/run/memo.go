@@ -265,14 +265,14 @@ func (o *opened) verdict(slot uint32, generation int64) (uint32, bool) {
 
 // keepVerdict keeps what the guest said of a view: over cycles if it lasts and
 // there is room, and else for the cycle.
-func (o *opened) keepVerdict(slot uint32, view uint64, n uint32, lasts bool) {
-	if lasts && o.row != nil && o.row.PutVerdict(slot, view, n) {
+func (o *opened) keepVerdict(slot uint32, view uint64, n uint32, lasts, static bool) {
+	if lasts && o.row != nil && o.row.PutVerdict(slot, view, n, static) {
 		return
 	}
 	if o.own.Load() == nil {
 		o.own.CompareAndSwap(nil, answers.New(o.versions, o.slots))
 	}
-	o.own.Load().PutVerdict(slot, view, n)
+	o.own.Load().PutVerdict(slot, view, n, false)
 }
 
 // memoises says whether a version's answers may be kept over cycles.

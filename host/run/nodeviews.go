@@ -142,15 +142,18 @@ func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) (*nodeView,
 		return nil, 0, guest.Unfit(err)
 	}
 	r.buf, r.spare = record, r.packer.Pack(r.spare[:0], record)
-	changed := !bytes.Equal(nv.packed, r.spare)
-	if changed {
+	change := answers.Unchanged
+	if !bytes.Equal(nv.packed, r.spare) {
 		if len(r.spare) > cap(nv.packed) { // append would double it
 			nv.packed = nil
 		}
 		nv.packed, nv.misleads = append(nv.packed[:0], r.spare...), view.Misleads(record)
 		r.meters.encoded.Inc()
+		if change = answers.WhollyChanged; last != nil && !nv.misleads {
+			change = answers.LoadChanged
+		}
 	}
-	return nv, r.versions.Show(slot, generation, changed), nil
+	return nv, r.versions.Show(slot, generation, change), nil
 }
 
 // record is that of a view, good until the next one.

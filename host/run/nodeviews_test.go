@@ -4,10 +4,14 @@ package run
 
 import (
 	"bytes"
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
@@ -43,5 +47,53 @@ func TestPodRecordAfterLargePod(t *testing.T) {
 	got, err := record(1000, victim)
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("victim's record: want as before, got another one (err %v)\n%x\n%x", err, want, got)
+	}
+}
+
+// A Filter that reads nothing that pods change isn't asked again when they do, but when the node does.
+func TestStaticVerdicts(t *testing.T) {
+	const nodes = 40
+	s := settings{nodes: nodes, wasm: purePools, memo: 8, fit: true, fields: "config: {overbooks: true}"}
+	x, pod := newCluster(t, s), hosttest.ClusterPod("a", "a")
+	x.mustSchedule(pod, nodes, 1)
+	s.memo = 0
+	fresh := newCluster(t, s)
+	fresh.nodes = x.nodes
+	check := func(what string, calls int) {
+		t.Helper()
+		inst := x.versions[0].own.inst
+		before := inst.Calls()
+		if diff := cmp.Diff(fresh.mustSchedule(pod, nodes, 1), x.mustSchedule(pod, nodes, 1)); diff != "" {
+			t.Errorf("%s: -without kept answers +with them\n%s", what, diff)
+		}
+		if got := inst.Calls() - before; got != calls {
+			t.Errorf("%s: want %d calls, got %d", what, calls, got)
+		}
+	}
+	for round, pool := range []string{"web", "batch"} {
+		node := x.nodes[0].Node().DeepCopy()
+		node.Labels["example.com/pool"] = pool
+		x.nodes[0].SetNode(node)
+		check("a node came to the pool "+pool, 1+round) // Filter, and Score if it passes
+		for i, ni := range x.nodes[:10] {
+			hosttest.AddPod(t, ni, fmt.Sprint("new-", round, "-", i), "3")
+		}
+		check("pods came", 1) // Score
+	}
+}
+
+// A node that can't be shown is rejected, whatever was known of it.
+func TestStaticVerdictOfCrowdedNode(t *testing.T) {
+	x := views{records: records{meters: newMeters("p"), memory: 64 << 20, versions: new(answers.Versions)}}
+	x.begin([]string{"node.pods"})
+	ni, table := hosttest.Nodes("n")[0], answers.New(x.records.versions, 1)
+	x.refresh(0, ni)
+	table.PutVerdict(0, x.records.versions.Newest(), 0, true)
+	for i, name := range []string{"ordinary", strings.Repeat("x", view.MaxRecordBytes)} {
+		hosttest.AddPod(t, ni, name, "1")
+		x.refresh(0, ni)
+		if _, known := table.Verdict(0, ni.GetGeneration()); known != (i == 0) {
+			t.Errorf("a pod with a name of %d bytes: got known %t", len(name), known)
+		}
 	}
 }

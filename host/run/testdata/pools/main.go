@@ -26,6 +26,7 @@ func init() {
 
 type pools struct {
 	remembers string
+	overbooks bool
 	filtered  int
 	scored    int64
 }
@@ -45,6 +46,7 @@ func (p *pools) Config() berth.Properties {
 	return berth.Properties{
 		berth.Property("remembers", &p.remembers, berth.Enum("nothing", "filter", "score", "trap", "crash", "garbage")).Default("nothing").
 			Doc("where it goes by how often it was called"),
+		berth.Property("overbooks", &p.overbooks, berth.Bool()).Doc("Filter reads no resources"),
 	}
 }
 
@@ -67,6 +69,9 @@ func (p *pools) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth.St
 	}
 	if _, found := pod.UntoleratedTaint(node); found {
 		return tainted
+	}
+	if p.overbooks {
+		return nil
 	}
 	if pod.Resource(berth.CPU).Request() > node.Resource(berth.CPU).Free() {
 		return noCPU
