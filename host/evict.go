@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -33,7 +32,7 @@ type leave struct{ violate, reclaim bool }
 // fault of the guest: a pod that isn't on the node. refusal is what the host
 // doesn't do for anyone: evict for a pod that mustn't preempt, evict a pod whose
 // priority isn't lower, though a policy may reclaim what doesn't run the cluster,
-// or, unless told to, violate a disruption budget.
+// or, unless told to, violate a disruption budget or evict without checking them.
 func (h *Host) victims(handle fwk.Handle, nodes fwk.NodeInfoLister, intents []guest.Intent, p *evictor.Preemption) (list []evictor.Victim, refusal string, _ error) {
 	asked, placed := map[types.UID]leave{}, world.PodFinder{Nodes: nodes}
 	for _, in := range intents {
@@ -78,14 +77,19 @@ func (h *Host) victims(handle fwk.Handle, nodes fwk.NodeInfoLister, intents []gu
 		}
 	}
 	if f := handle.SharedInformerFactory(); f != nil {
-		budgets, err := f.Policy().V1().PodDisruptionBudgets().Lister().List(labels.Everything())
+		budgets, err := evictor.ListBudgets(f, list)
 		if err != nil {
 			return nil, "evict: list disruption budgets: " + err.Error(), nil
 		}
 		h.evictor.Budget(budgets, list)
 	}
 	for _, v := range list {
-		if v.Violates != "" && !asked[v.Pod.UID].violate {
+		switch {
+		case asked[v.Pod.UID].violate:
+		case v.Unchecked:
+			const why = " may be protected: its namespace has too many or too long PodDisruptionBudgets to check"
+			return nil, "evict: " + p.About(v.Pod, why, why), nil
+		case v.Violates != "":
 			return nil, "evict: " + p.About(v.Pod, " is protected by PodDisruptionBudget "+v.Violates, " is protected by a PodDisruptionBudget"), nil
 		}
 	}

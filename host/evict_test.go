@@ -8,8 +8,10 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/apis/scheduling"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
@@ -90,6 +92,32 @@ func TestVictims(t *testing.T) {
 				t.Errorf("want the error %q, got %v", c.err, err)
 			}
 		})
+	}
+}
+
+// Budgets that are too long to check protect like one that allows nothing: only if the policy respects budgets.
+func TestUncheckedVictims(t *testing.T) {
+	victim := hosttest.Pod("victim")
+	victim.Spec.NodeName = "n0"
+	nodes := internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}}).NodeInfos()
+	budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: victim.Namespace, Name: "b"}}
+	budget.Spec.Selector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
+		{Key: "k", Operator: metav1.LabelSelectorOpIn, Values: make([]string, evictor.MaxComparisons)},
+	}}
+	handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}
+	if err := handle.Factory.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {
+		t.Fatal(err)
+	}
+	h, _, _ := testHost()
+	evict := func(mode string) ([]evictor.Victim, string, error) {
+		value := hosttest.Value(t, map[string]any{"pdb": mode, "pods": []any{map[string]any{"node": "n0", "uid": string(victim.UID)}}})
+		return h.victims(handle, nodes, []guest.Intent{{Kind: abi.IntentEvict, Value: value}}, &evictor.Preemption{Priority: 1})
+	}
+	if list, refusal, err := evict(respectBudgets); len(list) != 0 || !strings.Contains(refusal, "too long PodDisruptionBudgets to check") {
+		t.Errorf("Respect: want a refusal that says why, got %d victims, %q, %v", len(list), refusal, err)
+	}
+	if list, refusal, err := evict(violateBudgets); len(list) != 1 || !list[0].Unchecked {
+		t.Errorf("Violate: want the victim, marked unchecked, got %d victims, %q, %v", len(list), refusal, err)
 	}
 }
 

@@ -3,48 +3,90 @@
 package evictor
 
 import (
+	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/informers"
+)
+
+// MaxComparisons bounds one check, for which the scheduling cycle waits. Each victim has an equal
+// part, and is compared with every budget, requirement and value in its namespace.
+const MaxComparisons = 1 << 20
+
+const (
+	// uncountedTime is how long the budgets' controller gets to count evictions that weren't checked.
+	uncountedTime = time.Minute
+	// spentTime is how long a namespace without evictions is remembered: it may be gone.
+	spentTime = time.Hour
 )
 
 // budgets remembers what evictions have taken from disruption budgets since
 // these were last seen to change: the controller that counts them lags behind.
 type budgets struct {
 	mu    sync.Mutex
-	spent map[string]spent // by namespace/name
+	spent map[string]spending // by namespace
 }
 
-type spent struct {
-	version string // resourceVersion of the budget
-	pods    int32
+// spending is what evictions have taken in one namespace.
+type spending struct {
+	pods      map[budgetVersion]int32
+	last      time.Time // of any eviction
+	unchecked time.Time // of the last one that took from unknown budgets
+}
+
+type budgetVersion struct{ name, resourceVersion string }
+
+func versionOf(b *policyv1.PodDisruptionBudget) budgetVersion {
+	return budgetVersion{b.Name, b.ResourceVersion}
+}
+
+// ListBudgets lists the budgets in the namespaces of victims. Those of others cost nothing.
+func ListBudgets(f informers.SharedInformerFactory, victims []Victim) (list []*policyv1.PodDisruptionBudget, _ error) {
+	lister := f.Policy().V1().PodDisruptionBudgets().Lister()
+	for namespace := range byNamespace(nil, victims) {
+		own, err := lister.PodDisruptionBudgets(namespace).List(labels.Everything())
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, own...)
+	}
+	return list, nil
 }
 
 // Budget finds the budgets that victims violate, in their order: each victim
 // takes from every budget that selects it. One that is being deleted already
 // takes nothing. Violates is set to the first budget without allowance, others
 // are left as they are.
+//
+// A victim whose budgets exceed its part of MaxComparisons is Unchecked. Pods are deleted, so the
+// API server wouldn't stop a violation: callers must take it for one. Its owner gains no more by
+// this than by one budget that allows nothing.
 func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim) {
 	e.budgets.mu.Lock()
 	defer e.budgets.mu.Unlock()
-	allowed := map[string]int32{}
-	for _, b := range list {
-		key := b.Namespace + "/" + b.Name
-		allowed[key] = b.Status.DisruptionsAllowed
-		if s := e.budgets.spent[key]; s.version == b.ResourceVersion {
-			allowed[key] -= s.pods
+	for namespace, n := range byNamespace(list, victims) {
+		spent := e.budgets.spent[namespace]
+		if !n.fits(len(victims)) || time.Since(spent.unchecked) < uncountedTime {
+			for _, v := range n.victims {
+				v.Unchecked = true
+			}
+			continue
 		}
-	}
-	all := byNamespace(list)
-	for i := range victims {
-		for _, b := range all.covering(victims[i].Pod) {
-			key := b.Namespace + "/" + b.Name
-			if allowed[key]--; allowed[key] < 0 && victims[i].Violates == "" {
-				victims[i].Violates = b.Name
+		for _, b := range n.budgets {
+			allowed := b.Status.DisruptionsAllowed - spent.pods[versionOf(b)]
+			for _, v := range n.victims {
+				if !covers(b, v.Pod) {
+					continue
+				}
+				if allowed--; allowed < 0 && v.Violates == "" {
+					v.Violates = b.Name
+				}
 			}
 		}
 	}
@@ -56,43 +98,89 @@ func (b *budgets) spend(p *Preemption) {
 	if f == nil {
 		return
 	}
-	list, err := f.Policy().V1().PodDisruptionBudgets().Lister().List(labels.Everything())
+	list, err := ListBudgets(f, p.Victims)
 	if err != nil {
 		return // an informer's lister has no errors
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	before := b.spent
-	b.spent = map[string]spent{} // without the budgets that are gone
-	for _, x := range list {
-		key := x.Namespace + "/" + x.Name
-		if s, ok := before[key]; ok {
-			b.spent[key] = s
-		}
+	if b.spent == nil {
+		b.spent = map[string]spending{}
 	}
-	all := byNamespace(list)
-	for _, v := range p.Victims {
-		for _, x := range all.covering(v.Pod) {
-			key := x.Namespace + "/" + x.Name
-			s := b.spent[key]
-			if s.version != x.ResourceVersion {
-				s = spent{version: x.ResourceVersion}
-			}
-			s.pods++
-			b.spent[key] = s
+	now := time.Now()
+	maps.DeleteFunc(b.spent, func(_ string, s spending) bool { return now.Sub(s.last) > spentTime })
+	for namespace, n := range byNamespace(list, p.Victims) {
+		s := b.spent[namespace]
+		if s.last = now; n.fits(len(p.Victims)) {
+			s.pods = n.take(s.pods)
+		} else {
+			s.unchecked = now
 		}
+		b.spent[namespace] = s
 	}
 }
 
-// selecting are disruption budgets by namespace. A tenant may have thousands, with long selectors.
-type selecting map[string][]*policyv1.PodDisruptionBudget
+// tenant is the victims of one namespace and its budgets. There may be thousands, with long selectors.
+type tenant struct {
+	victims []*Victim
+	budgets []*policyv1.PodDisruptionBudget
+}
 
-func byNamespace(list []*policyv1.PodDisruptionBudget) selecting {
-	all := selecting{}
+// byNamespace leaves out the victims that are being deleted already.
+func byNamespace(list []*policyv1.PodDisruptionBudget, victims []Victim) map[string]*tenant {
+	all := map[string]*tenant{}
+	for i, v := range victims {
+		if v.Pod.DeletionTimestamp != nil {
+			continue
+		}
+		n := all[v.Pod.Namespace]
+		if n == nil {
+			n = &tenant{}
+			all[v.Pod.Namespace] = n
+		}
+		n.victims = append(n.victims, &victims[i])
+	}
 	for _, b := range list {
-		all[b.Namespace] = append(all[b.Namespace], b)
+		if n := all[b.Namespace]; n != nil {
+			n.budgets = append(n.budgets, b)
+		}
 	}
 	return all
+}
+
+// fits says whether the budgets are within the part that one of so many victims has.
+func (n *tenant) fits(victims int) bool {
+	left := MaxComparisons/victims - len(n.budgets)
+	for _, b := range n.budgets {
+		s := b.Spec.Selector
+		if s == nil {
+			continue
+		}
+		if left -= len(s.MatchLabels) + len(s.MatchExpressions); left < 0 {
+			return false
+		}
+		for _, r := range s.MatchExpressions {
+			left -= len(r.Values)
+		}
+	}
+	return left >= 0
+}
+
+// take adds the victims to what was taken before, without the budgets that have changed or are gone.
+func (n *tenant) take(before map[budgetVersion]int32) map[budgetVersion]int32 {
+	after := map[budgetVersion]int32{}
+	for _, b := range n.budgets {
+		pods := before[versionOf(b)]
+		for _, v := range n.victims {
+			if covers(b, v.Pod) {
+				pods++
+			}
+		}
+		if pods > 0 {
+			after[versionOf(b)] = pods
+		}
+	}
+	return after
 }
 
 // selects reads a selector as it is written. Parsing would validate it again, which takes
@@ -124,17 +212,10 @@ func meets(r metav1.LabelSelectorRequirement, pod *v1.Pod) bool {
 	return false
 }
 
-// covering lists the budgets that an eviction takes from. An empty selector selects all
+// covers says whether an eviction takes from a budget of its namespace. An empty selector selects all
 // pods of the namespace, as the API has it; the scheduler's own preemption leaves such
 // budgets out. A pod whose eviction the API server has counted already takes nothing.
-func (all selecting) covering(pod *v1.Pod) (out []*policyv1.PodDisruptionBudget) {
-	if pod.DeletionTimestamp != nil {
-		return nil
-	}
-	for _, b := range all[pod.Namespace] {
-		if _, counted := b.Status.DisruptedPods[pod.Name]; !counted && selects(b.Spec.Selector, pod) {
-			out = append(out, b)
-		}
-	}
-	return out
+func covers(b *policyv1.PodDisruptionBudget, pod *v1.Pod) bool {
+	_, counted := b.Status.DisruptedPods[pod.Name]
+	return !counted && selects(b.Spec.Selector, pod)
 }

@@ -4,6 +4,8 @@ package evictor
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -123,5 +125,72 @@ func TestBudgetSpent(t *testing.T) {
 	budget.ResourceVersion, second[0].Violates = "2", ""
 	if s.evictor.Budget([]*policyv1.PodDisruptionBudget{budget}, second); second[0].Violates != "" {
 		t.Errorf("want the controller's word, got %q", second[0].Violates)
+	}
+}
+
+// Budgets that exceed a victim's part of the check aren't compared. Other namespaces keep their part.
+func TestBudgetBounded(t *testing.T) {
+	const victims, part = 1024, MaxComparisons / 1024
+	selecting := func(requirements, values int) []*policyv1.PodDisruptionBudget {
+		b := testBudget("b", 0, nil)
+		r := metav1.LabelSelectorRequirement{Key: "k", Operator: metav1.LabelSelectorOpNotIn, Values: make([]string, values)}
+		b.Spec.Selector.MatchExpressions = slices.Repeat([]metav1.LabelSelectorRequirement{r}, requirements)
+		return []*policyv1.PodDisruptionBudget{b}
+	}
+	for name, c := range map[string]struct {
+		budgets   []*policyv1.PodDisruptionBudget
+		unchecked bool
+	}{
+		"just fits":         {selecting(part-1, 0), false},
+		"many requirements": {selecting(part, 0), true},
+		"many values":       {selecting(1, part), true},
+		"many budgets":      {slices.Repeat(selecting(0, 0), part+1), true},
+	} {
+		list := make([]Victim, victims)
+		for i := range list {
+			list[i].Pod = testPod(fmt.Sprint("p", i), "n1", 1)
+		}
+		own, ending, other, budget := &list[0], &list[1], &list[2], testBudget("honest", 0, nil)
+		ending.Pod.DeletionTimestamp, other.Pod.Namespace, budget.Namespace = &metav1.Time{}, "other", "other"
+		newStage(t).evictor.Budget(append(c.budgets, budget), list)
+		if own.Unchecked != c.unchecked || (own.Violates == "") != c.unchecked {
+			t.Errorf("%s: want unchecked %t, got %t and %q violated", name, c.unchecked, own.Unchecked, own.Violates)
+		}
+		if ending.Unchecked || other.Unchecked || other.Violates != "honest" {
+			t.Errorf("%s: want the others as without these budgets, got %+v and %+v", name, ending.Unchecked, other.Violates)
+		}
+	}
+}
+
+// An eviction without a check is no secret, and a smaller one after it can't trust the budgets
+// before their controller has counted.
+func TestUncheckedEviction(t *testing.T) {
+	a, b, budget := testPod("a", "n1", 1), testPod("b", "n1", 1), testBudget("b", 1, nil)
+	budget.Spec.Selector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: "k", Operator: metav1.LabelSelectorOpNotIn, Values: make([]string, MaxComparisons/2)}}
+	s, list := newStage(t, a, b), []*policyv1.PodDisruptionBudget{budget}
+	if err := s.informers.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {
+		t.Fatal(err)
+	}
+	unchecked := func() bool {
+		one := []Victim{{Pod: testPod("c", "n1", 1)}}
+		s.evictor.Budget(list, one)
+		return one[0].Unchecked
+	}
+	if unchecked() {
+		t.Fatal("want one victim checked")
+	}
+	two := []Victim{{Pod: a, Node: "n1"}, {Pod: b, Node: "n1"}}
+	s.evictor.Budget(list, two)
+	s.preempt("n1", two...)
+	if event := <-s.recorder.Events; !strings.Contains(event, "possibly in violation of a PodDisruptionBudget") {
+		t.Errorf("want the event to say so, got %q", event)
+	}
+	if !unchecked() {
+		t.Error("want the budget unknown after the evictions")
+	}
+	spent := s.evictor.budgets.spent["default"]
+	spent.unchecked = spent.unchecked.Add(-uncountedTime)
+	if s.evictor.budgets.spent["default"] = spent; unchecked() {
+		t.Error("want the budget checked again later")
 	}
 }

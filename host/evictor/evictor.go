@@ -51,6 +51,8 @@ type Victim struct {
 	Node string
 	// Violates is the disruption budget that the eviction violates.
 	Violates string
+	// Unchecked says that it may violate one: its namespace has too many to check.
+	Unchecked bool
 }
 
 // Preemption is what a policy asked for.
@@ -131,7 +133,7 @@ func (e *Evictor) Start(p *Preemption) {
 	r := &record{Preemption: p, left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]*v1.Pod{}, working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
-		if v.Violates != "" {
+		if v.Violates != "" || v.Unchecked {
 			metrics.BudgetViolations.WithLabelValues(p.Policy).Inc()
 		}
 	}

@@ -66,6 +66,8 @@ const pluginName = "Berth"
 func (e *Evictor) say(p *Preemption, v Victim, how string) {
 	if v.Violates != "" {
 		how += ", in violation of PodDisruptionBudget " + v.Violates
+	} else if v.Unchecked {
+		how += ", possibly in violation of a PodDisruptionBudget: the namespace has too many or too long ones to check"
 	}
 	p.Handle.EventRecorder().Eventf(v.Pod, p.Object, v1.EventTypeNormal, "Preempted", "Preempting", "Preempted by policy %s for %s %s on node %s%s", p.Policy, p.Kind, p.UID, v.Node, how)
 }
