@@ -4,10 +4,16 @@ package run
 
 import (
 	"encoding/binary"
+	"fmt"
 	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
 // However many large objects of one namespace a call reads, it has fuel left for those of others.
@@ -43,6 +49,68 @@ func TestReadsOfOthers(t *testing.T) {
 			}
 			if n, err := read(abi.ReadObject, "v1/pods\x00ns-1\x00p-1"); err != nil || n <= 0 || g.left() < most/10 {
 				t.Errorf("%s: want another object read and fuel left, got %d, %d units, %v", name, n, g.left(), err)
+			}
+			return nil
+		}
+		talk := Part{Cp: x.cp, scene: &x.cycle.Scene, state: new(uint32)}.talk(abi.Permit)
+		if err := talk.call(&guest.Call{}); err != nil {
+			t.Errorf("%s: want no fault, got %v", name, err)
+		}
+		talk.end()
+	}
+}
+
+// However many namespaces share the work, their objects leave a call fuel for its own.
+func TestReadsOfManyOthers(t *testing.T) {
+	const most, namespaces = 5_000_000, 30
+	x := newArena(t, 40)
+	v := x.cp.Version
+	v.Policy.Limits.Fuel.Base, v.Policy.Limits.Fuel.PerNode = most, 0
+	pods := []*v1.Pod{hosttest.PodOn("n1", x.cycle.Pod.Namespace, "own", nil)}
+	labels := map[string]string{}
+	for i := range 5000 {
+		labels[fmt.Sprint("label-", i)] = ""
+	}
+	for i := range namespaces {
+		name := fmt.Sprint("tenant-", i)
+		pods = append(pods, hosttest.PodOn("n1", name, name, labels))
+	}
+	for i := range 200 {
+		pods = append(pods, hosttest.PodOn("n1", "crowd", fmt.Sprint("small-", i), nil))
+	}
+	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	v.World.Handle.(*eventless).Snapshot = snapshot
+	nodes, _ := snapshot.NodeInfos().List()
+	v.World.Index.Update(nodes)
+	memory := make([]byte, own+ownBytes)
+	for name, c := range map[string]struct {
+		what abi.Read
+		key  func(p *v1.Pod) string
+	}{
+		"objects":        {abi.ReadObject, func(p *v1.Pod) string { return "v1/pods\x00" + p.Namespace + "\x00" + p.Name }},
+		"on a node":      {abi.ReadPodOnNode, func(p *v1.Pod) string { return "n1\x00" + string(p.UID) }},
+		"lists":          {abi.ReadObjects, func(p *v1.Pod) string { return "v1/pods\x00" + p.Namespace + "\x00" }},
+		"all namespaces": {abi.ReadObjects, func(*v1.Pod) string { return "v1/pods\x00\x00" }},
+	} {
+		g := newGoGuest(t, v, memory)
+		read := func(what abi.Read, key string) (int64, error) {
+			stack := []uint64{uint64(what), own, uint64(copy(memory[own:], key)), own + 1<<20, 2 << 20}
+			err := hostFuncs["read"].Call(g, stack)
+			return int64(stack[0]), err
+		}
+		g.answer = func(_ *goGuest, result []byte) (err error) {
+			binary.LittleEndian.PutUint32(result[abi.ResultCode:], uint32(abi.Success))
+			var last int64
+			for _, p := range pods[1 : 1+namespaces] {
+				if last, err = read(c.what, c.key(p)); err != nil {
+					return err
+				}
+			}
+			if last != abi.ReadTooLarge {
+				t.Errorf("%s: want too_large in the end, got %d", name, last)
+			}
+			if n, err := read(abi.ReadObject, "v1/pods\x00"+pods[0].Namespace+"\x00own"); err != nil || n <= 0 || g.left() < most/10 {
+				t.Errorf("%s: want the own object read and fuel left, got %d, %d units, %v", name, n, g.left(), err)
 			}
 			return nil
 		}

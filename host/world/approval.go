@@ -35,6 +35,9 @@ type HeldPod struct {
 // readWaiting lists the pods that the policy holds under a name, by how long they
 // wait: as many as the call pays for.
 func readWaiting(r *Reading) readAnswer {
+	if !r.enterAny() {
+		return tooLarge
+	}
 	list := r.World.scheduler.Held(r.Client.Name, r.part(0), int(min(MaxWaiting, r.purse.Left()/(fuel.Look+waitingUnits))))
 	if err := r.pay(len(list), fuel.Look); err != nil {
 		return r.broken(err)

@@ -25,6 +25,9 @@ func readNominated(r *Reading) readAnswer {
 	if _, ok := r.World.Index.Slot(r.part(0)); !ok {
 		return absent
 	}
+	if !r.enterAny() {
+		return tooLarge
+	}
 	list := r.Scene.nominated.Of(r.World.Handle, r.part(0))
 	if err := r.pay(len(list), fuel.Look); err != nil {
 		return r.broken(err)

@@ -38,10 +38,16 @@ func readPodOnNode(r *Reading) readAnswer {
 	if ni == nil {
 		return absent
 	}
-	if err := r.pay(len(ni.GetPods()), fuel.Look); err != nil {
-		return r.broken(err)
+	if r.searched != ni { // else the pods of a crowded node would be paid for with each one of them
+		if !r.enterAny() {
+			return tooLarge
+		}
+		if err := r.pay(len(ni.GetPods()), fuel.Look); err != nil {
+			return r.broken(err)
+		}
+		r.searched, r.found = ni, podsByUID(ni)
 	}
-	p := PodOn(ni, types.UID(r.part(1)))
+	p := r.found[types.UID(r.part(1))]
 	if p == nil {
 		return absent
 	}

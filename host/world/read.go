@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -33,8 +34,13 @@ type Reading struct {
 	purse  fuel.Purse   // what the read may take
 	writer *view.Writer // kept from call to call
 
-	owner string           // the namespace of what is read, unless it is the pod's
-	taken map[string]int64 // fuel of the call, by owner
+	foreign bool             // others than the pod's namespace decide what the read costs
+	owner   string           // the one of them whose objects are read, if there is one
+	taken   map[string]int64 // fuel of the call, by owner
+	others  int64            // fuel of the call that foreign reads have taken
+
+	searched fwk.NodeInfo              // the last node of the call on which a pod was read
+	found    map[types.UID]fwk.PodInfo // its pods
 }
 
 // writers are those that wrote large records. What they have of memory is worth using again:
@@ -97,30 +103,55 @@ const maxParts = 3
 // that it has left: whoever makes the object that is read, or many of them, can't end
 // the call by it.
 func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int64) {
-	r.purse, r.owner = fuel.Purse{}, ""
+	r.purse, r.foreign, r.owner = fuel.Purse{}, false, ""
 	if r.Inst != nil {
 		r.purse = fuel.NewPurse(r.Inst.LeftFuel() / 2)
 	}
 	record, code = r.answer(what, key)
+	took := r.purse.Spent() + int64(len(record))*fuel.Byte
+	if r.foreign {
+		r.others += took
+	}
 	if r.owner != "" {
 		if r.taken == nil {
 			r.taken = map[string]int64{}
 		}
-		r.taken[r.owner] += r.purse.Spent() + int64(len(record))*fuel.Byte
+		r.taken[r.owner] += took
 	}
 	return record, code, r.purse.Spent()
 }
 
-// enter keeps the read within the share of a namespace, and is false if that is used up. The objects
-// of another namespace than the pod's may take twice as much of a call's fuel as they leave: else
-// a dozen halves would end the call.
+// The objects of other namespaces than the pod's may take so many times as much of a call's fuel
+// as they leave: else a dozen halves would end the call.
+const (
+	oneOtherTakes = 2
+	allOthersTake = 4
+)
+
+// enter keeps the read within the share of a namespace, and within that of all others together.
+// It is false if one is used up.
 func (r *Reading) enter(namespace string) bool {
 	if r.Inst == nil || namespace == "" || namespace == r.namespace() || len(namespace) > abi.MaxNameBytes {
 		return true
 	}
 	r.owner = strings.Clone(namespace)
+	return r.enterAny() && r.within(oneOtherTakes, r.taken[namespace])
+}
+
+// enterAny is enter for a read that goes through the objects of any namespaces.
+func (r *Reading) enterAny() bool {
+	if r.Inst == nil {
+		return true
+	}
+	r.foreign = true
+	return r.within(allOthersTake, r.others)
+}
+
+// within cuts the purse, so that the read and what was taken before are at most so many times
+// the fuel that stays.
+func (r *Reading) within(times, taken int64) bool {
 	spent := r.purse.Spent()
-	share := (2*r.Inst.LeftFuel()-r.taken[namespace])/3 - spent
+	share := (times*r.Inst.LeftFuel()-taken)/(times+1) - spent
 	if share >= r.purse.Left() {
 		return true
 	}
@@ -151,7 +182,7 @@ func (r *Reading) answer(what abi.Read, key string) (record []byte, code int64) 
 		most, purse := r.most(), &r.purse
 		if a.given {
 			most, purse = abi.MaxValueBytes, new(fuel.Purse)
-		} else if r.owner != "" { // the guest pays for the bytes again
+		} else if r.foreign { // the guest pays for the bytes again
 			most = min(most, int(purse.Left()/fuel.Byte/2))
 		}
 		var err error

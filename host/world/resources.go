@@ -223,6 +223,9 @@ func readObjects(r *Reading) readAnswer {
 	} else {
 		list = r.Client.Lease.List(resource, namespace)
 	}
+	if namespace == "" && len(list) > 0 && list[0].Meta().GetNamespace() != "" && !r.enterAny() {
+		return tooLarge
+	}
 	l := &view.List{
 		Len: len(list), AllNamespaces: namespace == "",
 		Meta: func(i int) metav1.Object { return list[i].Meta() },
