@@ -22,6 +22,7 @@ const (
 	ReadHeld
 	ReadGroupPods
 	ReadAssignments
+	ReadGroupSize
 )
 
 // ReadInfo is a row of the table of reads.
@@ -52,6 +53,7 @@ func ReadTable() []ReadInfo {
 		{ReadHeld, "held", "hold", false, "how many pods this policy holds in permit under that name, an int"},
 		{ReadGroupPods, "group_pods", "place", true, "points of a pod group: a list of its unscheduled pods from this place on, at most 32: maps of uid, namespace, name, priority, labels, and incomplete, true for a pod that has more than max_pod_labels and is shown without any"},
 		{ReadAssignments, "assignments", "place", true, "score_placement: a list of the nodes that the group's pods found, from this place on, at most 32: maps of uid and node"},
+		{ReadGroupSize, "group_size", "namespace, name", true, "a pod group without its lists, at the same price for any size: a map of spec, pods, how many it has, and placed, how many of them are assumed or assigned"},
 	}
 }
 

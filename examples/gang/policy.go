@@ -97,12 +97,12 @@ func (p *gang) begin(c *berth.Cycle, pod berth.Pod, name string) (*attempt, *ber
 	if named && sized {
 		return a, nil
 	}
-	group, s := c.Group(pod.Namespace().String(), pod.Group())
+	group, s := c.GroupSize(pod.Namespace().String(), pod.Group())
 	if !sized {
 		a.size = group.Get("spec", "schedulingPolicy", "gang", "minCount").Int()
 	}
 	if !named {
-		a.placed = int64(group.Get("assumed").Len() + group.Get("assigned").Len())
+		a.placed = group.Get("placed").Int()
 	}
 	return a, s
 }

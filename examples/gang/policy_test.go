@@ -81,6 +81,18 @@ func TestPodGroup(t *testing.T) {
 	}
 }
 
+// Each pod needs its group's size. To read the group's lists for it would take long, or fail.
+func TestLargePodGroup(t *testing.T) {
+	h, uids := newHost(t), make([]string, 100_000)
+	h.SetGroup("default", "train", map[string]any{
+		"spec": map[string]any{"schedulingPolicy": map[string]any{"gang": map[string]any{"minCount": len(uids) + 1}}}, "all": uids, "assigned": uids,
+	})
+	pod := berthtest.Pod("default", "last").Group("train").Request("cpu", 1000)
+	if got := h.Cycle(pod).PreFilter(node("n1", 1)).Verdict; got.Code != berthtest.Success {
+		t.Errorf("want room for the last pod, got %v", got)
+	}
+}
+
 // Placed pods wait until the gang's size is reached; then all go.
 func TestPermit(t *testing.T) {
 	h := newHost(t)

@@ -79,9 +79,17 @@ func (c *Cycle) Held(name string) (int64, *Status) {
 }
 
 // Group is a pod group: a map of name, namespace, spec, and lists of pods' UIDs:
-// all, unscheduled, assumed, assigned.
+// all, unscheduled, assumed, assigned. Its price grows with the group, so use
+// GroupSize in what is called for each pod.
 func (c *Cycle) Group(namespace, name string) (Object, *Status) {
 	return c.read(abi.ReadGroup, "group", here, namespace, name)
+}
+
+// GroupSize is a pod group without its lists: a map of spec, pods, how many it has,
+// and placed, how many of them are assumed or assigned. That takes the same time for
+// one pod and for thousands.
+func (c *Cycle) GroupSize(namespace, name string) (Object, *Status) {
+	return c.read(abi.ReadGroupSize, "group_size", here, namespace, name)
 }
 
 // Nominated are the pods that are nominated to a node: a list of maps of uid,

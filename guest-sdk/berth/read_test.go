@@ -99,6 +99,10 @@ func TestReads(t *testing.T) {
 			o, s := c.Group("ns", "g")
 			return get(o, s, "name")
 		}, "got g "},
+		"group size": {func(c *berth.Cycle) (berth.Object, *berth.Status) {
+			o, s := c.GroupSize("ns", "g")
+			return get(o, s, "placed")
+		}, "got  +++"},
 		"nominated": {func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Nominated("n") }, "got  #"},
 		"too large": {func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Object(quotas, "huge", "huge") },
 			"what the policy reads doesn't fit a record: declare fields, or ask for less"},
@@ -131,7 +135,7 @@ func TestReads(t *testing.T) {
 			h.SetStored("k", "v")
 			h.SetDataSet("watts", 3, map[string]float64{"n": 2.5})
 			h.SetAggregate("label/team", "red", 3, nil)
-			h.SetGroup("ns", "g", map[string]any{"name": "g"})
+			h.SetGroup("ns", "g", map[string]any{"name": "g", "assumed": []string{"a"}, "assigned": []any{"b", "c"}})
 			h.SetNominated("n", berthtest.Pod("ns", "p"))
 			pod := berthtest.Pod("ns", "web").Field("h", "spec", "hostname")
 			if got := h.Filter(pod, node)[0].Reason; got != c.want {

@@ -84,6 +84,27 @@ func (h *Host) SetGroup(namespace, name string, group map[string]any) {
 	put(&h.world.groups, [2]string{namespace, name}, group)
 }
 
+// groupSize counts the lists of a group; nil without one.
+func groupSize(group map[string]any) any {
+	if group == nil {
+		return nil
+	}
+	count := func(key string) int {
+		switch list := group[key].(type) {
+		case []string:
+			return len(list)
+		case []any:
+			return len(list)
+		}
+		return 0
+	}
+	spec := group["spec"]
+	if spec == nil {
+		spec = map[string]any{}
+	}
+	return map[string]any{"spec": spec, "pods": count("all"), "placed": count("assumed") + count("assigned")}
+}
+
 // SetNominated sets the pods that are nominated to a node.
 func (h *Host) SetNominated(node string, pods ...*PodBuilder) {
 	list := []any{}
@@ -174,6 +195,8 @@ func (h *Host) answer(q request, what abi.Read, key string) ([]byte, int64) {
 		tree = len(h.heldAs(part[0]))
 	case abi.ReadGroup:
 		tree = orNil(w.groups[[2]string{part[0], part[1]}])
+	case abi.ReadGroupSize:
+		tree = groupSize(w.groups[[2]string{part[0], part[1]}])
 	case abi.ReadGroupPods:
 		refused = q.members == nil
 		tree = listFrom(q.members, part[0])

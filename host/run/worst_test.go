@@ -272,6 +272,7 @@ func newArena(tb testing.TB, objects int) *arena {
 		x.keys[abi.ReadGroup] = append(x.keys[abi.ReadGroup], "groups\x00"+g.Name)
 	}
 	x.keys[abi.ReadGroup] = append(x.keys[abi.ReadGroup], "a\x00none")
+	x.keys[abi.ReadGroupSize] = x.keys[abi.ReadGroup]
 	x.keys[abi.ReadGroupPods] = []string{"0", "24", "31"} // the last ones are cheaper
 	x.keys[abi.ReadNominated] = []string{"n1"}
 	x.keys[abi.ReadNodeStatus] = []string{"n1"}

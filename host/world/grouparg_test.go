@@ -110,3 +110,37 @@ func TestGroupPaid(t *testing.T) {
 		}
 	}
 }
+
+// Policies count a group for each of its pods, so the work must not grow with their number.
+func TestGroupSize(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	group := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}}
+	group.Spec.PriorityClassName = "batch"
+	cost := func(n int) (work int64, allocs float64) {
+		pods := make([]*v1.Pod, n)
+		for i := range pods {
+			pods[i] = hosttest.Pod(fmt.Sprint("p", i))
+			pods[i].Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: &group.Name}
+		}
+		pods[0].Spec.NodeName = "n1"
+		w, _ := testWorld(&hosttest.Handle{Snapshot: internalcache.NewTestSnapshotWithPodGroups(pods, nil, []*schedulingv1beta1.PodGroup{group})})
+		r := Reading{World: w, Client: testClient(t, "a", ""), Scene: &Scene{}}
+		var record []byte
+		allocs = testing.AllocsPerRun(10, func() { record, _, work = r.Read(abi.ReadGroupSize, "default\x00g") })
+		got, err := abi.OpenValue(record)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all, _ := got.Get("pods")
+		placed, _ := got.Get("placed")
+		spec, _ := got.Get("spec")
+		if class, _ := spec.Get("priorityClassName"); all.Int() != int64(n) || placed.Int() != 1 || class.Text() != "batch" {
+			t.Errorf("want %d pods, 1 placed and the spec, got %d, %d and class %q", n, all.Int(), placed.Int(), class.Text())
+		}
+		return work, allocs
+	}
+	work, allocs := cost(2)
+	if w, a := cost(1000); w != work || a > 2*allocs {
+		t.Errorf("1,000 pods: want %d units and about %.0f allocations, as for 2, got %d and %.0f", work, allocs, w, a)
+	}
+}

@@ -78,6 +78,7 @@ var (
 // readers answer the reads, by abi.Read. What they look through they pay for.
 var readers = map[abi.Read]func(r *Reading) readAnswer{
 	abi.ReadGroup:       readGroup,
+	abi.ReadGroupSize:   readGroupSize,
 	abi.ReadNominated:   readNominated,
 	abi.ReadNodeStatus:  readNodeStatus,
 	abi.ReadPod:         readPod,
