@@ -7,7 +7,8 @@ metadata:
   name: fair-share
 spec:
   order: 10
-  failurePolicy: Ignore # without a key a pod is queued as before
+  failurePolicy: Ignore # if the policy can't be loaded, pods are queued as before
+  failurePolicies: {queueKey: Fail} # a pod without a key would come before all teams
   match:
     schedulerNames: [berth]
   config:

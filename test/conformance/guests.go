@@ -40,6 +40,7 @@ const (
 	queueing       = "queueing"
 	signer         = "signer"
 	database       = "database"
+	fairShare      = "fair-share"     // examples/fair-share
 	gangs          = "gang"           // examples/gang
 	strictBudgets  = "strict-budgets" // examples/strict-budgets
 	toleration     = "toleration"     // examples/preemption-toleration
@@ -61,6 +62,9 @@ var builds = map[string]func() ([]byte, error){
 	queueing:       buildOnce("queueing", ""),
 	signer:         buildOnce("signer", ""),
 	database:       buildOnce("database", ""),
+	fairShare: sync.OnceValues(func() ([]byte, error) {
+		return hosttest.BuildGuest("github.com/berth-scheduler/berth/examples/fair-share", "")
+	}),
 	gangs: sync.OnceValues(func() ([]byte, error) {
 		return hosttest.BuildGuest("github.com/berth-scheduler/berth/examples/gang", "")
 	}),

@@ -101,6 +101,7 @@ var cases = []struct {
 	{"Hostile modules", testLoad},
 	{"Lower limits", testLowered},
 	{"Objects of a tenant", testTenant},
+	{"A flood of labels, and fair shares", testFairShareFlood},
 	{"Faults of a tenant", testTenantFaults},
 	{"Crashes of a tenant", testIsolation},
 	{"Objects of a tenant, and preemption", testLargePreemption},
