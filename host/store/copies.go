@@ -25,6 +25,7 @@ type pendingCopy struct {
 	remove     bool
 	retire     bool
 	copy       *Copy
+	ifMissing  bool // a copy that is there stays: another leader may have written it since
 	// quarantine is written after copy; nil with setQuarantine lifts it.
 	setQuarantine bool
 	quarantine    *Quarantine
@@ -198,7 +199,8 @@ func (s *Store) writeCopy(ctx context.Context, key string) error {
 		p.lighten()
 		return err
 	}
-	s.mu.Lock()
+	l := s.lock()
+	l.keep(key, p)
 	if s.pending[key].generation == p.generation {
 		delete(s.pending, key)
 	}
@@ -232,7 +234,7 @@ func (s *Store) writePending(ctx context.Context, key string, p pendingCopy) err
 		return ignoreNotFound(err)
 	}
 	if p.copy != nil {
-		if err := s.writeVersion(ctx, name, p.copy); err != nil {
+		if err := s.writeVersion(ctx, name, p.copy, p.ifMissing); err != nil {
 			return err
 		}
 	}
@@ -242,10 +244,10 @@ func (s *Store) writePending(ctx context.Context, key string, p pendingCopy) err
 	return nil
 }
 
-func (s *Store) writeVersion(ctx context.Context, name string, c *Copy) error {
+func (s *Store) writeVersion(ctx context.Context, name string, c *Copy, ifMissing bool) error {
 	old, err := s.client.Get(ctx, name, metav1.GetOptions{})
 	found := err == nil
-	if ignoreNotFound(err) != nil {
+	if ignoreNotFound(err) != nil || found && ifMissing {
 		return err
 	}
 	if found {

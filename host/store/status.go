@@ -197,7 +197,9 @@ func (s *Store) writeStatus(ctx context.Context) error {
 		s.wrote(nil)
 		return err
 	}
-	s.wrote(next)
+	if existed := s.wrote(next); existed && !found {
+		s.restore(ctx)
+	}
 	return nil
 }
 
@@ -270,23 +272,26 @@ func (s *Store) statusData(ctx context.Context, cm *v1.ConfigMap, before map[str
 	return data, nil
 }
 
-// wrote notes the document as it is now, nil if that isn't known.
-func (s *Store) wrote(cm *v1.ConfigMap) {
+// wrote notes the document as it is now, nil if that isn't known, and says whether there
+// has been one before.
+func (s *Store) wrote(cm *v1.ConfigMap) (existed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	existed, s.existed = s.existed, s.existed || cm != nil
 	if !s.leading {
 		cm = nil
 	}
 	s.written = cm
 	s.writtenAt = time.Now()
 	if cm == nil {
-		return
+		return existed
 	}
 	for name := range s.deleted {
 		if _, ok := cm.Data[name]; !ok {
 			delete(s.deleted, name)
 		}
 	}
+	return existed
 }
 
 // ParseStatus reads the status document's entries, by the policies' names. One that

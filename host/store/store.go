@@ -69,6 +69,8 @@ type Store struct {
 	leading bool
 	// copies that are not written yet.
 	pending map[string]pendingCopy
+	// kept are the copies that were written last, for restore.
+	kept map[string]pendingCopy
 	// rest says that some copy is in several ConfigMaps.
 	rest bool
 	// live are the sources that exist, nil before Prune.
@@ -91,6 +93,8 @@ type Store struct {
 	// isn't known.
 	written   *v1.ConfigMap
 	writtenAt time.Time
+	// existed says that there has been a status document.
+	existed bool
 }
 
 // lockedStore is a Store from lock until its mu is unlocked.
@@ -134,6 +138,7 @@ func New(o Options) *Store {
 			workqueue.NewTypedItemExponentialFailureRateLimiter[task](minBackoff, maxBackoff)),
 		errors:    errorLog{failing: map[taskKind]map[string]bool{}},
 		pending:   map[string]pendingCopy{},
+		kept:      map[string]pendingCopy{},
 		status:    map[string]statusEntry{},
 		deleted:   map[string]bool{},
 		nameless:  map[string]bool{},

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+
+	"k8s.io/klog/v2"
+)
+
+// keep remembers what was written for a key, without the module if that can be read again.
+func (s lockedStore) keep(key string, p pendingCopy) {
+	kept := s.kept[key]
+	if p.copy != nil {
+		kept = pendingCopy{copy: new(*p.copy)}
+		kept.lighten()
+	}
+	if p.setQuarantine {
+		kept.setQuarantine, kept.quarantine = true, p.quarantine
+	}
+	if s.kept[key] = kept; p.remove || p.retire || kept.copy == nil {
+		delete(s.kept, key)
+	}
+}
+
+// restore has the copies of this process written again where they are missing. It is called when a
+// status document that was gone is written anew: the whole namespace may have been deleted.
+func (s *Store) restore(ctx context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	klog.FromContext(ctx).Info("State was deleted; last working copies are written again", "namespace", s.options.Namespace)
+	for key, kept := range s.kept {
+		p := s.pending[key]
+		if p.copy != nil || p.remove || p.retire || s.live != nil && !kept.copy.Stands(s.live) {
+			continue
+		}
+		if p.setQuarantine {
+			kept.setQuarantine, kept.quarantine = true, p.quarantine
+		}
+		s.generation++
+		kept.generation, kept.ifMissing = s.generation, true
+		s.pending[key] = kept
+		s.queue.Add(task{writeCopy, key})
+	}
+}
