@@ -4,8 +4,11 @@ package run
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"weak"
 
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -292,7 +295,33 @@ func (cp *CyclePolicy) unseen(ni fwk.NodeInfo) guest.Verdict {
 	if cp.ForgivesError(abi.Filter, guest.Verdict{Code: abi.Error, Reasons: []string{abi.Filter.String() + ": " + reason}}) {
 		return guest.Verdict{}
 	}
-	return cp.bounded(guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + reason}})
+	if name := ni.Node().Name; cp.namesUnseen(name) {
+		reason = "node " + name + ": " + reason
+	}
+	return guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + reason}}
+}
+
+// maxUnseenNamed is how many such nodes a policy's reasons name in an attempt: each is an entry of its
+// own in the pod's event. These reasons are the host's, so limits.reasons doesn't count them.
+const maxUnseenNamed = 8
+
+// unseenNamed has the names, a *[]string, by weak pointer to the few CyclePolicy values that have any.
+var unseenNamed sync.Map
+
+// namesUnseen says whether a node is among the first that can't be shown in this attempt.
+func (cp *CyclePolicy) namesUnseen(node string) bool {
+	key := weak.Make(cp)
+	entry, known := unseenNamed.LoadOrStore(key, new([]string))
+	if !known {
+		runtime.AddCleanup(cp, unseenNamed.Delete, any(key))
+	}
+	names := entry.(*[]string)
+	cp.reasonsMu.Lock()
+	defer cp.reasonsMu.Unlock()
+	if len(*names) < maxUnseenNamed && !slices.Contains(*names, node) {
+		*names = append(*names, node)
+	}
+	return slices.Contains(*names, node)
 }
 
 // bounded replaces the reasons of a verdict for which the policy has given too

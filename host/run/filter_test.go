@@ -242,7 +242,7 @@ func TestTooLarge(t *testing.T) {
 			}
 			for i := range 3 {
 				for n, said := range x.mustSchedule(hosttest.ClusterPod("a", fmt.Sprint("a-", i)), len(x.nodes), 4) {
-					if refused := strings.HasSuffix(said, unseenReason); refused != (n == node.Name) || !refused && strings.Contains(said, ":") {
+					if refused := strings.HasSuffix(said, "node "+n+": "+unseenReason); refused != (n == node.Name) || !refused && strings.Contains(said, ":") {
 						t.Errorf("%s: got %s", n, said)
 					}
 				}
@@ -251,5 +251,32 @@ func TestTooLarge(t *testing.T) {
 				t.Errorf("want no fault of the policy, got %d", n)
 			}
 		})
+	}
+}
+
+// The first nodes that can't be shown are named, each time that they are asked about. The policy
+// keeps all of its own reasons.
+func TestUnseenNamed(t *testing.T) {
+	const named = maxUnseenNamed
+	x := newCluster(t, settings{nodes: 3 * named, wasm: impurePools})
+	v := x.versions[0]
+	for range 2 { // attempts
+		cp := &CyclePolicy{Version: v, Entry: entryOf(v)}
+		for range 2 {
+			for i, ni := range x.nodes {
+				want := "pools-0: " + unseenReason
+				if i < named {
+					want = "pools-0: node " + ni.Node().Name + ": " + unseenReason
+				}
+				if got := cp.unseen(ni); got.Code != abi.Unschedulable || len(got.Reasons) != 1 || got.Reasons[0] != want {
+					t.Fatalf("want %q, got %v", want, got)
+				}
+			}
+		}
+		for i := range v.Policy.Limits.Reasons {
+			if got, whole := cp.bound(guest.Verdict{Code: abi.Unschedulable, Reasons: []string{fmt.Sprint("own ", i)}}); !whole {
+				t.Errorf("want the policy's reason %d kept, got %v", i, got)
+			}
+		}
 	}
 }

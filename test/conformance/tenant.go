@@ -300,7 +300,7 @@ func testTenant(t *testing.T, e Engine) {
 			}
 			x.of(w, declared)
 			if x.hides { // as those behind it do
-				want["filter"] = "Unschedulable: " + name + ": the node's data exceeds the policy's limit of 1 MiB"
+				want["filter"] = "Unschedulable: " + name + ": node n1: the node's data exceeds the policy's limit of 1 MiB"
 			}
 			quiet(t)
 		})
