@@ -28,12 +28,12 @@ const (
 // leave is what was asked about one victim.
 type leave struct{ violate, reclaim bool }
 
-// victims are the pods that intents evict or reclaim, each once. The error is a
+// victimsOf are the pods that intents evict or reclaim, each once. The error is a
 // fault of the guest: a pod that isn't on the node. refusal is what the host
 // doesn't do for anyone: evict for a pod that mustn't preempt, evict a pod whose
 // priority isn't lower, though a policy may reclaim what doesn't run the cluster,
 // or, unless told to, violate a disruption budget or evict without checking them.
-func (h *Host) victims(handle fwk.Handle, nodes fwk.NodeInfoLister, intents []guest.Intent, p *evictor.Preemption) (list []evictor.Victim, refusal string, _ error) {
+func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, intents []guest.Intent, p *evictor.Preemption) (list []evictor.Victim, refusal string, _ error) {
 	asked, placed := map[types.UID]leave{}, world.PodFinder{Nodes: nodes}
 	for _, in := range intents {
 		if in.Kind != abi.IntentEvict && in.Kind != abi.IntentReclaim {
@@ -81,7 +81,7 @@ func (h *Host) victims(handle fwk.Handle, nodes fwk.NodeInfoLister, intents []gu
 		if err != nil {
 			return nil, "evict: list disruption budgets: " + err.Error(), nil
 		}
-		h.evictor.Budget(budgets, list)
+		e.Budget(budgets, list)
 	}
 	for _, v := range list {
 		switch {
@@ -156,6 +156,3 @@ func (b *Berth) remainingOf(pods []*v1.Pod, nodes fwk.NodeInfoLister) int {
 	}
 	return n
 }
-
-// preempting says why a pod must not be tried: its victims haven't ended.
-func (h *Host) preempting(uid types.UID) (string, bool) { return h.evictor.Holding(uid) }

@@ -37,7 +37,7 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 	if n := b.remainingOf(cs.Pods, b.handle.SnapshotSharedLister().NodeInfos()); n > 0 && cs.Implements(abi.PodGroupPostFilter) {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}
-	defer b.host.madeRoom(cs.Info.GetNamespace(), time.Now())
+	defer b.host.making.TookSince(cs.Info.GetNamespace(), time.Now())
 	var reasons []string
 	first := true
 	for i, cp := range cs.Policies {
@@ -239,7 +239,7 @@ func (t *groupTalk) evict(ctx context.Context, nominated map[types.NamespacedNam
 	for _, n := range nominated {
 		p.Nodes = append(p.Nodes, n.NominatedNodeName)
 	}
-	if p.Victims, refusal, err = t.b.host.victims(t.b.handle, t.b.handle.SnapshotSharedLister().NodeInfos(), intents, p); err != nil {
+	if p.Victims, refusal, err = victimsOf(t.b.host.evictor, t.b.handle, t.b.handle.SnapshotSharedLister().NodeInfos(), intents, p); err != nil {
 		return "", err
 	}
 	if refusal == "" && len(p.Victims) > 0 {

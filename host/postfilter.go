@@ -73,7 +73,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 
 // run asks the policies.
 func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
-	defer q.host.madeRoom(q.pod.Namespace, time.Now())
+	defer q.host.making.TookSince(q.pod.Namespace, time.Now()) // with the check of victims: tenants write the budgets
 	var reasons []string
 	first := true
 	for i, cp := range q.cs.Policies {
@@ -144,12 +144,6 @@ func (h *Host) makesRoomLater(cp *run.CyclePolicy, pods ...*v1.Pod) *fwk.Status 
 		h.desk.WakeAfter(wait, p)
 	}
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
-}
-
-// madeRoom counts the time of an attempt. The check of its victims belongs to it: tenants write the
-// disruption budgets.
-func (h *Host) madeRoom(namespace string, begun time.Time) {
-	h.making.Took(namespace, time.Since(begun))
 }
 
 // noRoom leaves a pod to the next plugin. If there is none, a nomination from before is
@@ -258,6 +252,6 @@ func (q *postFilter) plan(cp *run.CyclePolicy, reply abi.Value, intents []guest.
 		}
 		p.Nodes = []string{node.Text()}
 	}
-	p.Victims, refusal, err = q.host.victims(q.handle, q.nodes, intents, p)
+	p.Victims, refusal, err = victimsOf(q.host.evictor, q.handle, q.nodes, intents, p)
 	return p, refusal, err
 }

@@ -21,6 +21,9 @@ func (s *Shares) Took(namespace string, d time.Duration) {
 	s.of(namespace).Used += d.Seconds()
 }
 
+// TookSince is Took for defer.
+func (s *Shares) TookSince(namespace string, begun time.Time) { s.Took(namespace, time.Since(begun)) }
+
 // Wait is how long it takes until there is time for a namespace again; 0 if there is now.
 func (s *Shares) Wait(namespace string, now time.Time) time.Duration {
 	most := s.Most.Seconds()

@@ -37,6 +37,7 @@ type CyclePolicy struct {
 	reasonsMu sync.Mutex
 	reasons   []string // different ones that it gave
 	silenced  bool     // it gave more
+	named     []string // nodes that couldn't be shown
 
 	avoids        neighbours
 	beganIsolated bool

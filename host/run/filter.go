@@ -4,11 +4,8 @@ package run
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"weak"
 
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -27,7 +24,7 @@ const MaxChunk = 64
 func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
 	for _, cp := range cs.shunning {
 		if cp.avoids.on(abi.Filter, ni) {
-			return cs.Refuse(cp, fwk.NewStatus(fwk.Unschedulable, cp.Name+": "+avoidedReason))
+			return cs.Refuse(cp, fwk.NewStatus(fwk.Unschedulable, cp.aboutUnseen(ni.Node().Name, avoidedReason)))
 		}
 	}
 	slot, resident := cs.SlotOf(ni)
@@ -295,33 +292,24 @@ func (cp *CyclePolicy) unseen(ni fwk.NodeInfo) guest.Verdict {
 	if cp.ForgivesError(abi.Filter, guest.Verdict{Code: abi.Error, Reasons: []string{abi.Filter.String() + ": " + reason}}) {
 		return guest.Verdict{}
 	}
-	if name := ni.Node().Name; cp.namesUnseen(name) {
-		reason = "node " + name + ": " + reason
-	}
-	return guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + reason}}
+	return guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.aboutUnseen(ni.Node().Name, reason)}}
 }
 
 // maxUnseenNamed is how many such nodes a policy's reasons name in an attempt: each is an entry of its
 // own in the pod's event. These reasons are the host's, so limits.reasons doesn't count them.
 const maxUnseenNamed = 8
 
-// unseenNamed has the names, a *[]string, by weak pointer to the few CyclePolicy values that have any.
-var unseenNamed sync.Map
-
-// namesUnseen says whether a node is among the first that can't be shown in this attempt.
-func (cp *CyclePolicy) namesUnseen(node string) bool {
-	key := weak.Make(cp)
-	entry, known := unseenNamed.LoadOrStore(key, new([]string))
-	if !known {
-		runtime.AddCleanup(cp, unseenNamed.Delete, any(key))
-	}
-	names := entry.(*[]string)
+// aboutUnseen is a reason that names the node, if it is among the first that can't be shown.
+func (cp *CyclePolicy) aboutUnseen(node, reason string) string {
 	cp.reasonsMu.Lock()
 	defer cp.reasonsMu.Unlock()
-	if len(*names) < maxUnseenNamed && !slices.Contains(*names, node) {
-		*names = append(*names, node)
+	if !slices.Contains(cp.named, node) {
+		if len(cp.named) == maxUnseenNamed {
+			return cp.Name + ": " + reason
+		}
+		cp.named = append(cp.named, node)
 	}
-	return slices.Contains(*names, node)
+	return cp.Name + ": node " + node + ": " + reason
 }
 
 // bounded replaces the reasons of a verdict for which the policy has given too

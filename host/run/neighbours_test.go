@@ -60,8 +60,17 @@ func TestNeighbours(t *testing.T) {
 				t.Fatal("want the first attempt ended, not the policy ignored")
 			}
 			for range 2 * QuarantineAfter {
-				if diff := cmp.Diff(want, x.mustSchedule(victim, 20, 4)); diff != "" {
+				got, named := x.mustSchedule(victim, 20, 4), 0
+				for node, said := range got {
+					if got[node] = strings.Replace(said, "node "+node+": ", "", 1); got[node] != said {
+						named++
+					}
+				}
+				if diff := cmp.Diff(want, got); diff != "" {
 					t.Fatalf("-want +got\n%s", diff)
+				}
+				if c.want == rejected && named != maxUnseenNamed {
+					t.Fatalf("want %d nodes named, got %d", maxUnseenNamed, named)
 				}
 			}
 			if _, said := v.Remarks(false); !slices.Contains(said, "fails on placed pods of namespaces: evil") {
