@@ -39,11 +39,8 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	p := m.policies.Lock()
 	e = decide(p)
 	before := m.Cycles.Active.Load()
-	if s := e.standing; s != nil && s.current != nil {
-		s.current.Rules.Store(s.rules)
-	}
-	if e.forbidden {
-		e.replaced.Stop()
+	if e.standing != nil {
+		e.standing.enforce(e.replaced, e.forbidden)
 	}
 	if len(e.changed) > 0 {
 		m.publish(p)

@@ -84,8 +84,8 @@ func TestDecisions(t *testing.T) {
 			p := newPolicies(false)
 			carryOut := func(in input) effects { // as far as the next decision sees it
 				e := in(&p)
-				if s := e.standing; s != nil && s.current != nil {
-					s.current.Rules.Store(s.rules)
+				if e.standing != nil {
+					e.standing.enforce(e.replaced, e.forbidden)
 				}
 				return e
 			}

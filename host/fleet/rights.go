@@ -5,7 +5,9 @@ package fleet
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
+	"weak"
 
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/run"
@@ -42,6 +44,28 @@ func (s *standing) bind() {
 			s.narrow = nil
 		}
 	}
+}
+
+// enforce has the rules hold for each version that may still be asked: a pod that waits keeps the version
+// that its attempt began with. If the replaced one is forbidden, so are all before it.
+func (s *standing) enforce(replaced *run.Version, forbidden bool) {
+	if s.current != nil {
+		s.current.Rules.Store(s.rules)
+	}
+	if replaced != nil {
+		s.earlier = append(s.earlier, weak.Make(replaced))
+	}
+	s.earlier = slices.DeleteFunc(s.earlier, func(earlier weak.Pointer[run.Version]) bool {
+		v := earlier.Value()
+		switch {
+		case v == nil:
+		case forbidden:
+			v.Stop()
+		default:
+			v.Rules.Store(s.rules)
+		}
+		return v == nil || forbidden
+	})
 }
 
 // forbids says why a version may not go on; nil if it may.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"path"
 	"time"
+	"weak"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
@@ -33,6 +34,8 @@ type standing struct {
 	lost        bool           // current has no code any more
 	changes     uint64         // of what there is to report
 	shown       store.Status   // what was reported last, as far as the document matters
+
+	earlier []weak.Pointer[run.Version] // that were replaced, and may still have cycles
 }
 
 // take notes what the source says. While policy.yaml can't be read the policy

@@ -54,6 +54,29 @@ func testRevoked(t *testing.T, e Engine) {
 			}
 		})
 	}
+	t.Run("a version that only a waiting pod has", func(t *testing.T) {
+		for ns, take := range map[string]func(fields string) string{
+			"earlier-grant": func(fields string) string { return strings.Replace(fields, all, fewer, 1) },
+			"earlier-digest": func(fields string) string {
+				return fields + "\nmodule: {digest: sha256:" + strings.Repeat("0", 64) + "}"
+			},
+		} {
+			version := func(tag string) Policy {
+				return binding(t, ns, "{permit: wait, preBind: patch, tag: "+tag+"}", "failurePolicy: Ignore")
+			}
+			w.Load(version("a"))
+			p := pod(ns).Namespace(ns).Obj()
+			w.Waiting(p)
+			next := version("b")
+			w.Load(next)
+			next.Fields = take(next.Fields)
+			w.Refuse(next)
+			w.Bound(p)
+			if got := w.live(p).Labels; len(got) != 0 {
+				t.Errorf("%s: want the pod not patched, got %v", ns, got)
+			}
+		}
+	})
 	t.Run("the digest", func(t *testing.T) {
 		policy := Policy{Name: "pinned", Module: goGuest(t, chameleon), Config: "{filter: reject}", Fields: inNamespace("pinned")}
 		name := w.Load(policy)
