@@ -371,6 +371,9 @@ func (in *Instance) SetPod(record []byte) error {
 	return nil
 }
 
+// PodBytes is the size of the record that SetPod wrote.
+func (in *Instance) PodBytes() int { return int(in.podRef.cap) }
+
 // CloneState copies the cycle state behind handle. It returns 0 where the
 // guest has none.
 func (in *Instance) CloneState(handle uint32) (uint32, error) {

@@ -21,6 +21,7 @@ const isolationTime = time.Hour
 type users struct {
 	first   string
 	several bool
+	waiting map[*turn]string // cycles past Reserve that have states in it
 }
 
 func (u *users) add(namespace string) {
@@ -41,6 +42,21 @@ func (s *session) endedBy(namespace string) {
 	}
 	if s.isolation.add(namespace, now, isolationTime); !known {
 		s.Log(namespace, abi.LogWarning, "pods of namespace "+namespace+" restarted the policy: they use a separate instance for an hour")
+	}
+}
+
+// blameStates is endedBy for a collection that failed. Its work grows with the states of pods that wait, and
+// these with the pods, so it is put down to the namespace whose pods are largest together.
+func (s *session) blameStates() {
+	sums, largest := map[string]int{}, ""
+	for turn, namespace := range s.users.waiting {
+		if sums[namespace] += turn.podBytes; sums[namespace] > sums[largest] {
+			largest = namespace
+		}
+	}
+	if largest != "" {
+		s.restarts.served = largest
+		s.endedBy(largest)
 	}
 }
 

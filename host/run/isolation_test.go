@@ -4,9 +4,17 @@ package run
 
 import (
 	"maps"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -52,4 +60,43 @@ func TestIsolation(t *testing.T) {
 	if x.mustSchedule(good, nodes, 1); v.isolated.inst != nil {
 		t.Error("want the second instance given back after the isolation")
 	}
+}
+
+// A pod that waits may have a state so large that the next collection ends the instance, in anybody's
+// cycle. That isn't the failure of others, and costs them their states once.
+func TestIsolationOfLargeStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
+	v, victim, large := x.versions[0], hosttest.ClusterPod("a", "victim"), tolerantPod(40_000)
+	reserve := func(pod *v1.Pod) *CycleState {
+		state := framework.NewCycleState()
+		if _, s := x.plugin.PreFilter(t.Context(), state, pod, x.nodes); !s.IsSuccess() {
+			t.Fatal(s)
+		}
+		if s := x.plugin.Reserve(t.Context(), state, pod, x.nodes[0].Node().Name); !s.IsSuccess() {
+			t.Fatal(s)
+		}
+		return StateOf(state)
+	}
+	for round, want := range []string{"pools-0: pre_bind: lost_state: the cycle state died with its instance", "", ""} {
+		waiting, other := reserve(victim), reserve(large)
+		v.own.cycles = gcEvery
+		reserve(victim).End()
+		s := waiting.Ask(0, abi.PreBind, func(t *Talk) (*fwk.Status, error) { return t.About(nil) })
+		if ignored := waiting.leftOut(); s.Message() != want || len(ignored) > 0 {
+			t.Errorf("round %d: want %q and the policy not ignored, got %q and %v", round, want, s.Message(), ignored)
+		}
+		waiting.End()
+		other.End()
+	}
+	if want, got := "isolated namespaces: evil", v.tenants(); got != want {
+		t.Errorf("want %q, got %q", want, got)
+	}
+}
+
+var tolerantGuest = sync.OnceValues(func() (*guestModule, error) { return loadGuest("tolerant", "", engine.NewWazero()) })
+
+func tolerantPod(tolerations int) *v1.Pod {
+	pod := hosttest.ClusterPod("a", "large")
+	pod.Namespace, pod.Spec.Tolerations = "evil", slices.Repeat([]v1.Toleration{{Operator: v1.TolerationOpExists}}, tolerations)
+	return pod
 }

@@ -103,7 +103,7 @@ func (s *session) newInstance(ctx context.Context) error {
 		_ = s.inst.Close()
 		s.inst = nil
 	}
-	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, users{}
+	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, users{waiting: map[*turn]string{}}
 	s.gen++
 	inst, err := s.startInstance(ctx, guest.Options{
 		Strings: table,
@@ -211,8 +211,9 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	s.cycles++
 	if s.cycles >= gcEvery || s.inst.Litters() {
 		s.cycles = 0
-		if err := s.inst.GC(); err != nil { // no pod is to blame, and a new instance has no garbage
+		if err := s.inst.GC(); err != nil { // this pod isn't to blame, and a new instance has no garbage
 			s.Log("", abi.LogError, "gc: "+err.Error())
+			s.blameStates()
 			return s.live(namespace)
 		}
 		s.measure()
