@@ -135,7 +135,11 @@ func (v *Version) auditSamples(batch []sample, strings *intern.Table) {
 		if v.World.Closed.Load() || v.memo.whyOff() != "" {
 			return
 		}
-		difference := v.compare(in, uint64(i+1), &batch[i])
+		cycle := uint64(i + 1)
+		difference := v.compare(in, cycle, &batch[i])
+		if difference == nil {
+			difference = in.EndCycle(cycle)
+		}
 		if f, ok := guest.AsFault(difference); ok && f.Cause == guest.Fuel {
 			// The memo's answer may have had the fuel of a whole chunk, which a tenant's pod can be made to need.
 			pod := batch[i].pod

@@ -324,6 +324,22 @@ func TestAuditOutOfFuel(t *testing.T) {
 	}
 }
 
+// The audit has room for the state of each pod that a cycle has room for. Else a tenant's large pods
+// would make the policy impure for everybody.
+func TestAuditOfLargeStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: maxSamples, wasm: tolerantGuest, memo: 8, fields: "config: {clones: true}"})
+	now, v, pod := hosttest.Now, x.versions[0], tolerantPod(40_000)
+	x.host.world.Clock, x.host.world.Sampling = func() time.Time { return now }, 64 // each look-up
+	for _, pause := range []time.Duration{0, 0, 0, auditAtMost} {
+		now = now.Add(pause)
+		x.mustSchedule(pod, maxSamples, 1)
+		x.host.world.Closing.Wait()
+	}
+	if why := v.memo.whyOff(); why != "" || v.audit.pause <= auditAfter {
+		t.Errorf("want a second audit, and the answers kept, got %q", why)
+	}
+}
+
 // A sample that uses up the fuel doesn't keep the others from being checked.
 func TestAuditGoesOn(t *testing.T) {
 	x := newCluster(t, settings{nodes: 2, wasm: purePools, fit: true, memo: 8, fields: "limits: {fuel: {base: 500000}}"})
