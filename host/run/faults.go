@@ -67,12 +67,17 @@ func (t *Talk) note(err error) *guest.Fault {
 	if own {
 		t.turn.faults++
 	}
-	if own && t.turn.faults == 1 && t.blameNeighbour() {
+	namespace := world.NamespaceOf(t.scene.About())
+	filled := own && t.filledByOther(namespace)
+	if filled {
+		t.blameStates()
+	}
+	if filled || own && t.turn.faults == 1 && t.blameNeighbour() {
 		f.Foreign, t.turn.charged = true, true
 		t.FaultedAt(InCycles, f, t.scene.Pod)
 		return t.Cp.giveUp(f)
 	}
-	if namespace := world.NamespaceOf(t.scene.About()); own && t.inst != nil && t.inst.Dead() && t.restarts.served == namespace {
+	if own && t.inst != nil && t.inst.Dead() && t.restarts.served == namespace {
 		t.endedBy(namespace)
 	}
 	return f

@@ -45,19 +45,38 @@ func (s *session) endedBy(namespace string) {
 	}
 }
 
-// blameStates is endedBy for a collection that failed. Its work grows with the states of pods that wait, and
-// these with the pods, so it is put down to the namespace whose pods are largest together.
-func (s *session) blameStates() {
-	sums, largest := map[string]int{}, ""
-	for turn, namespace := range s.users.waiting {
-		if sums[namespace] += turn.podBytes; sums[namespace] > sums[largest] {
-			largest = namespace
+// largest is the namespace whose waiting pods are largest together, "" if none wait. A state's size isn't
+// known, but it grows with the pod.
+func (u *users) largest() (namespace string, bytes int) {
+	sums := map[string]int{}
+	for turn, of := range u.waiting {
+		if sums[of] += turn.podBytes; sums[of] > bytes {
+			namespace, bytes = of, sums[of]
 		}
 	}
-	if largest != "" {
-		s.restarts.served = largest
-		s.endedBy(largest)
+	return namespace, bytes
+}
+
+// blameStates is endedBy for an instance that died of the states of waiting pods.
+func (s *session) blameStates() {
+	if namespace, _ := s.users.largest(); namespace != "" {
+		s.restarts.served = namespace
+		s.endedBy(namespace)
 	}
+}
+
+// Waiting pods are taken to fill a memory if their records are one part in so many of it: by default,
+// thousands of ordinary pods.
+const fillingPart = 16
+
+// filledByOther says whether the instance died with its memory nearly full of another namespace's states.
+func (s *session) filledByOther(namespace string) bool {
+	most := uint64(s.Policy.Limits.Memory)
+	if s.inst == nil || !s.inst.Dead() || s.inst.MemoryBytes() < most/4*3 {
+		return false
+	}
+	other, bytes := s.users.largest()
+	return other != namespace && uint64(bytes) >= most/fillingPart
 }
 
 // session is the one for a policy's part in a cycle. A pod on its way to a node follows its

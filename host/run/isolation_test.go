@@ -4,6 +4,7 @@ package run
 
 import (
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -67,20 +68,10 @@ func TestIsolation(t *testing.T) {
 func TestIsolationOfLargeStates(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
 	v, victim, large := x.versions[0], hosttest.ClusterPod("a", "victim"), tolerantPod(40_000)
-	reserve := func(pod *v1.Pod) *CycleState {
-		state := framework.NewCycleState()
-		if _, s := x.plugin.PreFilter(t.Context(), state, pod, x.nodes); !s.IsSuccess() {
-			t.Fatal(s)
-		}
-		if s := x.plugin.Reserve(t.Context(), state, pod, x.nodes[0].Node().Name); !s.IsSuccess() {
-			t.Fatal(s)
-		}
-		return StateOf(state)
-	}
 	for round, want := range []string{"pools-0: pre_bind: lost_state: the cycle state died with its instance", "", ""} {
-		waiting, other := reserve(victim), reserve(large)
+		waiting, other := x.reserve(victim), x.reserve(large)
 		v.own.cycles = gcEvery
-		reserve(victim).End()
+		x.reserve(victim).End()
 		s := waiting.Ask(0, abi.PreBind, func(t *Talk) (*fwk.Status, error) { return t.About(nil) })
 		if ignored := waiting.leftOut(); s.Message() != want || len(ignored) > 0 {
 			t.Errorf("round %d: want %q and the policy not ignored, got %q and %v", round, want, s.Message(), ignored)
@@ -91,6 +82,45 @@ func TestIsolationOfLargeStates(t *testing.T) {
 	if want, got := "isolated namespaces: evil", v.tenants(); got != want {
 		t.Errorf("want %q, got %q", want, got)
 	}
+}
+
+// The states of waiting pods may fill the memory, so that the pod of another namespace is the one without room.
+func TestIsolationOfManyStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "config: {clones: true}\nfailurePolicy: Ignore"})
+	v, victim := x.versions[0], tolerantPod(4000)
+	victim.Namespace = "victim"
+	var waiting []*CycleState
+	for v.own.inst.MemoryBytes() < 59<<20 {
+		waiting = append(waiting, x.reserve(tolerantPod(40_000)))
+	}
+	for !v.own.inst.Dead() {
+		state := framework.NewCycleState()
+		_, s := x.plugin.PreFilter(t.Context(), state, victim, x.nodes)
+		if ignored := LeftOutOf(state); len(ignored) > 0 || s.IsSuccess() == v.own.inst.Dead() {
+			t.Fatalf("want the pod accepted or tried again, got %v, and ignored %v", s, ignored)
+		}
+		if s.IsSuccess() {
+			x.plugin.Reserve(t.Context(), state, victim, x.nodes[0].Node().Name)
+			waiting = append(waiting, StateOf(state))
+		}
+	}
+	if want, got := "isolated namespaces: evil", v.tenants(); got != want {
+		t.Errorf("want %q, got %q", want, got)
+	}
+	runtime.KeepAlive(waiting)
+}
+
+// reserve plays a cycle that stays open, as that of a pod that waits.
+func (x *cluster) reserve(pod *v1.Pod) *CycleState {
+	x.tb.Helper()
+	state := framework.NewCycleState()
+	if _, s := x.plugin.PreFilter(x.tb.Context(), state, pod, x.nodes); !s.IsSuccess() {
+		x.tb.Fatal(s)
+	}
+	if s := x.plugin.Reserve(x.tb.Context(), state, pod, x.nodes[0].Node().Name); !s.IsSuccess() {
+		x.tb.Fatal(s)
+	}
+	return StateOf(state)
 }
 
 var tolerantGuest = sync.OnceValues(func() (*guestModule, error) { return loadGuest("tolerant", "", engine.NewWazero()) })
