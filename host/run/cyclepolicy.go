@@ -56,7 +56,6 @@ type turn struct {
 	started  bool
 	gen      uint64 // generation of the instance that holds the states
 	states   bool   // the guest holds states of this cycle
-	podBytes int    // of the record that they were made of
 	faults   int
 	charged  bool // a fault counts for the policy's health
 	keeps    *int // session.kept that it is counted in, which may be a former's by now
@@ -137,8 +136,8 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	}
 	if t.turn.keeps != nil {
 		*t.turn.keeps--
-		delete(t.users.waiting, t.turn)
 	}
+	delete(t.users.states, t.turn)
 	if row := cp.known.row; row != nil {
 		row.looked.Store(uint32(cp.outlook.filtered.Sum()))
 	}

@@ -21,7 +21,13 @@ const isolationTime = time.Hour
 type users struct {
 	first   string
 	several bool
-	waiting map[*turn]string // cycles past Reserve that have states in it
+	states  map[*turn]holder // by cycle
+}
+
+// holder is whom a state is kept for. The state's size isn't known, but it grows with the pod or the group.
+type holder struct {
+	namespace string
+	bytes     int
 }
 
 func (u *users) add(namespace string) {
@@ -45,19 +51,18 @@ func (s *session) endedBy(namespace string) {
 	}
 }
 
-// largest is the namespace whose waiting pods are largest together, "" if none wait. A state's size isn't
-// known, but it grows with the pod.
+// largest is the namespace whose pods with states are largest together, "" if there are none.
 func (u *users) largest() (namespace string, bytes int) {
 	sums := map[string]int{}
-	for turn, of := range u.waiting {
-		if sums[of] += turn.podBytes; sums[of] > bytes {
-			namespace, bytes = of, sums[of]
+	for _, h := range u.states {
+		if sums[h.namespace] += h.bytes; sums[h.namespace] > bytes {
+			namespace, bytes = h.namespace, sums[h.namespace]
 		}
 	}
 	return namespace, bytes
 }
 
-// blameStates is endedBy for an instance that died of the states of waiting pods.
+// blameStates is endedBy for an instance that died of the states in it.
 func (s *session) blameStates() {
 	if namespace, _ := s.users.largest(); namespace != "" {
 		s.restarts.served = namespace
@@ -65,7 +70,7 @@ func (s *session) blameStates() {
 	}
 }
 
-// Waiting pods are taken to fill a memory if their records are one part in so many of it: by default,
+// States are taken to fill a memory if their pods' records are one part in so many of it: by default,
 // thousands of ordinary pods.
 const fillingPart = 16
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
@@ -108,6 +109,25 @@ func TestIsolationOfManyStates(t *testing.T) {
 		t.Errorf("want %q, got %q", want, got)
 	}
 	runtime.KeepAlive(waiting)
+}
+
+// The states of a pod group live till its end, also if no later point needs them.
+func TestIsolationOfGroupStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, memo: 8})
+	v, group := x.versions[0], framework.NewCycleState()
+	v.Points[abi.PreBind] = false
+	x.reserve(hosttest.ClusterPod("a", "victim")).End()
+	inst := v.own.inst
+	for _, name := range []types.UID{"a", "b"} {
+		state, pod := groupState(group), tolerantPod(40_000)
+		pod.UID, v.own.cycles = name, gcEvery
+		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+		x.plugin.Reserve(t.Context(), state, pod, x.nodes[0].Node().Name)
+		defer StateOf(state).End()
+	}
+	if want, got := "isolated namespaces: evil", v.tenants(); got != want || v.own.inst == inst {
+		t.Errorf("want a new instance and %q, got a new one %t and %q", want, v.own.inst != inst, got)
+	}
 }
 
 // reserve plays a cycle that stays open, as that of a pod that waits.

@@ -103,7 +103,7 @@ func (s *session) newInstance(ctx context.Context) error {
 		_ = s.inst.Close()
 		s.inst = nil
 	}
-	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, users{waiting: map[*turn]string{}}
+	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, users{states: map[*turn]holder{}}
 	s.gen++
 	inst, err := s.startInstance(ctx, guest.Options{
 		Strings: table,

@@ -204,7 +204,8 @@ func (t *Talk) call(call *guest.Call) error {
 		t.turn.states = true // a conversation dies with the instance, and ends with the cycle
 	}
 	if s := t.Result.State; s != 0 && Rules[t.point].sets {
-		*t.state, t.turn.states, t.turn.podBytes = s, true, t.inst.PodBytes()
+		*t.state, t.turn.states = s, true
+		t.users.states[t.turn] = holder{world.NamespaceOf(c.About()), t.inst.PodBytes() + len(c.Pods)*guest.PaidView}
 		if Rules[t.point].needs {
 			t.keep()
 		}
@@ -277,9 +278,6 @@ func (t *Talk) keep() {
 	if t.turn.keeps == nil {
 		t.turn.keeps = t.kept
 		*t.turn.keeps++
-		if t.lives(t.turn.gen) {
-			t.users.waiting[t.turn] = world.NamespaceOf(t.scene.About())
-		}
 	}
 }
 
