@@ -138,6 +138,7 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	if t.turn.keeps != nil {
 		*t.turn.keeps--
 	}
+	delete(t.users.states, t.turn)
 	if row := cp.known.row; row != nil {
 		row.looked.Store(uint32(cp.outlook.filtered.Sum()))
 	}

@@ -21,6 +21,13 @@ const isolationTime = time.Hour
 type users struct {
 	first   string
 	several bool
+	states  map[*turn]holder // by cycle
+}
+
+// holder is whom a state is kept for. The state's size isn't known, but it grows with the pod or the group.
+type holder struct {
+	namespace string
+	bytes     int
 }
 
 func (u *users) add(namespace string) {
@@ -42,6 +49,39 @@ func (s *session) endedBy(namespace string) {
 	if s.isolation.add(namespace, now, isolationTime); !known {
 		s.Log(namespace, abi.LogWarning, "pods of namespace "+namespace+" restarted the policy: they use a separate instance for an hour")
 	}
+}
+
+// largest is the namespace whose pods with states are largest together, "" if there are none.
+func (u *users) largest() (namespace string, bytes int) {
+	sums := map[string]int{}
+	for _, h := range u.states {
+		if sums[h.namespace] += h.bytes; sums[h.namespace] > bytes {
+			namespace, bytes = h.namespace, sums[h.namespace]
+		}
+	}
+	return namespace, bytes
+}
+
+// blameStates is endedBy for an instance that died of the states in it.
+func (s *session) blameStates() {
+	if namespace, _ := s.users.largest(); namespace != "" {
+		s.restarts.served = namespace
+		s.endedBy(namespace)
+	}
+}
+
+// States are taken to fill a memory if their pods' records are one part in so many of it: by default,
+// thousands of ordinary pods.
+const fillingPart = 16
+
+// filledByOther says whether the instance died with its memory nearly full of another namespace's states.
+func (s *session) filledByOther(namespace string) bool {
+	most := uint64(s.Policy.Limits.Memory)
+	if s.inst == nil || !s.inst.Dead() || s.inst.MemoryBytes() < most/4*3 {
+		return false
+	}
+	other, bytes := s.users.largest()
+	return other != namespace && uint64(bytes) >= most/fillingPart
 }
 
 // session is the one for a policy's part in a cycle. A pod on its way to a node follows its

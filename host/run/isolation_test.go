@@ -4,9 +4,19 @@ package run
 
 import (
 	"maps"
+	"runtime"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -52,4 +62,91 @@ func TestIsolation(t *testing.T) {
 	if x.mustSchedule(good, nodes, 1); v.isolated.inst != nil {
 		t.Error("want the second instance given back after the isolation")
 	}
+}
+
+// A pod that waits may have a state so large that the next collection ends the instance, in anybody's
+// cycle. That isn't the failure of others, and costs them their states once.
+func TestIsolationOfLargeStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
+	v, victim, large := x.versions[0], hosttest.ClusterPod("a", "victim"), tolerantPod(40_000)
+	for round, want := range []string{"pools-0: pre_bind: lost_state: the cycle state died with its instance", "", ""} {
+		waiting, other := x.reserve(victim), x.reserve(large)
+		v.own.cycles = gcEvery
+		x.reserve(victim).End()
+		s := waiting.Ask(0, abi.PreBind, func(t *Talk) (*fwk.Status, error) { return t.About(nil) })
+		if ignored := waiting.leftOut(); s.Message() != want || len(ignored) > 0 {
+			t.Errorf("round %d: want %q and the policy not ignored, got %q and %v", round, want, s.Message(), ignored)
+		}
+		waiting.End()
+		other.End()
+	}
+	if want, got := "isolated namespaces: evil", v.tenants(); got != want {
+		t.Errorf("want %q, got %q", want, got)
+	}
+}
+
+// The states of waiting pods may fill the memory, so that the pod of another namespace is the one without room.
+func TestIsolationOfManyStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "config: {clones: true}\nfailurePolicy: Ignore"})
+	v, victim := x.versions[0], tolerantPod(4000)
+	victim.Namespace = "victim"
+	var waiting []*CycleState
+	for v.own.inst.MemoryBytes() < 59<<20 {
+		waiting = append(waiting, x.reserve(tolerantPod(40_000)))
+	}
+	for !v.own.inst.Dead() {
+		state := framework.NewCycleState()
+		_, s := x.plugin.PreFilter(t.Context(), state, victim, x.nodes)
+		if ignored := LeftOutOf(state); len(ignored) > 0 || s.IsSuccess() == v.own.inst.Dead() {
+			t.Fatalf("want the pod accepted or tried again, got %v, and ignored %v", s, ignored)
+		}
+		if s.IsSuccess() {
+			x.plugin.Reserve(t.Context(), state, victim, x.nodes[0].Node().Name)
+			waiting = append(waiting, StateOf(state))
+		}
+	}
+	if want, got := "isolated namespaces: evil", v.tenants(); got != want {
+		t.Errorf("want %q, got %q", want, got)
+	}
+	runtime.KeepAlive(waiting)
+}
+
+// The states of a pod group live till its end, also if no later point needs them.
+func TestIsolationOfGroupStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, memo: 8})
+	v, group := x.versions[0], framework.NewCycleState()
+	v.Points[abi.PreBind] = false
+	x.reserve(hosttest.ClusterPod("a", "victim")).End()
+	inst := v.own.inst
+	for _, name := range []types.UID{"a", "b"} {
+		state, pod := groupState(group), tolerantPod(40_000)
+		pod.UID, v.own.cycles = name, gcEvery
+		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+		x.plugin.Reserve(t.Context(), state, pod, x.nodes[0].Node().Name)
+		defer StateOf(state).End()
+	}
+	if want, got := "isolated namespaces: evil", v.tenants(); got != want || v.own.inst == inst {
+		t.Errorf("want a new instance and %q, got a new one %t and %q", want, v.own.inst != inst, got)
+	}
+}
+
+// reserve plays a cycle that stays open, as that of a pod that waits.
+func (x *cluster) reserve(pod *v1.Pod) *CycleState {
+	x.tb.Helper()
+	state := framework.NewCycleState()
+	if _, s := x.plugin.PreFilter(x.tb.Context(), state, pod, x.nodes); !s.IsSuccess() {
+		x.tb.Fatal(s)
+	}
+	if s := x.plugin.Reserve(x.tb.Context(), state, pod, x.nodes[0].Node().Name); !s.IsSuccess() {
+		x.tb.Fatal(s)
+	}
+	return StateOf(state)
+}
+
+var tolerantGuest = sync.OnceValues(func() (*guestModule, error) { return loadGuest("tolerant", "", engine.NewWazero()) })
+
+func tolerantPod(tolerations int) *v1.Pod {
+	pod := hosttest.ClusterPod("a", "large")
+	pod.Namespace, pod.Spec.Tolerations = "evil", slices.Repeat([]v1.Toleration{{Operator: v1.TolerationOpExists}}, tolerations)
+	return pod
 }
