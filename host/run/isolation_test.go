@@ -123,7 +123,7 @@ func TestIsolationOfGroupStates(t *testing.T) {
 		pod.UID, v.own.cycles = name, gcEvery
 		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
 		x.plugin.Reserve(t.Context(), state, pod, x.nodes[0].Node().Name)
-		defer StateOf(state).End()
+		t.Cleanup(StateOf(state).End)
 	}
 	if want, got := "isolated namespaces: evil", v.tenants(); got != want || v.own.inst == inst {
 		t.Errorf("want a new instance and %q, got a new one %t and %q", want, v.own.inst != inst, got)

@@ -67,6 +67,7 @@ func TestNamespaceDeleted(t *testing.T) {
 	if q := got["quarantined"].Quarantine; len(got) != 3 || got["kept"].UID != "u" || got["updated"].ModuleDigest != updated.ModuleDigest || q == nil || q.Times != 2 {
 		t.Errorf("want the kept, the updated and the quarantined copy, got %v", got)
 	}
-	for !errors.Is(f.saved(), source.ErrChanged) { // a copy that is lost is reported
+	for reported := false; !reported; { // a copy that is lost is reported
+		reported = errors.Is(f.saved(), source.ErrChanged)
 	}
 }
