@@ -120,7 +120,7 @@ var ResultStruct = &Struct{"result", ResultSize, []Field{
 	{"payload_ptr", ResultPayloadPtr, Ptr, "a value record: describe's document, else a map"},
 	{"payload_len", ResultPayloadLen, U32, "bytes of that value record"},
 	{"next", ResultNext, U32, "post_filter, pod_group_post_filter: 1 asks for another call, phase step, with the answers in arg"},
-	{"flags", ResultFlags, Flags, "1 static: filter has read no section of a node from node.resources on"},
+	{"flags", ResultFlags, Flags, "1 static: filter has read no section of a node from node.resources on, nor the size or incomplete of a node's record"},
 }}
 
 // Offsets in a verdict, the item of pre_filter, filter and pre_score.

@@ -45,7 +45,7 @@ func TakesIntents() []Point {
 func Intents() []IntentInfo {
 	victims := []KeyInfo{
 		{"pods", "list of maps", "node and uid of each victim", true},
-		{"pdb", "string", "Respect, the default, refuses victims that a disruption budget protects; Violate evicts them and says so", false},
+		{"pdb", "string", "Respect, the default, refuses victims that a disruption budget protects, or whose budgets are too many to check; Violate evicts them and says so", false},
 		{"final", "bool", "true: if the host refuses a victim, neither other policies nor DefaultPreemption are asked", false},
 	}
 	held := []KeyInfo{{"pod", "string", "UID of one; either this or hold", false}, {"hold", "string", "all that it holds under this name by now", false}}

@@ -72,7 +72,7 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 	defer e.budgets.mu.Unlock()
 	for namespace, n := range byNamespace(list, victims) {
 		spent := e.budgets.spent[namespace]
-		if !n.fits(len(victims)) || time.Since(spent.unchecked) < uncountedTime {
+		if !n.fits(len(victims)) || len(n.budgets) > 0 && time.Since(spent.unchecked) < uncountedTime {
 			for _, v := range n.victims {
 				v.Unchecked = true
 			}

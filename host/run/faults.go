@@ -68,11 +68,7 @@ func (t *Talk) note(err error) *guest.Fault {
 		t.turn.faults++
 	}
 	namespace := world.NamespaceOf(t.scene.About())
-	filled := own && t.filledByOther(namespace)
-	if filled {
-		t.blameStates()
-	}
-	if filled || own && t.turn.faults == 1 && t.blameNeighbour() {
+	if own && (t.blameFiller(f, namespace) || t.turn.faults == 1 && t.blameNeighbour()) {
 		f.Foreign, t.turn.charged = true, true
 		t.FaultedAt(InCycles, f, t.scene.Pod)
 		return t.Cp.giveUp(f)

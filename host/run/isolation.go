@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -23,6 +24,8 @@ type users struct {
 	several bool
 	states  map[*turn]holder // by cycle
 }
+
+func newUsers() users { return users{states: map[*turn]holder{}} }
 
 // holder is whom a state is kept for. The state's size isn't known, but it grows with the pod or the group.
 type holder struct {
@@ -62,26 +65,27 @@ func (u *users) largest() (namespace string, bytes int) {
 	return namespace, bytes
 }
 
-// blameStates is endedBy for an instance that died of the states in it.
-func (s *session) blameStates() {
-	if namespace, _ := s.users.largest(); namespace != "" {
-		s.restarts.served = namespace
-		s.endedBy(namespace)
+// blameStates is endedBy for an instance that died of the states in it, if those of one namespace
+// are for pods of so many bytes. That is never the namespace but.
+func (s *session) blameStates(least int, but string) bool {
+	namespace, bytes := s.users.largest()
+	if bytes < least || namespace == but {
+		return false
 	}
+	s.restarts.served = namespace
+	s.endedBy(namespace)
+	return true
 }
 
 // States are taken to fill a memory if their pods' records are one part in so many of it: by default,
 // thousands of ordinary pods.
 const fillingPart = 16
 
-// filledByOther says whether the instance died with its memory nearly full of another namespace's states.
-func (s *session) filledByOther(namespace string) bool {
+// blameFiller is blameStates for an instance that may have run out of memory in a cycle of a namespace.
+func (s *session) blameFiller(f *guest.Fault, namespace string) bool {
 	most := uint64(s.Policy.Limits.Memory)
-	if s.inst == nil || !s.inst.Dead() || s.inst.MemoryBytes() < most/4*3 {
-		return false
-	}
-	other, bytes := s.users.largest()
-	return other != namespace && uint64(bytes) >= most/fillingPart
+	full := s.inst != nil && s.inst.Dead() && s.inst.MemoryBytes() >= most/4*3
+	return full && (f.Cause == guest.Memory || f.Cause == guest.Trap) && s.blameStates(int(most/fillingPart), namespace)
 }
 
 // session is the one for a policy's part in a cycle. A pod on its way to a node follows its

@@ -17,6 +17,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/engine"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -149,4 +150,22 @@ func tolerantPod(tolerations int) *v1.Pod {
 	pod := hosttest.ClusterPod("a", "large")
 	pod.Namespace, pod.Spec.Tolerations = "evil", slices.Repeat([]v1.Toleration{{Operator: v1.TolerationOpExists}}, tolerations)
 	return pod
+}
+
+// A few ordinary pods that wait aren't why a collection fails, and large ones aren't why another pod runs out of fuel.
+func TestStatesNotToBlame(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "config: {clones: true}"})
+	v := x.versions[0]
+	waiting := []*CycleState{x.reserve(hosttest.ClusterPod("a", "a")), x.reserve(tolerantPod(10))}
+	if v.own.blameStates(HeavyText, "") {
+		t.Errorf("want nobody blamed for ordinary pods, got %q", v.tenants())
+	}
+	for v.own.inst.MemoryBytes() < 50<<20 {
+		waiting = append(waiting, x.reserve(tolerantPod(40_000)))
+	}
+	_ = v.own.inst.Call(&guest.Call{Point: abi.Bind}, new(guest.Result)) // it has none, and dies
+	if v.own.blameFiller(&guest.Fault{Cause: guest.Fuel}, "victim") || !v.own.blameFiller(&guest.Fault{Cause: guest.Memory}, "victim") {
+		t.Error("want the states blamed for a lack of memory only")
+	}
+	runtime.KeepAlive(waiting)
 }

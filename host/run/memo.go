@@ -22,7 +22,7 @@ import (
 //
 // What a pure policy answers follows from its module and its policy.yaml, which
 // are the version's; from the pod's record, which is a row's key; and from the
-// node's record, which has a version. It can't read anything else:
+// node's record, which has a version (a static verdict outlives some). It can't read anything else:
 // a pure module may not import read, and its clock stands still. The records'
 // strings are numbers of one table; with another one all rows are dropped.
 //

@@ -48,7 +48,7 @@ type session struct {
 // newSession makes one without an instance. Generations count from first.
 func newSession(v *Version, shown *views, memoised bool, first uint64) session {
 	shown.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: memoised, versions: new(answers.Versions)}
-	return session{Version: v, gen: first, shown: shown, kept: new(int), restarts: newRestarts(), epochs: newEpochs()}
+	return session{Version: v, gen: first, shown: shown, kept: new(int), users: newUsers(), restarts: newRestarts(), epochs: newEpochs()}
 }
 
 // both are the sessions that the lock guards.
@@ -103,7 +103,7 @@ func (s *session) newInstance(ctx context.Context) error {
 		_ = s.inst.Close()
 		s.inst = nil
 	}
-	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, users{states: map[*turn]holder{}}
+	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, newUsers()
 	s.gen++
 	inst, err := s.startInstance(ctx, guest.Options{
 		Strings: table,
@@ -213,7 +213,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 		s.cycles = 0
 		if err := s.inst.GC(); err != nil { // this pod isn't to blame, and a new instance has no garbage
 			s.Log("", abi.LogError, "gc: "+err.Error())
-			s.blameStates()
+			s.blameStates(HeavyText, "")
 			return s.live(namespace)
 		}
 		s.measure()

@@ -18,8 +18,10 @@ func (s lockedStore) keep(key string, p pendingCopy) {
 	if p.setQuarantine {
 		kept.setQuarantine, kept.quarantine = true, p.quarantine
 	}
-	if s.kept[key] = kept; p.remove || p.retire || kept.copy == nil {
+	if p.remove || p.retire || kept.copy == nil {
 		delete(s.kept, key)
+	} else {
+		s.kept[key] = kept
 	}
 }
 

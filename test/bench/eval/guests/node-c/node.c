@@ -32,7 +32,7 @@ typedef struct {
 
 typedef struct {
 	uint32_t code, reasons_len, reasons_ptr, state, list_ptr, list_len, list_set;
-	uint32_t items_len, payload_ptr, payload_len, next, reserved;
+	uint32_t items_len, payload_ptr, payload_len, next, flags;
 	verdict items[];
 } result;
 
