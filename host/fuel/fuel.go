@@ -52,6 +52,7 @@ const (
 	Field   = 200  // of a Go struct, whether it is left out or not
 	Value   = 200  // one that is written
 	Convert = 2500 // a time or a quantity
+	Wide    = 20   // a byte of a text that isn't ASCII
 	Raw     = 500  // a byte of JSON within an object
 	entry   = 300  // of a map, and for each doubling of their number
 )

@@ -145,6 +145,8 @@ func newArena(tb testing.TB, objects int) *arena {
 	}
 	annotated("text", strings.Repeat("x", 1<<20-4000))
 	annotated("long", strings.Repeat("世", 1<<19))
+	annotated("wide", strings.Repeat("é世", 1<<17))
+	annotated("some-invalid", strings.Repeat("a\xff", 1<<12))
 	annotated("invalid", strings.Repeat("a\xff", 1<<18))
 	full := hosttest.PodOn("n1", "a", "containers", nil)
 	for i := range 500 {
@@ -252,7 +254,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	x.keys = make([][]string, len(abi.ReadTable()))
 	x.keys[abi.ReadPod] = []string{""}
 	x.keys[abi.ReadNode] = []string{"n1", "none"}
-	for _, p := range pods[:min(len(pods), 10)] {
+	for _, p := range pods[:min(len(pods), 12)] {
 		x.keys[abi.ReadPodOnNode] = append(x.keys[abi.ReadPodOnNode], "n1\x00"+string(p.UID))
 		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], "v1/pods\x00a\x00"+p.Name)
 	}

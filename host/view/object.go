@@ -4,11 +4,13 @@ package view
 
 import (
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"reflect"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -153,8 +155,41 @@ func (w *Writer) text(at int, s string, depth int) error {
 	if err := w.begin(len(s), depth); err != nil {
 		return err
 	}
-	w.w.String(at, intern.UTF8(s))
-	return nil
+	s, err := w.clean(s)
+	if err == nil {
+		w.w.String(at, s)
+	}
+	return err
+}
+
+// clean is intern.UTF8, paid for: to check a text that isn't ASCII takes many times as long as to
+// copy it, and to repair it even longer.
+func (w *Writer) clean(s string) (string, error) {
+	if isASCII(s) {
+		return s, nil
+	}
+	if err := w.pay(int64(len(s)) * fuel.Wide); err != nil {
+		return "", err
+	}
+	if utf8.ValidString(s) {
+		return s, nil
+	}
+	if err := w.pay(int64(len(s)) * fuel.Clean); err != nil {
+		return "", err
+	}
+	return intern.UTF8(s), nil
+}
+
+// isASCII looks at eight bytes at once, as their price requires.
+func isASCII(s string) bool {
+	var all uint64
+	for ; len(s) >= 8; s = s[8:] {
+		all |= binary.LittleEndian.Uint64([]byte(s[:8]))
+	}
+	for i := range len(s) {
+		all |= uint64(s[i])
+	}
+	return all&0x8080808080808080 == 0
 }
 
 // any writes what a tree is made of, and what is in interfaces.
@@ -417,7 +452,13 @@ func (w *Writer) sorted(at, first int, keep Keep, where place, each func(cell in
 	for i := range list {
 		e := &list[i]
 		total += len(e.key)
-		e.key = intern.UTF8(e.key)
+		err := w.pay(int64(len(e.key)) * fuel.Byte)
+		if err == nil {
+			e.key, err = w.clean(e.key)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	if len(keep) > 0 || where == metadata {
 		list = slices.DeleteFunc(list, func(e entry) bool {
@@ -434,9 +475,6 @@ func (w *Writer) sorted(at, first int, keep Keep, where place, each func(cell in
 	for i := first; i < last; i++ {
 		e := w.entries[i] // a copy: the stack may move
 		if err := w.room(len(e.key)); err != nil {
-			return err
-		}
-		if err := w.pay(int64(len(e.key)) * fuel.Byte); err != nil {
 			return err
 		}
 		if err := each(w.w.Key(to+(i-first)*abi.EntrySize, e.key), &e, keep[e.key]); err != nil {

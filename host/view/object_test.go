@@ -144,3 +144,17 @@ func TestWriterKeeps(t *testing.T) {
 		t.Errorf("-want +got\n%s", diff)
 	}
 }
+
+// Text is paid for before it is checked or repaired, in values and in keys.
+func TestWriterPaysForRepairs(t *testing.T) {
+	var w view.Writer
+	for text, perByte := range map[string]int64{"ab": fuel.Byte, "é": fuel.Byte + fuel.Wide, "a\xff": fuel.Byte + fuel.Wide + fuel.Clean} {
+		long := strings.Repeat("a", 7) + strings.Repeat(text, 10_000)
+		for _, v := range []any{long, map[string]any{long: true}} {
+			purse := fuel.NewPurse(1 << 30)
+			if _, err := w.Write(v, abi.MaxValueBytes, &purse); err != nil || purse.Spent()/int64(len(long)) != perByte {
+				t.Errorf("%q in a %T: want %d units per byte, got %d for %d bytes, %v", text, v, perByte, purse.Spent(), len(long), err)
+			}
+		}
+	}
+}

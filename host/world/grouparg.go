@@ -222,7 +222,7 @@ func (r *Reading) group() (_ fwk.PodGroupState, tree map[string]any, otherwise r
 	if !r.enter(pg.Namespace) {
 		return nil, nil, tooLarge
 	}
-	if err := r.pay(1, fuel.Given); err != nil { // for the spec
+	if err := r.pay(3, fuel.Given); err != nil { // for the spec
 		return nil, nil, r.broken(err)
 	}
 	spec, err := specOf(pg)
