@@ -34,14 +34,7 @@ func TestReadsOfOthers(t *testing.T) {
 		"a list":      {abi.ReadObjects, "v1/pods\x00a\x00"},
 		"a group":     {abi.ReadGroup, "groups\x00of-40"},
 	} {
-		g := newGoGuest(t, v, memory)
-		read := func(what abi.Read, key string) (int64, error) {
-			stack := []uint64{uint64(what), own, uint64(copy(memory[own:], key)), own + 1<<20, 2 << 20}
-			err := hostFuncs["read"].Call(g, stack)
-			return int64(stack[0]), err
-		}
-		g.answer = func(_ *goGuest, result []byte) error {
-			binary.LittleEndian.PutUint32(result[abi.ResultCode:], uint32(abi.Success))
+		err := x.inPermit(memory, func(g *goGuest, read readFunc) error {
 			for range 20 {
 				if _, err := read(c.what, c.key); err != nil {
 					return err
@@ -51,12 +44,10 @@ func TestReadsOfOthers(t *testing.T) {
 				t.Errorf("%s: want another object read and fuel left, got %d, %d units, %v", name, n, g.left(), err)
 			}
 			return nil
-		}
-		talk := Part{Cp: x.cp, scene: &x.cycle.Scene, state: new(uint32)}.talk(abi.Permit)
-		if err := talk.call(&guest.Call{}); err != nil {
+		})
+		if err != nil {
 			t.Errorf("%s: want no fault, got %v", name, err)
 		}
-		talk.end()
 	}
 }
 
@@ -92,14 +83,7 @@ func TestReadsOfManyOthers(t *testing.T) {
 		"lists":          {abi.ReadObjects, func(p *v1.Pod) string { return "v1/pods\x00" + p.Namespace + "\x00" }},
 		"all namespaces": {abi.ReadObjects, func(*v1.Pod) string { return "v1/pods\x00\x00" }},
 	} {
-		g := newGoGuest(t, v, memory)
-		read := func(what abi.Read, key string) (int64, error) {
-			stack := []uint64{uint64(what), own, uint64(copy(memory[own:], key)), own + 1<<20, 2 << 20}
-			err := hostFuncs["read"].Call(g, stack)
-			return int64(stack[0]), err
-		}
-		g.answer = func(_ *goGuest, result []byte) (err error) {
-			binary.LittleEndian.PutUint32(result[abi.ResultCode:], uint32(abi.Success))
+		err := x.inPermit(memory, func(g *goGuest, read readFunc) (err error) {
 			var last int64
 			for _, p := range pods[1 : 1+namespaces] {
 				if last, err = read(c.what, c.key(p)); err != nil {
@@ -113,11 +97,28 @@ func TestReadsOfManyOthers(t *testing.T) {
 				t.Errorf("%s: want the own object read and fuel left, got %d, %d units, %v", name, n, g.left(), err)
 			}
 			return nil
-		}
-		talk := Part{Cp: x.cp, scene: &x.cycle.Scene, state: new(uint32)}.talk(abi.Permit)
-		if err := talk.call(&guest.Call{}); err != nil {
+		})
+		if err != nil {
 			t.Errorf("%s: want no fault, got %v", name, err)
 		}
-		talk.end()
 	}
+}
+
+// readFunc is the import read.
+type readFunc func(what abi.Read, key string) (int64, error)
+
+// inPermit has a new guest make reads in a call that it answers with success. The error is the call's.
+func (x *arena) inPermit(memory []byte, reads func(g *goGuest, read readFunc) error) error {
+	g := newGoGuest(x.TB, x.cp.Version, memory)
+	g.answer = func(_ *goGuest, result []byte) error {
+		binary.LittleEndian.PutUint32(result[abi.ResultCode:], uint32(abi.Success))
+		return reads(g, func(what abi.Read, key string) (int64, error) {
+			stack := []uint64{uint64(what), own, uint64(copy(memory[own:], key)), own + 1<<20, 2 << 20}
+			err := hostFuncs["read"].Call(g, stack)
+			return int64(stack[0]), err
+		})
+	}
+	talk := Part{Cp: x.cp, scene: &x.cycle.Scene, state: new(uint32)}.talk(abi.Permit)
+	defer talk.end()
+	return talk.call(&guest.Call{})
 }

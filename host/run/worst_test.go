@@ -258,7 +258,7 @@ func newArena(tb testing.TB, objects int) *arena {
 		x.keys[abi.ReadPodOnNode] = append(x.keys[abi.ReadPodOnNode], "n1\x00"+string(p.UID))
 		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], "v1/pods\x00a\x00"+p.Name)
 	}
-	x.keys[abi.ReadPodOnNode] = append(x.keys[abi.ReadPodOnNode], "n1\x00none")
+	x.keys[abi.ReadPodOnNode] = append(x.keys[abi.ReadPodOnNode], "n1\x00none", "n2\x00"+string(usualUID(usualPods)))
 	for name := range things {
 		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], odds+"\x00\x00"+name)
 	}

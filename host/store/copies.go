@@ -174,11 +174,16 @@ func (s *Store) Prune(live map[string]types.UID) {
 }
 
 func (s *Store) want(key string, change func(*pendingCopy)) {
-	s.mu.Lock()
+	l := s.lock()
 	defer s.mu.Unlock()
 	p := s.pending[key]
 	change(&p)
-	s.generation++
+	l.pend(key, p)
+}
+
+// pend has p written in place of what was pending for the key.
+func (s lockedStore) pend(key string, p pendingCopy) {
+	s.Store.generation++
 	p.generation = s.generation
 	s.pending[key] = p
 	if s.leading {

@@ -28,7 +28,7 @@ func (s lockedStore) keep(key string, p pendingCopy) {
 // restore has the copies of this process written again where they are missing. It is called when a
 // status document that was gone is written anew: the whole namespace may have been deleted.
 func (s *Store) restore(ctx context.Context) {
-	s.mu.Lock()
+	l := s.lock()
 	defer s.mu.Unlock()
 	klog.FromContext(ctx).Info("State was deleted; last working copies are written again", "namespace", s.options.Namespace)
 	for key, kept := range s.kept {
@@ -39,9 +39,7 @@ func (s *Store) restore(ctx context.Context) {
 		if p.setQuarantine {
 			kept.setQuarantine, kept.quarantine = true, p.quarantine
 		}
-		s.generation++
-		kept.generation, kept.ifMissing = s.generation, true
-		s.pending[key] = kept
-		s.queue.Add(task{writeCopy, key})
+		kept.ifMissing = true
+		l.pend(key, kept)
 	}
 }

@@ -45,9 +45,9 @@ func readPodOnNode(r *Reading) readAnswer {
 		if err := r.pay(len(ni.GetPods()), fuel.Look); err != nil {
 			return r.broken(err)
 		}
-		r.searched, r.found = ni, podsByUID(ni)
+		r.searched = ni
 	}
-	p := r.found[types.UID(r.part(1))]
+	p := r.placed.on(ni, types.UID(r.part(1)))
 	if p == nil {
 		return absent
 	}

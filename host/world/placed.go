@@ -52,18 +52,13 @@ func (f *PodFinder) on(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
 	}
 	pods := f.crowded[ni]
 	if pods == nil {
-		pods = podsByUID(ni)
+		pods = make(map[types.UID]fwk.PodInfo, len(ni.GetPods()))
+		for _, p := range ni.GetPods() {
+			pods[p.GetPod().UID] = p
+		}
 		f.crowded[ni] = pods
 	}
 	return pods[uid]
-}
-
-func podsByUID(ni fwk.NodeInfo) map[types.UID]fwk.PodInfo {
-	pods := make(map[types.UID]fwk.PodInfo, len(ni.GetPods()))
-	for _, p := range ni.GetPods() {
-		pods[p.GetPod().UID] = p
-	}
-	return pods
 }
 
 // PodOn finds a pod on a node, nil if there is none.

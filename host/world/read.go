@@ -10,7 +10,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -39,8 +38,8 @@ type Reading struct {
 	taken   map[string]int64 // fuel of the call, by owner
 	others  int64            // fuel of the call that foreign reads have taken
 
-	searched fwk.NodeInfo              // the last node of the call on which a pod was read
-	found    map[types.UID]fwk.PodInfo // its pods
+	searched fwk.NodeInfo // the last node of the call on which a pod was read
+	placed   PodFinder
 }
 
 // writers are those that wrote large records. What they have of memory is worth using again:

@@ -62,22 +62,12 @@ var builds = map[string]func() ([]byte, error){
 	queueing:       buildOnce("queueing", ""),
 	signer:         buildOnce("signer", ""),
 	database:       buildOnce("database", ""),
-	fairShare: sync.OnceValues(func() ([]byte, error) {
-		return hosttest.BuildGuest("github.com/berth-scheduler/berth/examples/fair-share", "")
-	}),
-	gangs: sync.OnceValues(func() ([]byte, error) {
-		return hosttest.BuildGuest("github.com/berth-scheduler/berth/examples/gang", "")
-	}),
-	strictBudgets: sync.OnceValues(func() ([]byte, error) {
-		return hosttest.BuildGuest("github.com/berth-scheduler/berth/examples/strict-budgets", "")
-	}),
-	toleration: sync.OnceValues(func() ([]byte, error) {
-		return hosttest.BuildGuest("github.com/berth-scheduler/berth/examples/preemption-toleration", "")
-	}),
-	witness: buildOnce("witness", ""),
-	stamper: sync.OnceValues(func() ([]byte, error) {
-		return hosttest.BuildGuest("github.com/berth-scheduler/berth/test/soak/guests/stamper", "")
-	}),
+	fairShare:      buildPackage("examples/fair-share", ""),
+	gangs:          buildPackage("examples/gang", ""),
+	strictBudgets:  buildPackage("examples/strict-budgets", ""),
+	toleration:     buildPackage("examples/preemption-toleration", ""),
+	witness:        buildOnce("witness", ""),
+	stamper:        buildPackage("test/soak/guests/stamper", ""),
 }
 
 // goGuest builds a guest, once a process.
@@ -91,7 +81,12 @@ func goGuest(t testing.TB, name string) []byte {
 }
 
 func buildOnce(folder, flags string) func() ([]byte, error) {
+	return buildPackage("test/conformance/guests/"+folder, flags)
+}
+
+// buildPackage is buildOnce for any folder of the repository.
+func buildPackage(folder, flags string) func() ([]byte, error) {
 	return sync.OnceValues(func() ([]byte, error) {
-		return hosttest.BuildGuest("github.com/berth-scheduler/berth/test/conformance/guests/"+folder, flags)
+		return hosttest.BuildGuest("github.com/berth-scheduler/berth/"+folder, flags)
 	})
 }
