@@ -29,6 +29,8 @@ type pendingCopy struct {
 	// quarantine is written after copy; nil with setQuarantine lifts it.
 	setQuarantine bool
 	quarantine    *Quarantine
+	// noted is the quarantine that the stored copy was last seen with. A copy that is gone comes back with it.
+	noted *Quarantine
 }
 
 // lighten drops the module, if it can be read again: nobody knows when it will be
@@ -195,11 +197,12 @@ func (s lockedStore) pend(key string, p pendingCopy) {
 func (s *Store) writeCopy(ctx context.Context, key string) error {
 	s.mu.Lock()
 	p, ok := s.pending[key]
+	p.noted = s.kept[key].noted
 	s.mu.Unlock()
 	if !ok {
 		return nil
 	}
-	err := s.writePending(ctx, key, p)
+	err := s.writePending(ctx, key, &p)
 	if err != nil && !permanent(err) {
 		p.lighten()
 		return err
@@ -219,7 +222,8 @@ func (s *Store) writeCopy(ctx context.Context, key string) error {
 	return err
 }
 
-func (s *Store) writePending(ctx context.Context, key string, p pendingCopy) error {
+// writePending also keeps p.noted up to date.
+func (s *Store) writePending(ctx context.Context, key string, p *pendingCopy) error {
 	name := copyName(stateLastGood, s.options.Owner, key)
 	switch {
 	case p.remove:
@@ -239,20 +243,22 @@ func (s *Store) writePending(ctx context.Context, key string, p pendingCopy) err
 		return ignoreNotFound(err)
 	}
 	if p.copy != nil {
-		if err := s.writeVersion(ctx, name, p.copy, p.ifMissing); err != nil {
+		if err := s.writeVersion(ctx, name, p); err != nil {
 			return err
 		}
 	}
 	if p.setQuarantine {
+		p.noted = p.quarantine
 		return s.writeQuarantine(ctx, name, p.quarantine)
 	}
 	return nil
 }
 
-func (s *Store) writeVersion(ctx context.Context, name string, c *Copy, ifMissing bool) error {
+func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) error {
+	c := p.copy
 	old, err := s.client.Get(ctx, name, metav1.GetOptions{})
 	found := err == nil
-	if ignoreNotFound(err) != nil || found && ifMissing {
+	if ignoreNotFound(err) != nil || found && p.ifMissing {
 		return err
 	}
 	if found {
@@ -260,8 +266,10 @@ func (s *Store) writeVersion(ctx context.Context, name string, c *Copy, ifMissin
 		sound := err == nil && is.Key == c.Key && is.UID == c.UID
 		same := sound && is.ModuleDigest == c.ModuleDigest && bytes.Equal(is.PolicyYAML, c.PolicyYAML)
 		if same && is.Name == c.Name {
+			p.noted = is.Quarantine
 			return nil
 		}
+		p.noted = nil
 		// First, so that a crash between the two writes loses neither version.
 		if sound && !same {
 			if err := s.keepPrevious(ctx, old); err != nil {
@@ -290,6 +298,13 @@ func (s *Store) writeVersion(ctx context.Context, name string, c *Copy, ifMissin
 		return err
 	}
 	if !found {
+		if p.noted != nil { // in the same request: a patch could hit the copy of another leader
+			text, err := json.Marshal(p.noted)
+			if err != nil {
+				return err
+			}
+			cm.Annotations[annotationQuarantine] = string(text)
+		}
 		_, err = s.client.Create(ctx, cm, metav1.CreateOptions{})
 		return err
 	}

@@ -15,9 +15,7 @@ func (s lockedStore) keep(key string, p pendingCopy) {
 		kept = pendingCopy{copy: new(*p.copy)}
 		kept.lighten()
 	}
-	if p.setQuarantine {
-		kept.setQuarantine, kept.quarantine = true, p.quarantine
-	}
+	kept.noted = p.noted
 	if p.remove || p.retire || kept.copy == nil {
 		delete(s.kept, key)
 	} else {
@@ -36,10 +34,7 @@ func (s *Store) restore(ctx context.Context) {
 		if p.copy != nil || p.remove || p.retire || s.live != nil && !kept.copy.Stands(s.live) {
 			continue
 		}
-		if p.setQuarantine {
-			kept.setQuarantine, kept.quarantine = true, p.quarantine
-		}
-		kept.ifMissing = true
-		l.pend(key, kept)
+		p.copy, p.ifMissing = kept.copy, true
+		l.pend(key, p)
 	}
 }

@@ -3,6 +3,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"testing"
@@ -69,5 +70,59 @@ func TestNamespaceDeleted(t *testing.T) {
 	}
 	for reported := false; !reported; { // a copy that is lost is reported
 		reported = errors.Is(f.saved(), source.ErrChanged)
+	}
+}
+
+// A restored copy has the quarantine that was noted on it. A copy that is there stays as it is.
+func TestRestoredQuarantine(t *testing.T) {
+	const key = "k"
+	c := version(key, "u", "a")
+	written := func(f *fixture) {
+		f.eventually("all is written", func() bool {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			return len(f.pending) == 0
+		})
+	}
+	save := func(f *fixture, c Copy) { f.Save(c); written(f) }
+	quarantine := func(f *fixture, times int) {
+		f.SetQuarantine(key, &Quarantine{ModuleDigest: c.ModuleDigest, PolicyHash: f.load()[key].Policy.Hash(), Times: times})
+		written(f)
+	}
+	lose := func(f *fixture) {
+		if err := f.Store.client.Delete(f.ctx, copyName(stateLastGood, "test", key), metav1.DeleteOptions{}); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+	for name, test := range map[string]struct {
+		before func(f, other *fixture)
+		want   int // Times; 0 is no quarantine
+	}{
+		"saved again":            {func(f, _ *fixture) { quarantine(f, 1); save(f, c); lose(f) }, 1},
+		"saved again while gone": {func(f, _ *fixture) { quarantine(f, 1); lose(f); save(f, c) }, 1},
+		"noted before a restart": {func(f, other *fixture) { quarantine(other, 1); save(f, c); lose(f) }, 1},
+		"lifted":                 {func(f, _ *fixture) { quarantine(f, 1); f.SetQuarantine(key, nil); written(f); lose(f) }, 0},
+		"another version between": {func(f, _ *fixture) {
+			quarantine(f, 1)
+			save(f, version(key, "u", "b"))
+			save(f, c)
+			lose(f)
+		}, 0},
+		"a newer one of another replica": {func(f, other *fixture) { quarantine(f, 1); lose(f); save(other, c); quarantine(other, 2) }, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := fake.NewClientset()
+			f, other := start(t, client), start(t, client)
+			f.SetLeading(true)
+			other.SetLeading(true)
+			save(f, c)
+			test.before(f, other)
+			f.restore(f.ctx)
+			written(f)
+			got, ok := f.load()[key]
+			if q := cmp.Or(got.Quarantine, &Quarantine{}); !ok || q.Times != test.want {
+				t.Errorf("want the copy with quarantine %d, got it: %t, with %d", test.want, ok, q.Times)
+			}
+		})
 	}
 }
