@@ -99,7 +99,7 @@ var callLimits = []limit{
 	{"simulations in one question", abi.MaxDryRuns, "", badResult, "dry_run: want at most 256 questions, got 257", "host/dryrun_test.go TestDryRunsBounded"},
 	{"time of one `post_filter`, with all simulations", run.StepTime, "", fuelFault, "within 10s", "host/dryrun_test.go TestDryRunsBounded"},
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},
-	{"comparisons in one check of PodDisruptionBudgets. Each pod to evict has an equal part.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},
+	{"comparisons in one check of PodDisruptionBudgets. Half is divided among the namespaces, and half among the pods to evict.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},
 	{"time that a pod waits for evicted pods", evictor.LongestHold, "", "", "held for longer", "host/evictor/evictor_test.go TestHoldBounded"},
 	{"nodes in one call", run.MaxChunk, "", badResult, "nodes: want at most 64, got 65", "test/conformance/postfilter.go testPostFilterFaults"},
 	{"sets of nodes for one pod group", maxPlacements, "", badResult, "placements: want at most 256, got 257", "host/placement_test.go TestReadPlacements"},

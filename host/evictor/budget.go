@@ -15,8 +15,10 @@ import (
 	"k8s.io/client-go/informers"
 )
 
-// MaxComparisons bounds one check, for which the scheduling cycle waits. Each victim has an equal
-// part, and is compared with every budget, requirement and value in its namespace.
+// MaxComparisons bounds one check, for which the scheduling cycle waits. A victim is compared with
+// every budget, requirement and value in its namespace. One half is divided equally among the
+// namespaces, so that many victims of one leave room for the others. The other half is divided among the
+// victims, so that a large gang has room beside single pods of many namespaces.
 const MaxComparisons = 1 << 20
 
 const (
@@ -64,15 +66,15 @@ func ListBudgets(f informers.SharedInformerFactory, victims []Victim) (list []*p
 // takes nothing. Violates is set to the first budget without allowance, others
 // are left as they are.
 //
-// A victim whose budgets exceed its part of MaxComparisons is Unchecked. Pods are deleted, so the
-// API server wouldn't stop a violation: callers must take it for one. Its owner gains no more by
+// The victims of a namespace that exceeds its part of MaxComparisons are Unchecked. Pods are deleted, so the
+// API server wouldn't stop a violation: callers must take it for one. Their owner gains no more by
 // this than by one budget that allows nothing.
 func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim) {
 	e.budgets.mu.Lock()
 	defer e.budgets.mu.Unlock()
 	for namespace, n := range byNamespace(list, victims) {
 		spent := e.budgets.spent[namespace]
-		if !n.fits(len(victims)) || len(n.budgets) > 0 && time.Since(spent.unchecked) < uncountedTime {
+		if !n.fits() || len(n.budgets) > 0 && time.Since(spent.unchecked) < uncountedTime {
 			for _, v := range n.victims {
 				v.Unchecked = true
 			}
@@ -111,7 +113,7 @@ func (b *budgets) spend(p *Preemption) {
 	maps.DeleteFunc(b.spent, func(_ string, s spending) bool { return now.Sub(s.last) > spentTime })
 	for namespace, n := range byNamespace(list, p.Victims) {
 		s := b.spent[namespace]
-		if s.last = now; n.fits(len(p.Victims)) {
+		if s.last = now; n.fits() {
 			s.pods = n.take(s.pods)
 		} else {
 			s.unchecked = now
@@ -124,6 +126,7 @@ func (b *budgets) spend(p *Preemption) {
 type tenant struct {
 	victims []*Victim
 	budgets []*policyv1.PodDisruptionBudget
+	part    int // of MaxComparisons, for each of its victims
 }
 
 // byNamespace leaves out the victims that are being deleted already.
@@ -140,6 +143,9 @@ func byNamespace(list []*policyv1.PodDisruptionBudget, victims []Victim) map[str
 		}
 		n.victims = append(n.victims, &victims[i])
 	}
+	for _, n := range all {
+		n.part = MaxComparisons/2/len(all)/len(n.victims) + MaxComparisons/2/len(victims)
+	}
 	for _, b := range list {
 		if n := all[b.Namespace]; n != nil {
 			n.budgets = append(n.budgets, b)
@@ -148,9 +154,9 @@ func byNamespace(list []*policyv1.PodDisruptionBudget, victims []Victim) map[str
 	return all
 }
 
-// fits says whether the budgets are within the part that one of so many victims has.
-func (n *tenant) fits(victims int) bool {
-	left := MaxComparisons/victims - len(n.budgets)
+// fits says whether the budgets are within the namespace's part.
+func (n *tenant) fits() bool {
+	left := n.part - len(n.budgets)
 	for _, b := range n.budgets {
 		s := b.Spec.Selector
 		if s == nil {

@@ -12,6 +12,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/berth-scheduler/berth/abi"
 )
 
 func testBudget(name string, allowed int32, labels map[string]string) *policyv1.PodDisruptionBudget {
@@ -128,9 +130,10 @@ func TestBudgetSpent(t *testing.T) {
 	}
 }
 
-// Budgets that exceed a victim's part of the check aren't compared. Other namespaces keep their part.
+// Budgets that exceed a namespace's part of the check aren't compared. Other namespaces keep their part.
 func TestBudgetBounded(t *testing.T) {
-	const victims, part = 1024, MaxComparisons / 1024
+	const victims = 1024 // two aren't counted for the namespace
+	const part = MaxComparisons/4/(victims-2) + MaxComparisons/2/victims
 	selecting := func(requirements, values int) []*policyv1.PodDisruptionBudget {
 		b := testBudget("b", 0, nil)
 		r := metav1.LabelSelectorRequirement{Key: "k", Operator: metav1.LabelSelectorOpNotIn, Values: make([]string, values)}
@@ -159,6 +162,20 @@ func TestBudgetBounded(t *testing.T) {
 		if ending.Unchecked || other.Unchecked || other.Violates != "honest" {
 			t.Errorf("%s: want the others as without these budgets, got %+v and %+v", name, ending.Unchecked, other.Violates)
 		}
+	}
+}
+
+// However many victims one namespace has, and whatever its budgets are, another one keeps its part.
+func TestBudgetOfOthers(t *testing.T) {
+	list := make([]Victim, abi.MaxVictims)
+	for i := range list {
+		list[i].Pod = testPod(fmt.Sprint("p", i), "n1", 1)
+	}
+	honest, budget := &list[0], testBudget("honest", 1, map[string]string{"app": "a"})
+	honest.Pod.Namespace, budget.Namespace = "honest", "honest"
+	budgets := append(slices.Repeat([]*policyv1.PodDisruptionBudget{budget}, 500), slices.Repeat([]*policyv1.PodDisruptionBudget{testBudget("b", 0, nil)}, 500)...)
+	if newStage(t).evictor.Budget(budgets, list); honest.Unchecked || !list[1].Unchecked {
+		t.Errorf("want only the namespace with many victims unchecked, got %t for it and %t for the other", list[1].Unchecked, honest.Unchecked)
 	}
 }
 
