@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/answers"
@@ -24,7 +26,7 @@ const MaxChunk = 64
 func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
 	for _, cp := range cs.shunning {
 		if cp.avoids.on(abi.Filter, ni) {
-			return cs.Refuse(cp, fwk.NewStatus(fwk.Unschedulable, cp.aboutUnseen(ni.Node().Name, avoidedReason)))
+			return cs.Refuse(cp, fwk.NewStatus(fwk.Unschedulable, cp.aboutUnseen(cs.Pod, ni.Node().Name, avoidedReason)))
 		}
 	}
 	slot, resident := cs.SlotOf(ni)
@@ -192,7 +194,7 @@ func (t *Talk) filterChunk(slot uint32, ni fwk.NodeInfo) (guest.Verdict, error) 
 	var verdict guest.Verdict
 	err := t.askPending(func(n pendingNode) {
 		if n.node == ni { // of the others it is said when they are asked for
-			verdict = t.Cp.unseen(ni)
+			verdict = t.Cp.unseen(t.scene.Pod, ni)
 		}
 	})
 	if err != nil {
@@ -261,7 +263,7 @@ func (t *Talk) filterScratch(ni fwk.NodeInfo) (guest.Verdict, *guest.Fault) {
 	}
 	ref, misleads, err := t.show(noSlot, ni)
 	if misleads {
-		return t.Cp.unseen(ni), nil
+		return t.Cp.unseen(t.scene.Pod, ni), nil
 	}
 	if err == nil {
 		err = t.setMoved()
@@ -283,7 +285,7 @@ const (
 
 // unseen is the verdict for a node whose view misleads: it has many times the pods that
 // it may run, or those of a neighbour. An error would end the attempt of every pod.
-func (cp *CyclePolicy) unseen(ni fwk.NodeInfo) guest.Verdict {
+func (cp *CyclePolicy) unseen(pod *v1.Pod, ni fwk.NodeInfo) guest.Verdict {
 	cp.Version.hidden(nil, "node "+ni.Node().Name)
 	reason := unseenReason
 	if cp.avoids.on(abi.Filter, ni) {
@@ -292,17 +294,22 @@ func (cp *CyclePolicy) unseen(ni fwk.NodeInfo) guest.Verdict {
 	if cp.ForgivesError(abi.Filter, guest.Verdict{Code: abi.Error, Reasons: []string{abi.Filter.String() + ": " + reason}}) {
 		return guest.Verdict{}
 	}
-	return guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.aboutUnseen(ni.Node().Name, reason)}}
+	return guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.aboutUnseen(pod, ni.Node().Name, reason)}}
 }
 
 // maxUnseenNamed is how many such nodes a policy's reasons name in an attempt: each is an entry of its
 // own in the pod's event. These reasons are the host's, so limits.reasons doesn't count them.
 const maxUnseenNamed = 8
 
-// aboutUnseen is a reason that names the node, if it is among the first that can't be shown.
-func (cp *CyclePolicy) aboutUnseen(node, reason string) string {
+// aboutUnseen is a reason that names the node, if it is among the first that can't be shown. Nodes
+// come in another order in each attempt, so those that the pod's condition names go first: the
+// scheduler patches the pod whenever the message changes.
+func (cp *CyclePolicy) aboutUnseen(pod *v1.Pod, node, reason string) string {
 	cp.reasonsMu.Lock()
 	defer cp.reasonsMu.Unlock()
+	if cp.named == nil && pod != nil {
+		cp.named = cp.namedBefore(pod)
+	}
 	if !slices.Contains(cp.named, node) {
 		if len(cp.named) == maxUnseenNamed {
 			return cp.Name + ": " + reason
@@ -310,6 +317,22 @@ func (cp *CyclePolicy) aboutUnseen(node, reason string) string {
 		cp.named = append(cp.named, node)
 	}
 	return cp.Name + ": node " + node + ": " + reason
+}
+
+// namedBefore are the nodes that aboutUnseen named in the pod's last attempt.
+func (cp *CyclePolicy) namedBefore(pod *v1.Pod) (nodes []string) {
+	_, scheduled := podutil.GetPodCondition(&pod.Status, v1.PodScheduled)
+	if scheduled == nil {
+		return nil
+	}
+	for entry := range strings.SplitSeq(scheduled.Message, " "+cp.Name+": node ") {
+		node, reason, _ := strings.Cut(entry, ": ")
+		ours := strings.HasPrefix(reason, unseenReason) || strings.HasPrefix(reason, avoidedReason)
+		if ours && len(nodes) < maxUnseenNamed && !strings.Contains(node, " ") && !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // bounded replaces the reasons of a verdict for which the policy has given too

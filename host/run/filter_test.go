@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-base/metrics/testutil"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -269,7 +271,7 @@ func TestUnseenNamed(t *testing.T) {
 				if i < named {
 					want = "pools-0: node " + ni.Node().Name + ": " + unseenReason
 				}
-				if got := cp.unseen(ni); got.Code != abi.Unschedulable || len(got.Reasons) != 1 || got.Reasons[0] != want {
+				if got := cp.unseen(nil, ni); got.Code != abi.Unschedulable || len(got.Reasons) != 1 || got.Reasons[0] != want {
 					t.Fatalf("want %q, got %v", want, got)
 				}
 			}
@@ -279,5 +281,30 @@ func TestUnseenNamed(t *testing.T) {
 				t.Errorf("want the policy's reason %d kept, got %v", i, got)
 			}
 		}
+	}
+}
+
+// Whatever the order of the nodes, an attempt names those that the pod's condition names: with
+// another message the scheduler would patch the pod again.
+func TestUnseenNamedAgain(t *testing.T) {
+	x, pod := neighbourhood(t, "Fail"), hosttest.PodOn("", "victim", "p", nil)
+	for i := 1; i < len(x.nodes); i++ {
+		x.place(i, "evil", "filter")
+	}
+	_, _ = x.schedule(pod, len(x.nodes), 1) // finds the cause
+	var want outcome
+	for range 4 {
+		x.start += 5
+		got := x.mustSchedule(pod, len(x.nodes), 1)
+		if diff := cmp.Diff(want, got); want != nil && diff != "" {
+			t.Fatalf("-before +now\n%s", diff)
+		}
+		want = got
+		failed := framework.FitError{Pod: pod, NumAllNodes: len(x.nodes), Diagnosis: framework.Diagnosis{NodeToStatus: framework.NewDefaultNodeToStatus()}}
+		for node, said := range got {
+			failed.Diagnosis.NodeToStatus.Set(node, fwk.NewStatus(fwk.Unschedulable, strings.TrimPrefix(said, "Unschedulable: ")))
+		}
+		pod = pod.DeepCopy()
+		pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled, Message: failed.Error()}}
 	}
 }
