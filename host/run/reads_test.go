@@ -104,6 +104,38 @@ func TestReadsOfManyOthers(t *testing.T) {
 	}
 }
 
+// Placed pods of the call's own namespace don't use up the share of others, also as the first on their nodes.
+func TestReadsOfOwnPods(t *testing.T) {
+	const most = 5_000_000
+	x := newArena(t, 40)
+	v := x.cp.Version
+	v.Policy.Limits.Fuel.Base, v.Policy.Limits.Fuel.PerNode = most, 0
+	labels := map[string]string{}
+	for i := range 100 {
+		labels[fmt.Sprint("label-", i)] = ""
+	}
+	namespace := x.cycle.Pod.Namespace
+	v.World.Handle.(*eventless).Snapshot = internalcache.NewSnapshot(
+		[]*v1.Pod{hosttest.PodOn("n0", namespace, "own0", labels), hosttest.PodOn("n1", namespace, "own1", labels), hosttest.PodOn("n1", "tenant", "other", nil)},
+		[]*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}, {ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	err := x.inPermit(make([]byte, own+ownBytes), func(g *goGuest, read readFunc) error {
+		for i := 0; g.left() > most/7; i ^= 1 {
+			if n, err := read(abi.ReadPodOnNode, fmt.Sprintf("n%d\x00uid-own%d", i, i)); n <= 0 || err != nil {
+				t.Errorf("want the own pod read, got %d with %d units left", n, g.left())
+				return err
+			}
+		}
+		n, err := read(abi.ReadPodOnNode, "n1\x00uid-other")
+		if n <= 0 {
+			t.Errorf("want the pod of another namespace read, got %d", n)
+		}
+		return err
+	})
+	if err != nil {
+		t.Errorf("want no fault, got %v", err)
+	}
+}
+
 // readFunc is the import read.
 type readFunc func(what abi.Read, key string) (int64, error)
 

@@ -38,6 +38,7 @@ func readPodOnNode(r *Reading) readAnswer {
 	if ni == nil {
 		return absent
 	}
+	whole := r.purse
 	if r.searched != ni { // else the pods of a crowded node would be paid for with each one of them
 		if !r.enterAny() {
 			return tooLarge
@@ -51,7 +52,9 @@ func readPodOnNode(r *Reading) readAnswer {
 	if p == nil {
 		return absent
 	}
-	if !r.enter(p.GetPod().Namespace) {
+	if p.GetPod().Namespace == r.namespace() { // others decide only what the search costs
+		r.leaveAny(whole)
+	} else if !r.enter(p.GetPod().Namespace) {
 		return tooLarge
 	}
 	return r.object(p.GetPod())

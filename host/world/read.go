@@ -147,6 +147,13 @@ func (r *Reading) enterAny() bool {
 	return r.within(allOthersTake, r.others)
 }
 
+// leaveAny ends what enterAny began: the rest of the read is paid from the purse as it was before.
+func (r *Reading) leaveAny(before fuel.Purse) {
+	took := r.purse.Spent() - before.Spent()
+	r.purse, r.foreign, r.others = before, false, r.others+took
+	r.purse.Pay(took)
+}
+
 // within cuts the purse, so that the read and what was taken before are at most so many times
 // the fuel that stays.
 func (r *Reading) within(times, taken int64) bool {
