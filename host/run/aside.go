@@ -61,7 +61,9 @@ type asideSession struct {
 	encoder   *view.Encoder
 	podBuf    []byte
 	calls     int
-	namespace string // of the last call's pod
+	namespace string    // of the last call's pod
+	users     users     // of Inst
+	started   time.Time // of Inst
 	reading   world.Reading
 	result    guest.Result
 	closed    bool
@@ -110,8 +112,21 @@ func (s *asideSession) live(namespace string) error {
 	if err != nil {
 		return err
 	}
-	s.Inst, s.calls = inst, 0
+	s.Inst, s.calls, s.users, s.started = inst, 0, users{}, v.World.Clock()
 	return nil
+}
+
+// floodPause is how long an instance that others use is safe from the strings of one namespace: with
+// it goes what the policy remembers about everybody's pods. It ends, since honest namespaces fill
+// tables, too, only slowly.
+const floodPause = 10 * time.Minute
+
+var errFlood = errors.New("the pods of the namespace have too many different labels and other texts for now")
+
+// floods says whether a pod has to wait, so that its namespace doesn't crowd the table.
+func (s *asideSession) floods(pod *v1.Pod) bool {
+	return s.users.several && s.v.World.Clock().Sub(s.started) < floodPause &&
+		s.strings.Floods(s.namespace, 2*view.Entries(pod), view.TextBytes(pod)) // a key and a value
 }
 
 // Warm makes the instance ready before it is needed.
@@ -185,6 +200,9 @@ func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 	}
 	if err := view.Fits(pod); err != nil {
 		return guest.Unfit(err)
+	}
+	if s.users.add(s.namespace); s.floods(pod) {
+		return guest.Unfit(errFlood)
 	}
 	record, err := s.encoder.Pod(s.podBuf[:0], pod)
 	if err != nil {

@@ -129,3 +129,52 @@ func TestHeavyText(t *testing.T) {
 		}
 	}
 }
+
+// A namespace that floods the table of strings has its own pods refused for a while. The instance
+// stays, with what it remembers about the pods of others.
+func TestFloodOfLabels(t *testing.T) {
+	for name, value := range map[string]string{"many": "", "long": strings.Repeat("x", 60)} {
+		t.Run(name, func(t *testing.T) {
+			x := newCluster(t, settings{wasm: impurePools, fields: "limits: {memory: 32Mi}"})
+			v, now, labels := x.versions[0], hosttest.Now, 0
+			x.host.world.Clock = func() time.Time { return now }
+			ask := func(namespace string, n int) *guest.Fault {
+				pod := hosttest.PodOn("", namespace, "p", map[string]string{})
+				for range n {
+					labels++
+					pod.Labels[fmt.Sprint("l", labels)] = fmt.Sprint(value, labels)
+				}
+				return v.Beside(abi.Filter, pod, nil, func(*guest.Result) {}) // the policy has no point of the queue
+			}
+			flood := func() (refused, replaced bool) {
+				table := v.Aside.session.strings
+				for i := 0; i < 100 && !refused && !replaced; i++ {
+					f := ask("evil", 2000)
+					if refused, replaced = f != nil, v.Aside.session.strings != table; refused && !guest.IsUnfit(f) {
+						t.Fatal(f)
+					}
+				}
+				return refused, replaced
+			}
+			if err := v.Aside.Warm(); err != nil {
+				t.Fatal(err)
+			}
+			if _, replaced := flood(); !replaced {
+				t.Fatal("want a new instance for a namespace that is alone")
+			}
+			if f := ask("victim", 1); f != nil {
+				t.Fatal(f)
+			}
+			if refused, replaced := flood(); !refused || replaced {
+				t.Fatalf("want the flood refused and the instance kept, got refused %t, replaced %t", refused, replaced)
+			}
+			if f := ask("victim", 2000); f != nil || v.Aside.session.strings.Crowded() {
+				t.Errorf("want room for others, got %v", f)
+			}
+			now = now.Add(floodPause)
+			if _, replaced := flood(); !replaced {
+				t.Error("want a new instance later: honest namespaces fill tables, too")
+			}
+		})
+	}
+}
