@@ -102,6 +102,9 @@ func newStage(t *testing.T, objects ...runtime.Object) *stage {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.informers.Start(ctx.Done())
 	s.informers.WaitForCacheSync(ctx.Done())
+	s.until("both watches", func() bool { // the fake client loses what is deleted before
+		return len(slices.DeleteFunc(s.client.Actions(), func(a clienttesting.Action) bool { return a.GetVerb() != "watch" })) == 2
+	})
 	t.Cleanup(func() {
 		s.evictor.Close()
 		cancel()

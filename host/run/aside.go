@@ -44,9 +44,8 @@ const (
 // aside asks a version at the points that the queue asks at, on an instance of its own: with
 // that of the cycles, which calls Activate and nominates, they could deadlock.
 type aside struct {
-	v    *Version
-	Wait *fwk.Status // of a pod until its answer is there, which comes late
-	late lazyCounter // such answers
+	Wait *fwk.Status                      // of a pod until its answer is there, which comes late
+	late func() basemetrics.CounterMetric // counts such answers
 
 	mu      sync.Mutex // one call at a time
 	session asideSession
@@ -74,9 +73,7 @@ type asideSession struct {
 }
 
 // CountLate counts an answer that the queue doesn't wait for.
-func (a *aside) CountLate() {
-	a.late.add(1, func() basemetrics.CounterMetric { return metrics.Limits.WithLabelValues(a.v.Name, metrics.LimitQueue) })
-}
+func (a *aside) CountLate() { a.late().Inc() }
 
 // UsesAside says whether a version has any of the points.
 func (v *Version) UsesAside() bool {
@@ -259,7 +256,7 @@ func (v *Version) AtOnce(policies int, p abi.Point, pod *v1.Pod, use func(r *gue
 	}
 	err := a.session.ask(p, pod, nil, use)
 	now := time.Now()
-	a.session.pay(now, now.Sub(begun), err != nil)
+	a.session.pay(now, now.Sub(begun), err != nil && !guest.IsUnfit(err))
 	a.mu.Unlock()
 	return v.answered(p, pod, err), true
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/intern"
+	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -29,7 +30,7 @@ type views struct {
 
 // records are what views keep. Who has them got them from lock.
 type records struct {
-	meters   *meters
+	account  *metrics.Account
 	memory   int64 // of an instance at most
 	memoised bool  // answers are kept, so a view is seldom needed twice
 
@@ -148,7 +149,7 @@ func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) (*nodeView,
 			nv.packed = nil
 		}
 		nv.packed, nv.misleads = append(nv.packed[:0], r.spare...), view.Misleads(record)
-		r.meters.encoded.Inc()
+		r.account.Encoded.Add(1)
 		if change = answers.WhollyChanged; last != nil && !nv.misleads {
 			change = answers.LoadChanged
 		}
@@ -187,7 +188,7 @@ func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simul
 	}
 	record := r.record(nv)
 	r.copiedBytes += uint64(len(record))
-	r.meters.bytes.Add(float64(len(record)))
+	r.account.Copied.Add(uint64(len(record)))
 	put := in.SetNode
 	if r.memoised && len(record) <= guest.PaidView { // to copy it again takes less than to look at it
 		put = in.PassNode
