@@ -133,8 +133,9 @@ const (
 	maxHarmless = MaxRecordBytes / 8
 )
 
-// spareBytes of a record are for the empty sections that may follow a full one.
-const spareBytes = 32 * 2 * abi.ListEntries
+// spareBytes of a record are for what may follow a full section: empty ones, and a pod's identity
+// with its three names and its UID.
+const spareBytes = 32*2*abi.ListEntries + abi.PodIdentitySize + 4*abi.MaxNameBytes
 
 // settle takes back a section that began at and has no room: it is empty then, and the
 // record says so.
