@@ -49,14 +49,14 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 	}
 	p.pending[key], p.unsettled[key] = d, struct{}{}
 	e := effects{load: []string{key}}
-	if d == nil {
-		return e
-	}
 	s := p.known[key]
 	switch {
-	case s == nil && waits:
+	case s == nil && d != nil && waits:
 		e.changed = []string{p.add(d).name}
-	case s != nil && s.doc.UID == d.UID: // else it is another policy
+	case s == nil:
+	case s.deletedBy(d): // other policies may keep the loaders busy for minutes
+		s.off, e.changed = true, []string{s.name}
+	default:
 		e.standing = s
 		off, narrow, shadow := s.off, s.narrow, s.shadow()
 		s.heed(d)
@@ -190,9 +190,12 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		}
 	}
 	old, before := s.current, s.name
-	s.off = false
-	s.heed(d)
 	newer, overtaken := p.pending[s.key]
+	rules := s.rules
+	s.off = overtaken && s.deletedBy(newer)
+	if s.heed(d); overtaken { // the last readable document may be neither of the two
+		s.heed(&source.Document{Policy: rules})
+	}
 	if err != nil && next == nil && old != nil && (!overtaken || newer == d) {
 		if why := s.forbids(old); why != nil {
 			err = notAllowed(err, why, describeVersion(old))
@@ -210,6 +213,9 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		s.heed(newer)
 	}
 	s.bind()
+	if next != nil && s.forbids(next) != nil { // by what came while it was loaded
+		e.grace = next
+	}
 	told, outcome := !s.doc.Seen.Equal(d.Seen), s.outcome
 	s.take(d, p.namesake(d.Name, s.key))
 	s.outcome, s.config = s.outcomeOf(err, p.off), errors.As(err, new(module.ConfigError))

@@ -43,6 +43,14 @@ func TestDecisions(t *testing.T) {
 	bad := func(name, spec string) input { return loaded(doc(name, spec), errors.New("broken")) }
 	current := func(p *policies, name string) *run.Version { return p.known["configmap/ns/"+name].current }
 	unread := loaded(doc("a", ""), source.ErrUnread)
+	pinned := "module: {digest: " + source.Digest(nil) + "}"
+	garbled := &source.Document{Key: "configmap/ns/a", Name: "a", Err: errors.New("garbled")}
+	tell := func(d *source.Document) input {
+		return func(p *policies) effects { return p.told("configmap/ns/a", d, false) }
+	}
+	begin := func(p *policies) effects { p.begin("configmap/ns/a"); return effects{} }
+	recreated := doc("a", "")
+	recreated.UID = "2"
 	alias := doc("b", "")
 	alias.Name, alias.Policy = "a", hosttest.Policy(t, "a", "")
 
@@ -77,8 +85,24 @@ func TestDecisions(t *testing.T) {
 			good("a", "")(p)
 			return p.quarantined(old, "faults")
 		}, "a", ""},
-		"its compiled code is gone":  {[]input{good("a", ""), good("b", "")}, func(p *policies) effects { return p.lost(current(p, "a")) }, "a, b", "load a"},
-		"another object has the key": {[]input{good("a", "")}, func(p *policies) effects { d := doc("a", ""); d.UID = "2"; return p.replaced(d) }, "", "changed a; forget a; replaced a; removed a"},
+		"a slow load gives no rights back": {
+			[]input{good("a", ""), told("a", pinned, false), tell(garbled), good("a", "weight: 2"), begin},
+			loaded(garbled, garbled.Err), "a without version", "changed a; err garbled; replaced a; forbidden; report",
+		},
+		"a slow load doesn't turn it on": {
+			[]input{good("a", ""), told("a", "suspend: true", false), tell(garbled)},
+			good("a", "weight: 2"), "a off", "changed a; next a; replaced a; report",
+		},
+		"a slow load is forbidden before it ends": {
+			[]input{good("a", ""), told("a", pinned, false)},
+			good("a", "weight: 2"), "a", "changed a; next a; replaced a; grace a; report",
+		},
+		"it is deleted at once":        {[]input{good("a", "")}, tell(nil), "a off", "changed a; load a"},
+		"it is deleted during a load":  {[]input{good("a", ""), tell(nil)}, good("a", "weight: 2"), "a off", "changed a; next a; replaced a; report"},
+		"its deletion was overtaken":   {[]input{good("a", "")}, tell(recreated), "a off", "changed a; load a"},
+		"it is replaced during a load": {[]input{good("a", ""), tell(recreated)}, good("a", "weight: 2"), "a off", "changed a; next a; replaced a; report"},
+		"its compiled code is gone":    {[]input{good("a", ""), good("b", "")}, func(p *policies) effects { return p.lost(current(p, "a")) }, "a, b", "load a"},
+		"another object has the key":   {[]input{good("a", "")}, func(p *policies) effects { d := doc("a", ""); d.UID = "2"; return p.replaced(d) }, "", "changed a; forget a; replaced a; removed a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPolicies(false)

@@ -33,6 +33,10 @@ func (s *standing) heed(d *source.Document) {
 	s.off = s.off || d.Suspend || s.rules != nil && s.rules.Suspend
 }
 
+// deletedBy says whether news of a source means that the policy's object is gone: there is no
+// document, or that of another object.
+func (s *standing) deletedBy(d *source.Document) bool { return d == nil || d.UID != s.doc.UID }
+
 // bind leaves the version that decides the pods that the rules leave it. It may have others since
 // the last decision.
 func (s *standing) bind() {
