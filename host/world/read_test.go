@@ -5,16 +5,21 @@ package world
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -462,4 +467,40 @@ func TestAssumedClaims(t *testing.T) {
 	if tree, _ := r.treeOf(t, abi.ReadObjects, name); at(tree.([]any)[0], "status", "reservedFor") == nil {
 		t.Errorf("want the claim reserved, got %v", tree)
 	}
+}
+
+// listening is a scheduler that keeps the kinds of the objects that it hears of.
+type listening struct {
+	quiet
+	kinds chan string
+}
+
+func (l *listening) Changed(_ string, _, after any) { l.kinds <- after.(*data.Object).Kind }
+
+// Events show whole objects, so they end with the permission to read them.
+func TestEventsEndWithPermission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const claims, nodes = "resource.k8s.io/v1/resourceclaims", "storage.k8s.io/v1/csinodes"
+		client, s := fake.NewSimpleClientset(), &listening{kinds: make(chan string, 2)}
+		handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(client, 0), DRA: hosttest.Claims{}, CSI: hosttest.CSINodes{}}
+		handle.Factory.Resource().V1().ResourceClaims().Informer()
+		handle.Factory.Storage().V1().CSINodes().Informer()
+		handle.Factory.Start(t.Context().Done())
+		w, c := &World{Handle: handle}, testClient(t, "p", "")
+		w.Open(s)
+		w.Connect(t.Context(), nil, "")
+		c.Desc.Resources = []abi.Resource{{Name: claims}, {Name: nodes}}
+		if err := w.Provide(t.Context(), c, func() {}); err != nil {
+			t.Fatal(err)
+		}
+		c.Rules.Store(hosttest.Policy(t, "p", "permissions: [{resource: "+nodes+"}]"))
+		meta := metav1.ObjectMeta{Name: "x"}
+		if err := errors.Join(client.Tracker().Add(&resourceapi.ResourceClaim{ObjectMeta: meta}), client.Tracker().Add(&storagev1.CSINode{ObjectMeta: meta})); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if n := len(s.kinds); n != 1 || <-s.kinds != "CSINode" {
+			t.Errorf("want the event of the permitted resource only, got %d events", n)
+		}
+	})
 }

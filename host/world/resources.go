@@ -16,6 +16,7 @@ import (
 	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -145,8 +146,8 @@ func (w *World) holdResources(ctx context.Context, c *Client, trouble func()) er
 	if len(watched) == 0 {
 		return nil
 	}
-	lease, err := w.sources.informers.Acquire(ctx, watched, func(_ string, old, new *data.Object) {
-		if w.scheduler.Decides(c) {
+	lease, err := w.sources.informers.Acquire(ctx, watched, func(resource string, old, new *data.Object) {
+		if w.scheduler.Decides(c) && c.granted(policy.Permission{Resource: resource}) { // queueing_hint sees the objects
 			w.scheduler.Changed(c.Name, old, new)
 		}
 	})
