@@ -123,7 +123,7 @@ func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl t
 	if known && old.owner == namespace {
 		own -= len(key) + len(old.record)
 	}
-	if namespace != "" && own > 2*(most-size) {
+	if namespace != "" && own > max(2*(most-size), k.owned[namespace]) { // what it has stays writable
 		if k.full {
 			return false, nil
 		}

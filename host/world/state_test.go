@@ -238,3 +238,21 @@ func TestStateShares(t *testing.T) {
 		t.Errorf("want what expired free again, got %d values", again)
 	}
 }
+
+// A namespace can still change what it has, however much another one has taken since.
+func TestStateStaysWritable(t *testing.T) {
+	s, now := &policyState{}, time.Unix(1000, 0)
+	put := func(namespace string, i int, value string) bool {
+		changed, _ := s.putFor(namespace, "p", fmt.Sprintf("%s%02d", namespace, i), []byte(value), 0, now, 1000)
+		return changed
+	}
+	for i := range 50 {
+		put("aaa", i, "first")
+	}
+	for i := range 100 {
+		put("bbb", i, "flood")
+	}
+	if !put("aaa", 0, "later") {
+		t.Errorf("want a value of the same size kept, got %q", s.get("p", "aaa00", now))
+	}
+}
