@@ -40,3 +40,19 @@ func TestLateAnswer(t *testing.T) {
 		t.Errorf("want the policy asked once, got %d", asked)
 	}
 }
+
+// The queue hears of a pod by a handler of its own, which may come to it after the host knows that it is
+// deleted. Tenants could fill the memory with large pods if the answer were kept.
+func TestLateAnswerOfDeletedPod(t *testing.T) {
+	x := newCluster(t, settings{wasm: queueingGuest})
+	x.host.gate.release()
+	pod := hosttest.LongPod(0, 2*run.HeavyEntries)
+	x.host.podGone(pod)
+	if s := x.plugin.PreEnqueue(t.Context(), pod); !strings.HasSuffix(s.Message(), run.NotAskedYet) {
+		t.Fatalf("want the pod to wait, got %v", s)
+	}
+	x.host.world.Closing.Wait()
+	if a, known := x.host.desk.AskQueued(x.versions[0], abi.PreEnqueue, pod); known {
+		t.Errorf("want nothing kept, got %v", a)
+	}
+}

@@ -148,7 +148,9 @@ func (d *Desk) answerLate(of asker) {
 			if s.await(); d.world.Closed.Load() {
 				return
 			}
-			replies[i] = d.answerQuestion(q)
+			if replies[i] = d.answerQuestion(q); q.pod != nil && d.Rejections.Gone(q.pod.UID) {
+				replies[i] = nil // which isn't kept
+			}
 		}
 		back, later := splitGrouped(d.Questions.answer(list, replies))
 		grouped = append(grouped, later...)

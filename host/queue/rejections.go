@@ -242,6 +242,14 @@ func (r *rejections) Drop(uid types.UID) {
 	x.next = (x.next + 1) % maxGone
 }
 
+// Gone says whether a pod was deleted a moment ago. The queue and the pod's attempt may hear of
+// that later, and nobody would free what is kept for them.
+func (r *rejections) Gone(uid types.UID) bool {
+	_, gone := r.records.RLock().gone[uid]
+	r.records.RUnlock()
+	return gone
+}
+
 // By returns who turned the pod down; nil if nothing is known. The caller must not
 // change it.
 func (r *rejections) By(uid types.UID) []*run.Entry {
