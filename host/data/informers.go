@@ -31,8 +31,8 @@ const firstList = 10 * time.Second
 // lookAgain is how often a resource that can't be watched any more is tried.
 const lookAgain = 10 * time.Second
 
-// linger is how long a set stays whose first list didn't come in time: the next
-// try may find it complete.
+// linger is how long the sets of a version stay if a first list didn't come in time: the
+// next try, which must come sooner, may find them all complete.
 const linger = time.Minute
 
 // Informers watch declared resources for the versions that hold them. They are
@@ -49,7 +49,7 @@ type Informers struct {
 	sets sets
 }
 
-// sets are those that somebody holds, or held a moment ago.
+// sets are those that somebody holds.
 type sets map[setKey]*set
 
 // NewInformers makes Informers, which end with ctx.
@@ -70,7 +70,9 @@ type Lease struct {
 func (in *Informers) Acquire(ctx context.Context, resources []abi.Resource, change Change) (_ *Lease, err error) {
 	l := &Lease{in: in, sets: map[string]*set{}}
 	defer func() {
-		if err != nil {
+		if errors.Is(err, context.DeadlineExceeded) {
+			time.AfterFunc(linger, l.Release)
+		} else if err != nil {
 			l.Release()
 		}
 	}()
@@ -215,27 +217,12 @@ func (in *Informers) hold(r abi.Resource) (*set, error) {
 	return s, nil
 }
 
-// drop takes one holder from a set. The last ends it, now or, if it may yet
-// become complete, later.
+// drop takes one holder from a set. The last ends it.
 func (in *Informers) drop(s *set) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if s.holders--; s.holders > 0 {
-		return
-	}
-	select {
-	case <-s.ready:
+	if s.holders--; s.holders == 0 {
 		in.sets.end(s)
-	case <-s.failed:
-		in.sets.end(s)
-	default:
-		time.AfterFunc(linger, func() {
-			in.mu.Lock()
-			defer in.mu.Unlock()
-			if s.holders == 0 {
-				in.sets.end(s)
-			}
-		})
 	}
 }
 

@@ -3,12 +3,14 @@
 package data
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -20,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/dynamic"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
@@ -416,4 +419,67 @@ func TestLost(t *testing.T) {
 		t.Error("want nothing told after the release")
 	}
 	l.Release()
+}
+
+// A tenant's objects can make a first list take long. The tries, which the fleet repeats ever more
+// rarely, all wait for the same list, and keep those that are complete.
+func TestSlowFirstList(t *testing.T) {
+	const claims = "v1/persistentvolumeclaims"
+	for name, takes := range map[string]map[string]time.Duration{
+		"longer than it lingers":     {"quotas": 3 * linger},
+		"two that end between tries": {"quotas": 15 * time.Second, "persistentvolumeclaims": 45 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				client := &slowLists{Interface: newClient(), takes: takes}
+				in := NewInformers(t.Context(), client, nil)
+				for try := range 20 {
+					l, err := in.Acquire(t.Context(), []abi.Resource{{Name: quotaName}, {Name: claims}}, nil)
+					if err != nil {
+						time.Sleep(min(time.Second<<try, 30*time.Second))
+						continue
+					}
+					l.Release()
+					time.Sleep(linger)
+					synctest.Wait()
+					if n := client.lists.Load(); n != 2 || len(in.sets) != 0 {
+						t.Errorf("want each resource listed once and given back, got %d lists and %d sets", n, len(in.sets))
+					}
+					return
+				}
+				t.Errorf("want the resources at last, got %d lists begun", client.lists.Load())
+			})
+		})
+	}
+}
+
+// slowLists is an API server whose lists take a time, by resource.
+type slowLists struct {
+	dynamic.Interface
+	takes map[string]time.Duration
+	lists atomic.Int32
+}
+
+func (*slowLists) IsWatchListSemanticsUnSupported() bool { return true }
+
+func (c *slowLists) Resource(r schema.GroupVersionResource) dynamic.NamespaceableResourceInterface {
+	return slowList{c.Interface.Resource(r), c.takes[r.Resource], &c.lists}
+}
+
+type slowList struct {
+	dynamic.NamespaceableResourceInterface
+	takes time.Duration
+	lists *atomic.Int32
+}
+
+func (l slowList) Namespace(string) dynamic.ResourceInterface { return l }
+
+func (l slowList) List(ctx context.Context, o metav1.ListOptions) (*unstructured.UnstructuredList, error) {
+	l.lists.Add(1)
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(l.takes):
+		return l.NamespaceableResourceInterface.List(ctx, o)
+	}
 }
