@@ -49,7 +49,7 @@ func (r *room) resize(o metav1.Object, size int) bool {
 		return true // it is back already: the set hears of changes later than fit
 	}
 	others, own := r.all-last.size, r.by[object.Namespace]-last.size
-	fits := size == 0 || own+size <= times*(r.most-others-size)
+	fits := size <= last.size || own+size <= times*(r.most-others-size) // what it has stays writable
 	if !fits {
 		size = 0
 	}

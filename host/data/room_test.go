@@ -79,3 +79,18 @@ func TestRoomOfReplaced(t *testing.T) {
 		t.Errorf("want nothing counted, got %+v", s.room)
 	}
 }
+
+// A namespace can still change what it has, however much another one has taken since.
+func TestRoomStaysWritable(t *testing.T) {
+	object := func(namespace string, i int) any { return quota(namespace, fmt.Sprintf("o-%03d", i), 1, nil) }
+	r := newRoom(100 * sizeOf(quota("aaa", "o-000", 1, nil).Object))
+	for i := range 50 {
+		r.fit(object("aaa", i))
+	}
+	for i := range 100 {
+		r.fit(object("bbb", i))
+	}
+	if isIncomplete(r.fit(object("aaa", 0))) {
+		t.Error("want an update of the same size whole, got its name only")
+	}
+}
