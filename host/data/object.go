@@ -17,7 +17,8 @@ import (
 // Object is one object as policies see it, for a view.Writer. It is never changed.
 type Object struct {
 	view.Object
-	meta metav1.Object
+	Resource string // as declared, if the object is of a watched set
+	meta     metav1.Object
 }
 
 // NewObject wraps an object, which must not be changed any more. One of a built-in
@@ -30,7 +31,7 @@ func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &Object{view.Object{Value: obj, Keep: fields.root}, m}
+	o := &Object{Object: view.Object{Value: obj, Keep: fields.root}, meta: m}
 	if isIncomplete(obj) {
 		o.Keep = nil
 	}

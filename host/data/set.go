@@ -79,6 +79,7 @@ func (s *set) put(obj any, gone bool) {
 	if err != nil {
 		return
 	}
+	o.Resource = s.key.resource
 	key := types.NamespacedName{Namespace: o.meta.GetNamespace(), Name: o.meta.GetName()}
 	if gone {
 		s.room.resize(o.meta, 0)

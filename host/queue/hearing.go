@@ -347,6 +347,9 @@ func (d *Desk) helps(v *run.Version, pod *v1.Pod, x *happening) help {
 	if x.event == abi.EventResource && len(v.Desc.Events) > 0 && !slices.Contains(v.Desc.Events, x.event) {
 		return helps
 	}
+	if !v.MaySee(x.before) || !v.MaySee(x.after) {
+		return mayHelp
+	}
 	arg, err := x.encode()
 	if err != nil {
 		v.Log(pod.Namespace, abi.LogError, "event "+x.event+": "+err.Error())

@@ -71,6 +71,12 @@ func (c *Client) mayRead(resource string) bool {
 	return (c.own[resource] != nil || c.Lease != nil && c.Lease.Has(resource)) && c.granted(policy.Permission{Resource: resource})
 }
 
+// MaySee says whether an event may show a version an object. It may have come for an earlier version.
+func (c *Client) MaySee(obj any) bool {
+	o, _ := obj.(*data.Object)
+	return o == nil || c.mayRead(o.Resource)
+}
+
 // NamespaceOf is "" where there is no pod.
 func NamespaceOf(pod *v1.Pod) string {
 	if pod == nil {
