@@ -13,6 +13,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -195,20 +196,33 @@ func (h *Host) newPlugin(ctx context.Context, obj runtime.Object, handle fwk.Han
 	return b, nil
 }
 
+// forgetAgain is after how long a deleted pod is forgotten a second time. The queue hears of pods by a
+// handler of its own, and an attempt may be under way: both can note things of a pod that is gone.
+const forgetAgain = time.Minute
+
 // podGone forgets a deleted pod.
 func (h *Host) podGone(obj any) {
 	if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		obj = t.Obj
 	}
 	if pod, ok := obj.(*v1.Pod); ok {
-		h.desk.Rejections.Drop(pod.UID)
-		h.evictor.Gone(pod.UID)
-		h.keys.forget(pod.UID)
-		h.desk.Retries.Forget(pod.UID)
-		h.ungated.take(pod.UID)
-		h.desk.Questions.Forget(pod.UID)
+		uid := pod.UID // the timer mustn't keep the pod
+		h.desk.Rejections.Drop(uid)
+		h.evictor.Gone(uid)
+		h.forgetPod(uid)
+		time.AfterFunc(forgetAgain, func() { h.forgetPod(uid) })
 		h.ended.gone(pod)
 	}
+}
+
+// forgetPod drops all that is kept by a pod's UID and doesn't end by itself.
+func (h *Host) forgetPod(uid types.UID) {
+	h.desk.Rejections.Forget(uid)
+	h.evictor.Forget(uid)
+	h.keys.forget(uid)
+	h.desk.Retries.Forget(uid)
+	h.ungated.take(uid)
+	h.desk.Questions.Forget(uid)
 }
 
 // podChanged forgets the sort key of a pod that is bound.

@@ -217,7 +217,7 @@ func (rec *rejection) turnedDownBy(policy string) bool {
 
 func (rec *rejection) has(e *run.Entry) bool { return slices.Contains(rec.by, e) }
 
-// Forget drops a pod that is bound.
+// Forget drops a pod that is bound or gone.
 func (r *rejections) Forget(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
