@@ -19,6 +19,7 @@ package evictor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -183,7 +184,8 @@ func (e *Evictor) run(r *record) {
 	if failed {
 		wait = pace.Backoff(e.retry, lastRetry, e.failures[r.UID])
 		e.failures[r.UID]++
-	} else {
+	}
+	if !failed || !slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] != nil }) { // or forgotten meanwhile
 		delete(e.failures, r.UID)
 	}
 	e.mu.Unlock()

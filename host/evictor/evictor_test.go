@@ -4,6 +4,7 @@ package evictor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -319,5 +320,21 @@ func TestForget(t *testing.T) {
 	s.evictor.Forget("high")
 	if len(s.evictor.records)+len(s.evictor.failures) != 0 {
 		t.Errorf("want nothing kept, got %v, %v", s.evictor.records, s.evictor.failures)
+	}
+}
+
+// Nobody would forget the failure of a preemptor that was deleted while its victims were evicted.
+func TestFailureOfDeletedPreemptor(t *testing.T) {
+	a := testPod("a", "n1", 1)
+	s := newStage(t, a)
+	s.client.PrependReactor("*", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+		s.evictor.Gone("high")
+		return true, nil, errors.New("refused")
+	})
+	s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	s.until("the failure", func() bool { return len(s.recorder.Events) > 0 })
+	s.evictor.Close()
+	if len(s.evictor.failures) != 0 {
+		t.Errorf("want nothing kept, got %v", s.evictor.failures)
 	}
 }
