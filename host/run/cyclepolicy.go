@@ -163,6 +163,9 @@ func (g *groupPart) handle(s *session) uint32 {
 	return *g.state
 }
 
+// died says whether the policy kept something for the group, in an instance that is no more.
+func (g *groupPart) died(s *session) bool { return g != nil && *g.state != 0 && g.handle(s) == 0 }
+
 // Status turns a guest's verdict into the framework's; the reasons have the
 // policy's name already. Statuses aren't shared: the framework writes to them.
 func Status(v guest.Verdict) *fwk.Status {

@@ -6,13 +6,16 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/world"
@@ -158,5 +161,51 @@ func TestGroupsShareState(t *testing.T) {
 	}
 	if !stores("victim", "own") {
 		t.Error("want room left for another namespace")
+	}
+}
+
+var placer = sync.OnceValues(func() (*guestModule, error) {
+	return loadGuest("../../../test/conformance/guests/placer", "", engine.NewWazero())
+})
+
+// beginGroup begins the cycle of a group of one pod on the cluster's nodes.
+func (x *cluster) beginGroup(state *framework.CycleState, pod *v1.Pod) *CycleState {
+	x.tb.Helper()
+	x.plugin.handle = &snapshotHandle{list: x.nodes}
+	info := &framework.PodGroupInfo{Namespace: pod.Namespace, Name: "g", Type: fwk.PodGroupKeyType, PodGroup: &schedulingv1beta1.PodGroup{}, UnscheduledPods: []*v1.Pod{pod}}
+	cs, err := x.host.cycles.BeginGroup(state, x.plugin.profile, x.plugin.handle, info)
+	if err != nil {
+		x.tb.Fatal(err)
+	}
+	return cs
+}
+
+// Pods of other namespaces are bound during a group's cycle, and may end the instance that has the group's
+// state. Its pods aren't asked about without it, and the policy isn't ignored for them.
+func TestGroupStateLost(t *testing.T) {
+	x := newCluster(t, settings{nodes: 3, wasm: placer, fields: "permissions: [{action: evict}]\nfailurePolicy: Ignore\nconfig: {zones: 3}\n"})
+	group, pod := framework.NewCycleState(), hosttest.PodOn("", "victim", "p", nil)
+	cs := x.beginGroup(group, pod)
+	if s := cs.Ask(0, abi.GeneratePlacements, func(t *Talk) (*fwk.Status, error) {
+		arg, err := cs.GroupArg(nil)
+		if err != nil {
+			return nil, err
+		}
+		return nil, t.InPhases(x.nodes, arg, nil)
+	}); s != nil {
+		t.Fatal(s)
+	}
+	filter := func() *fwk.Status {
+		return x.host.cycles.Begin(groupState(group), x.plugin.profile, pod, x.nodes).Filter(x.nodes[0])
+	}
+	if s := filter(); !s.IsSuccess() {
+		t.Fatal(s)
+	}
+	s := x.versions[0].lock()
+	s.endedBy("evil")
+	s.vacate()
+	s.unlock()
+	if s := filter(); s.Code() != fwk.Error || !strings.Contains(s.Message(), string(guest.LostState)) {
+		t.Errorf("want the state lost, got %v", s)
 	}
 }

@@ -165,6 +165,8 @@ func (t *Talk) enter() *guest.Fault {
 		return t.fail(err)
 	}
 	switch {
+	case !Rules[t.point].Outside && cp.group.died(t.session): // later the group's cycle may be over
+		return t.lose()
 	case t.gen == t.turn.gen:
 	case !t.turn.states:
 		t.turn.gen = t.gen // what is set from here on is in this instance
