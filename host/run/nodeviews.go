@@ -197,6 +197,13 @@ func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simul
 	return ref, misleads, err
 }
 
+// misleads says whether the last view of a snapshot node does.
+func (x *views) misleads(slot uint32) bool {
+	r := x.lock()
+	defer x.mu.Unlock()
+	return int(slot) < len(r.nodes) && r.nodes[slot].misleads
+}
+
 // scratch writes a node info as it is, for one call of an instance, and says whether its
 // view misleads. trial says that it may come again with other pods.
 func (x *views) scratch(in *guest.Instance, slot uint32, ni fwk.NodeInfo, trial bool) (_ guest.NodeRef, misleads bool, _ error) {

@@ -3,6 +3,8 @@
 package run
 
 import (
+	"slices"
+
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -13,8 +15,9 @@ import (
 // rank is what a policy said about a placement. Without have it has no say about
 // any placement of the group.
 type rank struct {
-	raw  int64
-	have bool
+	raw    int64
+	have   bool
+	unseen bool // the view of one of its nodes misleads
 }
 
 // RankPlacement asks the policies that implement score_placement, and keeps what they say.
@@ -49,14 +52,25 @@ func (cs *CycleState) rank(i int, handle fwk.Handle, placement *fwk.PodGroupAssi
 		t.trial = placement.ProposedAssignments
 		state := *t.state // what the guest sets from here on is this placement's
 		t.state = &state
-		if err := t.InPhases(nodes, arg, nil); err != nil || t.Result.Code != abi.Success {
+		unseen := false
+		took := func(part []fwk.NodeInfo) error {
+			unseen = unseen || slices.ContainsFunc(part, t.misled)
+			return nil
+		}
+		if err := t.InPhases(nodes, arg, took); err != nil || t.Result.Code != abi.Success {
 			return t.Judge(), err
 		}
 		score, _ := t.Result.Reply.Get("score")
-		r = rank{score.Int(), true}
+		r = rank{score.Int(), true, unseen}
 		return nil, nil
 	})
 	return r, status
+}
+
+// misled is what show has said of a node of the snapshot.
+func (t *Talk) misled(ni fwk.NodeInfo) bool {
+	slot, _ := t.scene.World.Index.SlotOf(ni)
+	return t.Cp.avoids.on(t.point, ni) || t.shown.misleads(slot)
 }
 
 // nodesOf are the nodes that pods would get, each once.
@@ -132,13 +146,34 @@ func (cs *CycleState) gather(i int, scores []fwk.PlacementScore, raw []int64) bo
 	return true
 }
 
-// normalizePlacements maps raw to 0..100 in place.
+// hideUnseen gives the placements with a node that misleads the raw score of another, which changes no
+// scale, and returns their places.
+func (cs *CycleState) hideUnseen(i int, scores []fwk.PlacementScore, raw []int64) (unseen []int) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	var other int64
+	for j := range scores {
+		if cs.ranks[scores[j].Placement][i].unseen {
+			unseen = append(unseen, j)
+		} else {
+			other = raw[j]
+		}
+	}
+	for _, j := range unseen {
+		raw[j] = other
+	}
+	return unseen
+}
+
+// normalizePlacements maps raw to 0..100 in place. A placement with a node that misleads gets the least,
+// as such a node does at Score.
 func (cs *CycleState) normalizePlacements(i int, scores []fwk.PlacementScore, raw []int64) *guest.Fault {
 	custom := cs.Policies[i].Points[abi.NormalizePlacementScore]
 	at := abi.ScorePlacement
 	if custom {
 		at = abi.NormalizePlacementScore
 	}
+	unseen := cs.hideUnseen(i, scores, raw)
 	t := cs.Part(i).talk(at)
 	defer t.end()
 	if custom {
@@ -153,6 +188,9 @@ func (cs *CycleState) normalizePlacements(i int, scores []fwk.PlacementScore, ra
 		if err := guest.ScoreInRange(raw[j]); err != nil {
 			return t.fail(guest.Wrong("placement %q: %w", scores[j].Placement.Name, err))
 		}
+	}
+	for _, j := range unseen {
+		raw[j] = abi.MinScore
 	}
 	return nil
 }
