@@ -18,26 +18,28 @@
 //	        points   a row per extension point          data    objects that policies read
 //	        nodes    a node's slot                      intern  strings as numbers
 //
-// Above it, record keeps who rejected which node in each attempt, simulator asks the same plugins
-// again, and why words both for berth explain.
+// Fleet gets documents from source and writes statuses to store. A module runs on an engine, with
+// the instruction counter of weave. Three folders depend on host: record keeps who rejected which
+// node in each attempt, simulator asks the same plugins again, and why words both for berth explain.
 //
 // Every call that decides anything goes through Version.invoke in run/talk.go; a known answer needs
 // none. What a failure means is in run/faults.go; whose pods caused it, in run/neighbours.go.
 // The budget of calls under the queue's lock is in run/aside.go.
-// A pod group is a cycle, too: run/group.go.
+// A pod group is a cycle, too: run/group.go. A new limit needs its field, default and range in
+// policy/policy.go, parse.go and check.go. Rates outlive versions, in World: see Host.forgetRates.
 //
 // The life of a pod, and the function to open for each step:
 //
 //  1. The queue asks whether it may be tried. Berth.PreEnqueue; queue: Desk.AskQueued
 //  2. PreFilter begins a cycle, which pins the matching policies' versions. run: Cycles.Begin
 //  3. A policy that has pre_filter is asked, and may narrow the nodes. run: Cycles.PreFilter
-//  4. Filter asks node by node. What is known (memo.go, joint.go) is looked up. run: CycleState.Filter
-//  5. What isn't is asked for a chunk of nodes in one call. run: Talk.filterChunk
+//  4. Filter asks node by node. What is known (run/memo.go, run/joint.go) is looked up. run: CycleState.Filter
+//  5. What isn't is asked for a chunk of nodes in one call. run: CycleState.filterBy; run: Talk.filterChunk
 //  6. Score keeps each policy's scores; NormalizeScore mixes them. run: Cycles.Mix
 //  7. Reserve, Permit, PreBind and PostBind ask each policy once. run: CycleState.Ask
 //  8. If no node fits, a policy may make room. Berth.PostFilter
-//  9. Who rejected a node or the pod is noted. run: Cycle.Refuse; record: Recorder.Watch; queue: Desk.TurnedDown
-//  10. An event that may help brings it back. Berth.hint; queue: Desk.Hear
+//  9. Who rejected each node is recorded. record: watched.RunFilterPluginsWithNominatedPods
+//  10. The queue learns who rejected the pod, and what may help it. queue: Desk.TurnedDown; queue: Desk.Hear
 //
 // The life of a policy's ConfigMap:
 //

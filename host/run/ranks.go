@@ -127,7 +127,9 @@ func (cs *CycleState) mixPlacements(by Scale, scores []fwk.PlacementScore) *Mixe
 			}
 			continue
 		}
-		addWeighted(sum, raw, cp.Policy.Weight)
+		for j, score := range raw {
+			sum[j] += cp.Policy.Weight * score
+		}
 	}
 	return by.mixed(sum, weights, nil)
 }

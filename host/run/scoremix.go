@@ -29,6 +29,7 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 	if whole {
 		now.store.dropBefore(now)
 	}
+	all := make([]uint8, len(now.policies)*len(scores))
 	var weights int64
 	for k, ps := range now.policies {
 		weights += ps.cp.Policy.Weight
@@ -49,16 +50,18 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 		for _, i := range unseen {
 			raw[i] = abi.MinScore
 		}
-		addWeighted(sum, raw, ps.cp.Policy.Weight)
-		why.normalized(ps.cp, raw)
+		normalized := all[k*len(scores):][:len(scores)]
+		addWeighted(sum, normalized, raw, ps.cp.Policy.Weight)
+		why.normalized(ps.cp, normalized)
 	}
 	return by.mixed(sum, weights, why)
 }
 
-func addWeighted(sum, scores []int64, weight int64) {
-	sum = sum[:len(scores)]
+// addWeighted also copies the scores, which are normalized, to short.
+func addWeighted(sum []int64, short []uint8, scores []int64, weight int64) {
+	sum, short = sum[:len(scores)], short[:len(scores)]
 	for i, score := range scores {
-		sum[i] += weight * score
+		sum[i], short[i] = sum[i]+weight*score, uint8(score)
 	}
 }
 
@@ -140,12 +143,11 @@ func (ps *policyScores) normalize(c *world.Scene, raw []int64, scores fwk.NodeSc
 			return f
 		}
 	}
-	for i, score := range raw {
-		if score < abi.MinScore || score > abi.MaxScore {
-			return x.blameScore(scores[i].Name, fmt.Errorf("%w (normalize: %s)", guest.ScoreInRange(score), how))
-		}
+	if highestOf(raw) <= abi.MaxScore {
+		return nil
 	}
-	return nil
+	i := slices.IndexFunc(raw, func(s int64) bool { return guest.ScoreInRange(s) != nil })
+	return x.blameScore(scores[i].Name, fmt.Errorf("%w (normalize: %s)", guest.ScoreInRange(raw[i]), how))
 }
 
 // normalizable says whether normalize takes a raw score.
