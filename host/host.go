@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/dynamic"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -26,6 +27,7 @@ import (
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/fleet"
 	"github.com/berth-scheduler/berth/host/hold"
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
@@ -96,6 +98,7 @@ type Host struct {
 	awake      run.Awake
 	shadow     *shadow.Observer
 	ungated    ungated
+	deleted    locked.Value[[]types.UID]   // pods; see forgetAgain
 	namespaces corelisters.NamespaceLister // nil without informers; set before the manager starts
 	ended      *endings
 
@@ -192,11 +195,12 @@ func (h *Host) newPlugin(ctx context.Context, obj runtime.Object, handle fwk.Han
 	go h.desk.Waker.Run(ctx)
 	go h.awake.Run(ctx, &h.cycles.Running)
 	go h.ended.run(ctx)
+	go h.forgetDeleted(ctx)
 	go h.gateDeadline(ctx, h.args.StartDeadline())
 	return b, nil
 }
 
-// forgetAgain is after how long a deleted pod is forgotten a second time. The queue hears of pods by a
+// forgetAgain is after how long, at least, a deleted pod is forgotten a second time. The queue hears of pods by a
 // handler of its own, and an attempt may be under way: both can note things of a pod that is gone.
 const forgetAgain = time.Minute
 
@@ -206,13 +210,27 @@ func (h *Host) podGone(obj any) {
 		obj = t.Obj
 	}
 	if pod, ok := obj.(*v1.Pod); ok {
-		uid := pod.UID // the timer mustn't keep the pod
-		h.desk.Rejections.Drop(uid)
-		h.evictor.Gone(uid)
-		h.forgetPod(uid)
-		time.AfterFunc(forgetAgain, func() { h.forgetPod(uid) })
+		h.desk.Rejections.Drop(pod.UID)
+		h.evictor.Gone(pod.UID)
+		h.forgetPod(pod.UID)
+		deleted := h.deleted.Lock()
+		*deleted = append(*deleted, pod.UID)
+		h.deleted.Unlock()
 		h.ended.gone(pod)
 	}
+}
+
+// forgetDeleted forgets deleted pods a second time, until ctx ends.
+func (h *Host) forgetDeleted(ctx context.Context) {
+	var due []types.UID
+	wait.UntilWithContext(ctx, func(context.Context) {
+		for _, uid := range due {
+			h.forgetPod(uid)
+		}
+		deleted := h.deleted.Lock()
+		due, *deleted = *deleted, nil
+		h.deleted.Unlock()
+	}, forgetAgain)
 }
 
 // forgetPod drops all that is kept by a pod's UID and doesn't end by itself.

@@ -16,6 +16,7 @@ import (
 func TestDeletedBeforeQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, _, _ := testHost()
+		go h.forgetDeleted(t.Context())
 		pod := inGroup("p", "g")
 		h.podGone(pod)
 		for i := range 2000 {

@@ -11,7 +11,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -142,34 +141,3 @@ func TestMakingShareOfBudgets(t *testing.T) {
 		}
 	})
 }
-
-// Nobody tells again of a pod that was deleted during its attempt: its preemption would be kept for ever.
-func TestPreemptorDeletedDuringAttempt(t *testing.T) {
-	x := newCluster(t, settings{
-		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
-		fields: "permissions: [{action: evict}]\nconfig: {how: all, node: n0}\n",
-	})
-	pod, victim := hosttest.Pod("x"), hosttest.Pod("victim")
-	pod.Spec.Priority, victim.Spec.NodeName = new(int32(1)), "n0"
-	handle := x.plugin.handle.(*hosttest.Handle)
-	handle.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
-	handle.Snapshot = internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}})
-	x.plugin.handle = unnominated{handle}
-	handle.Client = fake.NewSimpleClientset()
-	nodes, _ := handle.Snapshot.NodeInfos().List()
-	state := framework.NewCycleState()
-	defer x.host.cycles.Begin(state, "berth", pod, nodes).End()
-	x.host.podGone(pod)
-	if _, s := x.plugin.PostFilter(t.Context(), state, pod, framework.NewDefaultNodeToStatus()); !s.IsSuccess() {
-		t.Fatalf("want room made, got %v", s)
-	}
-	if x.host.evictor.Knows(pod.UID) {
-		t.Error("want the deleted pod forgotten")
-	}
-}
-
-// unnominated has no pods that are nominated or about to be bound.
-type unnominated struct{ *hosttest.Handle }
-
-func (unnominated) NominatedPodsForNode(string) []fwk.PodInfo  { return nil }
-func (unnominated) GetPodInPreBind(types.UID) fwk.PodInPreBind { return nil }

@@ -182,11 +182,6 @@ func (q *postFilter) succeed(cp *run.CyclePolicy, plan *evictor.Preemption, verd
 func (h *Host) evict(plan *evictor.Preemption) {
 	if h.options.Evict == nil {
 		h.evictor.Start(plan)
-		for _, pod := range plan.Pods {
-			if h.desk.Rejections.Gone(pod.UID) {
-				h.evictor.Forget(pod.UID)
-			}
-		}
 		return
 	}
 	pods := make([]*v1.Pod, len(plan.Victims))

@@ -123,7 +123,7 @@ func Register() {
 
 // Forget drops the series of a policy that is gone.
 func Forget(policy string) {
-	closeAccount(policy)
+	SettleAll()
 	forgetOwn(policy)
 	for _, v := range byPolicy {
 		v.DeletePartialMatch(prometheus.Labels{"policy": policy})

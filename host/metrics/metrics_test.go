@@ -120,18 +120,18 @@ func TestForget(t *testing.T) {
 func TestAccount(t *testing.T) {
 	Register()
 	defer Forget("counted")
-	a, gone := AccountOf("counted"), AccountOf("late")
-	Forget("late")
+	a, gone := &Account{Policy: "counted"}, &Account{Policy: "late"}
 	const calls = 100 // more than an entry holds
 	for range calls {
 		for _, a := range []*Account{a, gone} {
 			a.Called(abi.Filter, time.Second, 3)
 			a.Answered(abi.Filter, &[abi.Pending + 1]uint64{abi.Success: 1, abi.Unschedulable: 4}, true)
 			a.LookedUp(abi.Filter, 7)
-			a.Encoded.Add(2)
-			a.Copied.Add(9)
+			a.Viewed(2, 9)
 		}
 	}
+	Forget("late")
+	a.Viewed(2*calls, 9*calls) // after it was settled
 	families, err := legacyregistry.DefaultGatherer.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -148,7 +148,7 @@ func TestAccount(t *testing.T) {
 	}
 	want := map[string]float64{
 		"berth_calls_total": 1, "berth_call_duration_seconds": 1, "berth_fuel_total": 3, "berth_verdicts_total": 5,
-		"berth_memo_misses_total": 5, "berth_cache_hits_total": 7, "berth_views_encoded_total": 2, "berth_view_bytes_total": 9,
+		"berth_memo_misses_total": 5, "berth_cache_hits_total": 7, "berth_views_encoded_total": 4, "berth_view_bytes_total": 18,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("per call (-want +got)\n%s", diff)

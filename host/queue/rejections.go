@@ -243,7 +243,7 @@ func (r *rejections) Drop(uid types.UID) {
 }
 
 // Gone says whether a pod was deleted a moment ago. The queue and the pod's attempt may hear of
-// that later, and nobody would free what is kept for them.
+// that later, and what is kept for them would stay for a minute or two.
 func (r *rejections) Gone(uid types.UID) bool {
 	_, gone := r.records.RLock().gone[uid]
 	r.records.RUnlock()

@@ -149,7 +149,7 @@ func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) (*nodeView,
 			nv.packed = nil
 		}
 		nv.packed, nv.misleads = append(nv.packed[:0], r.spare...), view.Misleads(record)
-		r.account.Encoded.Add(1)
+		r.account.Viewed(1, 0)
 		if change = answers.WhollyChanged; last != nil && !nv.misleads {
 			change = answers.LoadChanged
 		}
@@ -188,7 +188,7 @@ func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simul
 	}
 	record := r.record(nv)
 	r.copiedBytes += uint64(len(record))
-	r.account.Copied.Add(uint64(len(record)))
+	r.account.Viewed(0, len(record))
 	put := in.SetNode
 	if r.memoised && len(record) <= guest.PaidView { // to copy it again takes less than to look at it
 		put = in.PassNode

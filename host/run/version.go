@@ -128,7 +128,7 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.Aside.session.v, v.Aside.session.Restarts = v, newRestarts()
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
 	v.Aside.late = sync.OnceValue(func() basemetrics.CounterMetric { return metrics.Limits.WithLabelValues(v.Name, metrics.LimitQueue) })
-	v.account = metrics.AccountOf(v.Name)
+	v.account = &metrics.Account{Policy: v.Name}
 	v.own, v.isolated = newSession(v, &v.views, x.Memo > 0, 0), newSession(v, &v.isolatedViews, false, 1<<63)
 	v.memo.init(v.Name, x.Memo)
 	v.Refs.Store(1)
@@ -216,6 +216,7 @@ func (v *Version) end() {
 	v.Close()
 	v.Aside.close()
 	v.LetGo()
+	v.account.Settle()
 	v.onClose()
 }
 
