@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
@@ -116,6 +119,14 @@ func TestHeavyText(t *testing.T) {
 		"claim": func(p *v1.Pod) {
 			p.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: long}}}}
 		},
+		"gates": func(p *v1.Pod) {
+			p.Spec.SchedulingGates = slices.Repeat([]v1.PodSchedulingGate{{Name: long[:317]}}, 900)
+		},
+		"address":   func(p *v1.Pod) { p.Spec.Containers[0].Ports = []v1.ContainerPort{{HostIP: long}} },
+		"resources": func(p *v1.Pod) { p.Spec.Containers[0].Resources.Limits = resourcesNamed(long[:250]+"/r", 900) },
+		"resources of the pod": func(p *v1.Pod) {
+			p.Spec.Resources = &v1.ResourceRequirements{Limits: resourcesNamed(v1.ResourceHugePagesPrefix, 2000)}
+		},
 		"affinity": func(p *v1.Pod) {
 			p.Spec.Affinity = &v1.Affinity{PodAffinity: &v1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{{TopologyKey: long}}}}
 		},
@@ -128,6 +139,14 @@ func TestHeavyText(t *testing.T) {
 			t.Errorf("%s: want the pod asked about without the lock", name)
 		}
 	}
+}
+
+func resourcesNamed(prefix string, n int) v1.ResourceList {
+	list := v1.ResourceList{}
+	for i := range n {
+		list[v1.ResourceName(fmt.Sprint(prefix, i+1))] = resource.Quantity{}
+	}
+	return list
 }
 
 // A namespace that floods the table of strings has its own pods refused for a while. The instance
@@ -176,5 +195,30 @@ func TestFloodOfLabels(t *testing.T) {
 				t.Error("want a new instance later: honest namespaces fill tables, too")
 			}
 		})
+	}
+}
+
+var gateGuest = sync.OnceValues(func() (*guestModule, error) { return loadGuest("gate", "", engine.NewWazero()) })
+
+func ignoreResult(*guest.Result) {}
+
+// A pod's images are strings, too, each of them twice.
+func TestFloodOfImages(t *testing.T) {
+	v := newCluster(t, settings{wasm: gateGuest}).versions[0]
+	if f := v.Beside(abi.PreEnqueue, hosttest.Pod("victim"), nil, ignoreResult); f != nil {
+		t.Fatal(f)
+	}
+	name, tag := strings.Repeat("n", 230), strings.Repeat("t", 120)
+	for i, images := range []int{3300, 3300, 800, 3300} { // 1.2 MB at most
+		pod := hosttest.PodOn("", "evil", "p", nil)
+		for j := range images {
+			pod.Spec.Containers = append(pod.Spec.Containers, v1.Container{Image: fmt.Sprint(name, i, "-", j, ":", tag)})
+		}
+		if f := v.Beside(abi.PreEnqueue, pod, nil, ignoreResult); f != nil && !guest.IsUnfit(f) {
+			t.Fatal(f)
+		}
+	}
+	if v.Aside.session.strings.Crowded() {
+		t.Error("want the flood refused before it ends the instance of others")
 	}
 }

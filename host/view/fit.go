@@ -63,6 +63,9 @@ func Entries(pod *v1.Pod) int {
 			n += 1 + len(list[i].Ports) + len(list[i].Resources.Requests) + len(list[i].Resources.Limits)
 		}
 	}
+	if r := spec.Resources; r != nil { // huge pages may have any number of sizes
+		n += len(r.Requests) + len(r.Limits)
+	}
 	for i := range spec.TopologySpreadConstraints {
 		n += selectorEntries(spec.TopologySpreadConstraints[i].LabelSelector) + len(spec.TopologySpreadConstraints[i].MatchLabelKeys)
 	}
@@ -96,6 +99,29 @@ func TextBytes(pod *v1.Pod) int {
 	}
 	for i := range spec.Volumes {
 		n += spec.Volumes[i].PersistentVolumeClaim.Size() + spec.Volumes[i].Image.Size()
+	}
+	for i := range spec.SchedulingGates {
+		n += len(spec.SchedulingGates[i].Name)
+	}
+	for _, list := range [2][]v1.Container{spec.InitContainers, spec.Containers} {
+		for i := range list {
+			n += 2*len(list[i].Image) + nameBytes(&list[i].Resources) // an image also has its full name
+			for j := range list[i].Ports {
+				n += len(list[i].Ports[j].HostIP)
+			}
+		}
+	}
+	if spec.Resources != nil {
+		n += nameBytes(spec.Resources)
+	}
+	return n
+}
+
+func nameBytes(r *v1.ResourceRequirements) (n int) {
+	for _, list := range [...]v1.ResourceList{r.Requests, r.Limits} {
+		for name := range list {
+			n += len(name)
+		}
 	}
 	return n
 }
