@@ -186,13 +186,13 @@ func (t *Table) CrowdedFor(owner string) bool {
 	return of.crowds(amount{x.most.bytes - x.owned.bytes - abi.MaxInternBytes, x.most.count - x.owned.count - 1})
 }
 
-// Floods says whether an owner would have over a third of the table with so many more strings and
-// bytes. With less it doesn't crowd the table by itself.
-func (t *Table) Floods(owner string, count, bytes int) bool {
+// Floods says whether an owner would have over one part in so many of the table, with so many more
+// strings and bytes.
+func (t *Table) Floods(owner string, parts, count, bytes int) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	of := t.shares.owners[owner]
-	return of.bytes+bytes > t.maxBytes/3 || of.count+count > t.maxCount/3
+	return of.bytes+bytes > t.maxBytes/parts || of.count+count > t.maxCount/parts
 }
 
 // Text is the string of an id, "" for one that was never given out.

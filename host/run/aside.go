@@ -120,10 +120,20 @@ const floodPause = 10 * time.Minute
 
 var errFlood = errors.New("the pods of the namespace have too many different labels and other texts for now")
 
-// floods says whether a pod has to wait, so that its namespace doesn't crowd the table.
-func (s *asideSession) floods(pod *v1.Pod) bool {
-	return s.users.several && s.v.World.Clock().Sub(s.started) < floodPause &&
-		s.strings.Floods(s.namespace, 2*view.Entries(pod), view.TextBytes(pod)) // a key and a value
+// ofHints owns the strings that a guest interns in queueing_hint. They may be of anybody's event, so the
+// namespace of the pod that waits mustn't pay for them. No namespace has a dot.
+const ofHints = "queue.hints"
+
+// A namespace may have a third of the table, and hints a sixth. Together they don't crowd it.
+const namespaceParts, hintParts = 3, 6
+
+// floods says whether a call isn't made, so that it doesn't crowd the table.
+func (s *asideSession) floods(p abi.Point, pod *v1.Pod) bool {
+	if !s.users.several || s.v.World.Clock().Sub(s.started) >= floodPause {
+		return false
+	}
+	return p == abi.QueueingHint && s.strings.Floods(ofHints, hintParts, 0, 0) ||
+		s.strings.Floods(s.namespace, namespaceParts, 2*view.Entries(pod), view.TextBytes(pod)) // a key and a value
 }
 
 // Warm makes the instance ready before it is needed.
@@ -198,7 +208,7 @@ func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 	if err := view.Fits(pod); err != nil {
 		return guest.Unfit(err)
 	}
-	if s.users.add(s.namespace); s.floods(pod) {
+	if s.users.add(s.namespace); s.floods(p, pod) {
 		return guest.Unfit(errFlood)
 	}
 	record, err := s.encoder.Pod(s.podBuf[:0], pod)

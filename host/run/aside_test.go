@@ -222,3 +222,29 @@ func TestFloodOfImages(t *testing.T) {
 		t.Error("want the flood refused before it ends the instance of others")
 	}
 }
+
+// What a hint interns may be of anybody's event. It doesn't count against the namespace of the pod that waits.
+func TestFloodOfEvents(t *testing.T) {
+	v := newCluster(t, settings{wasm: gateGuest, fields: "limits: {memory: 32Mi}"}).versions[0]
+	victim := hosttest.PodOn("", "victim", "p", map[string]string{"after": "build"})
+	if f := v.Beside(abi.PreEnqueue, hosttest.Pod("p"), nil, ignoreResult); f != nil {
+		t.Fatal(f)
+	}
+	table := v.Aside.session.strings
+	for i := range 1000 {
+		job := fmt.Sprint(i, strings.Repeat("x", 4000))
+		event, err := abi.EncodeValue(map[string]any{"event": "assigned_pod/delete", "old": map[string]any{
+			"metadata": map[string]any{"namespace": "evil", "annotations": map[string]any{"job": job}},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f := v.Beside(abi.QueueingHint, victim, event, ignoreResult); f != nil && !guest.IsUnfit(f) {
+			t.Fatal(f)
+		}
+	}
+	victim.Labels["after"] = strings.Repeat("b", 63)
+	if f := v.Beside(abi.PreEnqueue, victim, nil, ignoreResult); f != nil || v.Aside.session.strings != table {
+		t.Errorf("want the policy asked about the victim's pod, on the same instance, got %v", f)
+	}
+}

@@ -224,7 +224,9 @@ func (t *Talk) call(call *guest.Call) error {
 // invoke calls the policy, and does what its answer asks for. Every call that decides anything
 // comes here: of cycles and of the queue, on any instance.
 func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, call *guest.Call, r *guest.Result) error {
-	call.Owner = namespace
+	if call.Owner = namespace; call.Point == abi.QueueingHint {
+		call.Owner = ofHints
+	}
 	start := time.Now()
 	err := inst.Call(call, r)
 	v.account.Called(call.Point, time.Since(start), inst.LastFuel())
