@@ -47,8 +47,24 @@ type aside struct {
 	Wait *fwk.Status                      // of a pod until its answer is there, which comes late
 	late func() basemetrics.CounterMetric // counts such answers
 
-	mu      sync.Mutex // one call at a time
-	session asideSession
+	mu       sync.Mutex // one call at a time
+	session  asideSession
+	isolated asideSession     // for the namespaces of apart, which get late answers only
+	apart    expiring[string] // their pods ended the instance of session: see isolationTime
+}
+
+// both are the sessions that the lock guards.
+func (a *aside) both() [2]*asideSession { return [2]*asideSession{&a.session, &a.isolated} }
+
+// of is the session for a namespace. The second one has no instance if nobody needs it.
+func (a *aside) of(namespace string, now time.Time) *asideSession {
+	if a.apart.has(namespace, now) {
+		return &a.isolated
+	}
+	if a.isolated.Inst != nil && len(a.apart.all(now)) == 0 {
+		a.isolated.drop()
+	}
+	return &a.session
 }
 
 // asideSession is the instance for these points, and what calls of it need. It holds no views
@@ -231,6 +247,16 @@ func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 	return nil
 }
 
+// ask is that of a session. A namespace whose pod ends an instance that others use is isolated. In a
+// hint somebody else's event may be to blame.
+func (a *aside) ask(s *asideSession, p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest.Result)) error {
+	err := s.ask(p, pod, arg, use)
+	if err != nil && s.Inst.Dead() && p != abi.QueueingHint && (s.users.several || s == &a.isolated) {
+		s.v.isolate(&a.apart, s.namespace, s.v.World.Clock())
+	}
+	return err
+}
+
 // Beside asks a version about a pod at a point beside the cycles and accounts for
 // what goes wrong. It takes as long as the policy may take, so it isn't called under
 // the queue's lock. The caller has retained the version.
@@ -238,13 +264,14 @@ func (v *Version) Beside(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest
 	a := &v.Aside
 	a.mu.Lock()
 	namespace := world.NamespaceOf(pod)
-	err := a.session.tidy(namespace)
+	s := a.of(namespace, v.World.Clock())
+	err := s.tidy(namespace)
 	if err == nil {
-		err = a.session.ask(p, pod, arg, use)
+		err = a.ask(s, p, pod, arg, use)
 	}
 	if errors.Is(err, view.ErrStringsFull) { // by other pods: a new instance has room
-		if err = a.session.tidy(namespace); err == nil {
-			err = a.session.ask(p, pod, arg, use)
+		if err = s.tidy(namespace); err == nil {
+			err = a.ask(s, p, pod, arg, use)
 		}
 	}
 	a.mu.Unlock()
@@ -260,11 +287,11 @@ func (v *Version) AtOnce(policies int, p abi.Point, pod *v1.Pod, use func(r *gue
 		return nil, false
 	}
 	begun := time.Now()
-	if !a.session.ready(begun, policies) {
+	if a.apart.has(pod.Namespace, v.World.Clock()) || !a.session.ready(begun, policies) {
 		a.mu.Unlock()
 		return nil, false
 	}
-	err := a.session.ask(p, pod, nil, use)
+	err := a.ask(&a.session, p, pod, nil, use)
 	now := time.Now()
 	a.session.pay(now, now.Sub(begun), err != nil && !guest.IsUnfit(err))
 	a.mu.Unlock()
@@ -311,8 +338,10 @@ func (v *Version) GiveBack() {
 func (a *aside) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.session.closed = true
-	a.session.drop()
+	for _, s := range a.both() {
+		s.closed = true
+		s.drop()
+	}
 }
 
 // drop ends the instance and forgets what may be large.

@@ -248,3 +248,34 @@ func TestFloodOfEvents(t *testing.T) {
 		t.Errorf("want the policy asked about the victim's pod, on the same instance, got %v", f)
 	}
 }
+
+// A namespace that avoids quarantine with good pods between its bad ones ends the instance of others once.
+func TestIsolationInQueue(t *testing.T) {
+	x := newCluster(t, settings{wasm: gateGuest})
+	v, now := x.versions[0], hosttest.Now
+	x.host.world.Clock = func() time.Time { return now }
+	good, bad := hosttest.PodOn("", "evil", "good", nil), hosttest.PodOn("", "evil", "bad", map[string]string{"fails": ""})
+	ask := func(pod *v1.Pod) {
+		t.Helper()
+		if f := v.Beside(abi.PreEnqueue, pod, nil, ignoreResult); (f != nil) != (pod == bad) {
+			t.Fatalf("pod %s: want a fault for the bad pod only, got %v", pod.Name, f)
+		}
+	}
+	instances := map[*guest.Instance]bool{}
+	for range 5 {
+		ask(hosttest.Pod("victim"))
+		instances[v.Aside.session.Inst] = true
+		ask(good)
+		ask(bad)
+	}
+	if len(instances) != 2 || !strings.Contains(v.tenants(), "isolated namespaces: evil") {
+		t.Errorf("want two instances for others and the namespace isolated, got %d and %q", len(instances), v.tenants())
+	}
+	if _, asked := v.AtOnce(1, abi.PreEnqueue, bad, ignoreResult); asked {
+		t.Error("want no call under the queue's lock for an isolated namespace")
+	}
+	now = now.Add(isolationTime)
+	if ask(good); v.Aside.isolated.Inst != nil {
+		t.Error("want the second instance given back after the isolation")
+	}
+}

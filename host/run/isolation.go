@@ -44,13 +44,16 @@ func (u *users) add(namespace string) {
 func (s *session) endedBy(namespace string) {
 	s.culprit = namespace
 	s.users.add(namespace)
-	now := s.World.Clock()
-	known := s.isolation.has(namespace, now)
-	if !known && !s.users.several {
-		return
+	if now := s.World.Clock(); s.users.several || s.isolation.has(namespace, now) {
+		s.isolate(&s.isolation, namespace, now)
 	}
-	if s.isolation.add(namespace, now, isolationTime); !known {
-		s.Log(namespace, abi.LogWarning, "pods of namespace "+namespace+" restarted the policy: they use a separate instance for an hour")
+}
+
+// isolate adds a namespace to those of the cycles or of the queue, or has it stay there longer.
+func (v *Version) isolate(set *expiring[string], namespace string, now time.Time) {
+	known := set.has(namespace, now)
+	if set.add(namespace, now, isolationTime); !known {
+		v.Log(namespace, abi.LogWarning, "pods of namespace "+namespace+" restarted the policy: they use a separate instance for an hour")
 	}
 }
 
@@ -125,7 +128,7 @@ func (v *Version) tenants() string {
 	for _, n := range v.avoided.all(now) {
 		avoided = append(avoided, n.namespace)
 	}
-	say("isolated namespaces", v.isolation.all(now))
+	say("isolated namespaces", append(v.isolation.all(now), v.Aside.apart.all(now)...))
 	say("fails on placed pods of namespaces", avoided)
 	return strings.Join(said, "; ")
 }

@@ -170,26 +170,28 @@ func (v *Version) rest() {
 	metrics.GuestMemory.WithLabelValues(v.Name).Set(0)
 }
 
-// look is what the instance's guest takes, in bytes, and how often it was called. It is
-// false while it is being asked.
+// look is what the instances take, in bytes, and how often they were called. It is
+// false while one is being asked.
 func (a *aside) look() (memory uint64, calls int, ok bool) {
 	if !a.mu.TryLock() {
 		return 0, 0, false
 	}
 	defer a.mu.Unlock()
-	inst := a.session.Inst
-	if inst == nil {
-		return 0, 0, true
+	for _, s := range a.both() {
+		if s.Inst != nil {
+			memory, calls = memory+s.Inst.MemoryBytes(), calls+s.Inst.Calls()
+		}
 	}
-	return inst.MemoryBytes(), inst.Calls(), true
+	return memory, calls, true
 }
 
-// rest gives the instance back, unless it is being asked. Whoever asks next is answered
+// rest gives the instances back, unless one is being asked. Whoever asks next is answered
 // late.
 func (a *aside) rest() {
 	if a.mu.TryLock() {
 		defer a.mu.Unlock()
 		a.session.drop()
+		a.isolated.drop()
 	}
 }
 

@@ -125,7 +125,9 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.pool.size = x.Instances - 1
 	v.out = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason)
 	v.outAlone = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason+" with pods of this namespace")
-	v.Aside.session.v, v.Aside.session.Restarts = v, newRestarts()
+	for _, s := range v.Aside.both() {
+		s.v, s.Restarts = v, newRestarts()
+	}
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
 	v.Aside.late = sync.OnceValue(func() basemetrics.CounterMetric { return metrics.Limits.WithLabelValues(v.Name, metrics.LimitQueue) })
 	v.account = &metrics.Account{Policy: v.Name}

@@ -14,9 +14,12 @@ func init() {
 
 type gate struct{}
 
-var after = berth.NewSymbol("after")
+var after, fails = berth.NewSymbol("after"), berth.NewSymbol("fails")
 
 func (gate) PreEnqueue(_ *berth.Cycle, pod berth.Pod) *berth.Status {
+	if pod.HasLabel(fails) {
+		panic("told to fail")
+	}
 	if pod.HasLabel(after) {
 		return berth.UnschedulableAndUnresolvable("waits for another job")
 	}
