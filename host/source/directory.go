@@ -182,6 +182,9 @@ func (s *Directory) scan(sink Sink, logger klog.Logger) error {
 		sink.Set(d)
 	}
 	for key := range gone {
+		if _, back := s.read(strings.TrimPrefix(key, "file/")); back {
+			continue // it was replaced while it was open, and the old one emptied: another scan follows
+		}
 		delete(s.known, key)
 		logger.V(2).Info("Policy deleted", "key", key)
 		sink.Delete(key)

@@ -298,3 +298,30 @@ func TestDirectoryNames(t *testing.T) {
 		}
 	}
 }
+
+// meddler is a sink that does something in the middle of a scan.
+type meddler struct {
+	meanwhile func()
+	deleted   []string
+}
+
+func (m *meddler) Set(Document)      { m.meanwhile() }
+func (m *meddler) Delete(key string) { m.deleted = append(m.deleted, key) }
+
+// A folder that is replaced while it is listed looks empty. Pods would be scheduled without its policy.
+func TestDirectoryEmptyForAMoment(t *testing.T) {
+	root := t.TempDir()
+	logger, _ := ktesting.NewTestContext(t)
+	s, sink := NewDirectory(root), &meddler{meanwhile: func() {}}
+	write(t, []byte(policyHead), root, "a", PolicyFile)
+	if err := s.scan(sink, logger); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(filepath.Join(root, "a"), filepath.Join(root, "b")); err != nil {
+		t.Fatal(err)
+	}
+	sink.meanwhile = func() { write(t, []byte(policyHead), root, "a", PolicyFile) }
+	if err := s.scan(sink, logger); err != nil || len(sink.deleted) > 0 {
+		t.Errorf("want nothing deleted, got %q, %v", sink.deleted, err)
+	}
+}
