@@ -100,14 +100,10 @@ func RejectionReason(kubelet string) string {
 type vector interface {
 	metrics.Registerable
 	DeletePartialMatch(labels prometheus.Labels) int
-	Reset()
 }
 
 // byPolicy are the metrics with a policy's name among their labels.
-var byPolicy = []vector{
-	accounted{Calls}, accounted{CallSeconds}, accounted{Fuel}, accounted{Verdicts}, accounted{CacheHits}, accounted{MemoMisses}, accounted{ViewsEncoded}, accounted{ViewBytes},
-	MemoBytes, MemoEvictions, MemoAudits, Faults, Swaps, Instances, LiveVersions, GuestMemory, State, Evictions, BudgetViolations, DataSetAge, PolicyEvents, Count, Gauge, BoundWithout, ShadowPods, Limits,
-}
+var byPolicy = []vector{Calls, CallSeconds, Fuel, Verdicts, CacheHits, MemoMisses, MemoBytes, MemoEvictions, MemoAudits, Faults, Swaps, Instances, LiveVersions, GuestMemory, ViewsEncoded, ViewBytes, State, Evictions, BudgetViolations, DataSetAge, PolicyEvents, Count, Gauge, BoundWithout, ShadowPods, Limits}
 
 var register sync.Once
 
@@ -123,7 +119,6 @@ func Register() {
 
 // Forget drops the series of a policy that is gone.
 func Forget(policy string) {
-	SettleAll()
 	forgetOwn(policy)
 	for _, v := range byPolicy {
 		v.DeletePartialMatch(prometheus.Labels{"policy": policy})

@@ -7,13 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/component-base/metrics"
 	"k8s.io/component-base/metrics/legacyregistry"
 
-	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest/reference"
 )
 
@@ -113,44 +111,5 @@ func TestForget(t *testing.T) {
 	}
 	if !kept {
 		t.Error("the other policy's series are gone")
-	}
-}
-
-// A scrape shows all that accounts have counted, and nothing of a policy that is gone.
-func TestAccount(t *testing.T) {
-	Register()
-	defer Forget("counted")
-	a, gone := &Account{Policy: "counted"}, &Account{Policy: "late"}
-	const calls = 100 // more than an entry holds
-	for range calls {
-		for _, a := range []*Account{a, gone} {
-			a.Called(abi.Filter, time.Second, 3)
-			a.Answered(abi.Filter, &[abi.Pending + 1]uint64{abi.Success: 1, abi.Unschedulable: 4}, true)
-			a.LookedUp(abi.Filter, 7)
-			a.Viewed(2, 9)
-		}
-	}
-	Forget("late")
-	a.Viewed(2*calls, 9*calls) // after it was settled
-	families, err := legacyregistry.DefaultGatherer.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := map[string]float64{}
-	for _, f := range families {
-		for _, m := range f.GetMetric() {
-			for _, l := range m.GetLabel() {
-				if l.GetValue() == "counted" || l.GetValue() == "late" {
-					got[f.GetName()] += (m.GetCounter().GetValue() + m.GetHistogram().GetSampleSum()) / calls
-				}
-			}
-		}
-	}
-	want := map[string]float64{
-		"berth_calls_total": 1, "berth_call_duration_seconds": 1, "berth_fuel_total": 3, "berth_verdicts_total": 5,
-		"berth_memo_misses_total": 5, "berth_cache_hits_total": 7, "berth_views_encoded_total": 4, "berth_view_bytes_total": 18,
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("per call (-want +got)\n%s", diff)
 	}
 }

@@ -44,8 +44,9 @@ const (
 // aside asks a version at the points that the queue asks at, on an instance of its own: with
 // that of the cycles, which calls Activate and nominates, they could deadlock.
 type aside struct {
-	Wait *fwk.Status                      // of a pod until its answer is there, which comes late
-	late func() basemetrics.CounterMetric // counts such answers
+	v    *Version
+	Wait *fwk.Status // of a pod until its answer is there, which comes late
+	late lazyCounter // such answers
 
 	mu       sync.Mutex // one call at a time
 	session  asideSession
@@ -89,7 +90,9 @@ type asideSession struct {
 }
 
 // CountLate counts an answer that the queue doesn't wait for.
-func (a *aside) CountLate() { a.late().Inc() }
+func (a *aside) CountLate() {
+	a.late.add(1, func() basemetrics.CounterMetric { return metrics.Limits.WithLabelValues(a.v.Name, metrics.LimitQueue) })
+}
 
 // UsesAside says whether a version has any of the points.
 func (v *Version) UsesAside() bool {

@@ -381,7 +381,7 @@ func (c *Cycle) lookedUp(cp *CyclePolicy, filtered *uint64) (known uint64) {
 	account := func(p abi.Point, calls uint64, asked uint32) {
 		hits := calls - min(calls, uint64(asked))
 		known += hits
-		cp.account.LookedUp(p, hits)
+		cp.meters.lookedUp(p, hits)
 	}
 	if cp.filters && !cp.skip {
 		account(abi.Filter, *filtered, cp.askedAt(abi.Filter).Load())

@@ -16,7 +16,6 @@ import (
 	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/intern"
-	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -30,7 +29,7 @@ type views struct {
 
 // records are what views keep. Who has them got them from lock.
 type records struct {
-	account  *metrics.Account
+	meters   *meters
 	memory   int64 // of an instance at most
 	memoised bool  // answers are kept, so a view is seldom needed twice
 
@@ -149,7 +148,7 @@ func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) (*nodeView,
 			nv.packed = nil
 		}
 		nv.packed, nv.misleads = append(nv.packed[:0], r.spare...), view.Misleads(record)
-		r.account.Viewed(1, 0)
+		r.meters.encoded.Inc()
 		if change = answers.WhollyChanged; last != nil && !nv.misleads {
 			change = answers.LoadChanged
 		}
@@ -188,7 +187,7 @@ func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simul
 	}
 	record := r.record(nv)
 	r.copiedBytes += uint64(len(record))
-	r.account.Viewed(0, len(record))
+	r.meters.bytes.Add(float64(len(record)))
 	put := in.SetNode
 	if r.memoised && len(record) <= guest.PaidView { // to copy it again takes less than to look at it
 		put = in.PassNode

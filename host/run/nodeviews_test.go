@@ -13,7 +13,6 @@ import (
 
 	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/hosttest"
-	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -85,7 +84,7 @@ func TestStaticVerdicts(t *testing.T) {
 
 // A node that can't be shown is rejected, whatever was known of it.
 func TestStaticVerdictOfCrowdedNode(t *testing.T) {
-	x := views{records: records{account: new(metrics.Account), memory: 64 << 20, versions: new(answers.Versions)}}
+	x := views{records: records{meters: newMeters("p"), memory: 64 << 20, versions: new(answers.Versions)}}
 	x.begin([]string{"node.pods"})
 	ni, table := hosttest.Nodes("n")[0], answers.New(x.records.versions, 1)
 	x.refresh(0, ni)

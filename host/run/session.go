@@ -47,7 +47,7 @@ type session struct {
 
 // newSession makes one without an instance. Generations count from first.
 func newSession(v *Version, shown *views, memoised bool, first uint64) session {
-	shown.records = records{account: v.account, memory: int64(v.Policy.Limits.Memory), memoised: memoised, versions: new(answers.Versions)}
+	shown.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: memoised, versions: new(answers.Versions)}
 	return session{Version: v, gen: first, shown: shown, kept: new(int), users: newUsers(), restarts: newRestarts(), epochs: newEpochs()}
 }
 

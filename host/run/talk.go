@@ -201,13 +201,7 @@ func (t *Talk) call(call *guest.Call) error {
 	if err := t.invoke(t.inst, c.Pod, world.NamespaceOf(c.About()), call, &t.Result); err != nil {
 		return err
 	}
-	if len(t.Result.Verdicts) > 0 {
-		var codes [abi.Pending + 1]uint64
-		for i := range t.Result.Verdicts {
-			codes[t.Result.Verdicts[i].Code]++
-		}
-		t.account.Answered(t.point, &codes, cp.known.row != nil && (t.point == abi.Filter || t.point == abi.Score))
-	}
+	t.meters.answered(t.point, t.Result.Verdicts, cp.known.row != nil)
 	if t.Result.Next {
 		t.turn.states = true // a conversation dies with the instance, and ends with the cycle
 	}
@@ -229,7 +223,7 @@ func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, ca
 	}
 	start := time.Now()
 	err := inst.Call(call, r)
-	v.account.Called(call.Point, time.Since(start), inst.LastFuel())
+	v.meters.called(call.Point, start, inst.LastFuel())
 	if err != nil || len(r.Intents) == 0 {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	basemetrics "k8s.io/component-base/metrics"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -70,11 +69,11 @@ type Version struct {
 	lost    func() // told that the module's code is gone
 	Aside   aside  // the instance for the points beside the cycles
 
-	account *metrics.Account
-	views   views
-	memo    memo
-	audit   audit
-	pool    pool
+	meters *meters
+	views  views
+	memo   memo
+	audit  audit
+	pool   pool
 
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
@@ -125,12 +124,12 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.pool.size = x.Instances - 1
 	v.out = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason)
 	v.outAlone = fwk.NewStatus(fwk.Unschedulable, v.Name+": "+QuarantineReason+" with pods of this namespace")
+	v.Aside.v = v
 	for _, s := range v.Aside.both() {
 		s.v, s.Restarts = v, newRestarts()
 	}
 	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
-	v.Aside.late = sync.OnceValue(func() basemetrics.CounterMetric { return metrics.Limits.WithLabelValues(v.Name, metrics.LimitQueue) })
-	v.account = &metrics.Account{Policy: v.Name}
+	v.meters = newMeters(v.Name)
 	v.own, v.isolated = newSession(v, &v.views, x.Memo > 0, 0), newSession(v, &v.isolatedViews, false, 1<<63)
 	v.memo.init(v.Name, x.Memo)
 	v.Refs.Store(1)
@@ -218,7 +217,6 @@ func (v *Version) end() {
 	v.Close()
 	v.Aside.close()
 	v.LetGo()
-	v.account.Settle()
 	v.onClose()
 }
 

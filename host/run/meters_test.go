@@ -19,7 +19,6 @@ import (
 func memoFigures(t *testing.T) map[string]float64 {
 	t.Helper()
 	const p = "pools-0"
-	metrics.SettleAll()
 	got := map[string]float64{}
 	add := func(name string, value float64, err error) {
 		if err != nil {
