@@ -12,6 +12,8 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -134,6 +136,9 @@ func BenchmarkSync(b *testing.B) {
 		}
 		times = append(times, float64(time.Since(begin).Nanoseconds())/changed)
 		w.start += w.look
+		if err := v.own.inst.Call(&guest.Call{Point: abi.Filter}, &guest.Result{}); err != nil { // which lets go of the views
+			b.Fatal(err)
+		}
 	}
 	slices.Sort(times)
 	b.ReportMetric(times[len(times)/2], "ns/view")
