@@ -30,7 +30,7 @@ func NoteScores(state fwk.CycleState) *PolicyScores {
 	if cs == nil {
 		return nil
 	}
-	cs.noted = new(make(PolicyScores, 0, len(cs.Policies)))
+	cs.noted = &PolicyScores{}
 	return cs.noted
 }
 
@@ -44,6 +44,17 @@ func (s *PolicyScores) At(i int) map[string]int64 {
 		of[n.policy] = n.weight * int64(n.scores[i])
 	}
 	return of
+}
+
+func (s *PolicyScores) note(policy string, weight int64, normalized []int64) {
+	if s == nil {
+		return
+	}
+	scores := make([]uint8, len(normalized))
+	for i, score := range normalized {
+		scores[i] = uint8(score)
+	}
+	*s = append(*s, normalizedScores{policy, weight, scores})
 }
 
 // scoreExplanation logs how the policies' scores of a cycle come to Berth's one, and notes
@@ -75,19 +86,17 @@ func (e *scoreExplanation) given(raw []int64) {
 }
 
 // normalized logs what became of them.
-func (e *scoreExplanation) normalized(cp *CyclePolicy, normalized []uint8) {
+func (e *scoreExplanation) normalized(cp *CyclePolicy, normalized []int64) {
 	if e == nil {
 		return
 	}
-	if e.noted != nil {
-		*e.noted = append(*e.noted, normalizedScores{cp.Name, cp.Policy.Weight, normalized})
-	}
+	e.noted.note(cp.Name, cp.Policy.Weight, normalized)
 	if !e.logger.Enabled() {
 		return
 	}
 	for i, score := range normalized {
 		e.logger.Info("Policy scored node for pod", "pod", klog.KObj(e.pod), "policy", cp.Version.Name, "digest", cp.Version.Module.Digest,
-			"node", e.scores[i].Name, "raw", e.raw[i], "normalized", int64(score), "weight", cp.Policy.Weight, "weighted", cp.Policy.Weight*int64(score))
+			"node", e.scores[i].Name, "raw", e.raw[i], "normalized", score, "weight", cp.Policy.Weight, "weighted", cp.Policy.Weight*score)
 	}
 }
 

@@ -127,9 +127,7 @@ func (cs *CycleState) mixPlacements(by Scale, scores []fwk.PlacementScore) *Mixe
 			}
 			continue
 		}
-		for j, score := range raw {
-			sum[j] += cp.Policy.Weight * score
-		}
+		addWeighted(sum, raw, cp.Policy.Weight)
 	}
 	return by.mixed(sum, weights, nil)
 }

@@ -190,8 +190,9 @@ func (a *aside) look() (memory uint64, calls int, ok bool) {
 func (a *aside) rest() {
 	if a.mu.TryLock() {
 		defer a.mu.Unlock()
-		a.session.drop()
-		a.isolated.drop()
+		for _, s := range a.both() {
+			s.drop()
+		}
 	}
 }
 

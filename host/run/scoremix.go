@@ -29,7 +29,6 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 	if whole {
 		now.store.dropBefore(now)
 	}
-	all := make([]uint8, len(now.policies)*len(scores))
 	var weights int64
 	for k, ps := range now.policies {
 		weights += ps.cp.Policy.Weight
@@ -50,18 +49,16 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 		for _, i := range unseen {
 			raw[i] = abi.MinScore
 		}
-		normalized := all[k*len(scores):][:len(scores)]
-		addWeighted(sum, normalized, raw, ps.cp.Policy.Weight)
-		why.normalized(ps.cp, normalized)
+		addWeighted(sum, raw, ps.cp.Policy.Weight)
+		why.normalized(ps.cp, raw)
 	}
 	return by.mixed(sum, weights, why)
 }
 
-// addWeighted also copies the scores, which are normalized, to short.
-func addWeighted(sum []int64, short []uint8, scores []int64, weight int64) {
-	sum, short = sum[:len(scores)], short[:len(scores)]
+func addWeighted(sum, scores []int64, weight int64) {
+	sum = sum[:len(scores)]
 	for i, score := range scores {
-		sum[i], short[i] = sum[i]+weight*score, uint8(score)
+		sum[i] += weight * score
 	}
 }
 
