@@ -19,14 +19,19 @@
 //	        nodes    a node's slot                      intern  strings as numbers
 //
 // Fleet gets documents from source and writes statuses to store. A module runs on an engine, with
-// the instruction counter of weave. Three folders depend on host: record keeps who rejected which
-// node in each attempt, simulator asks the same plugins again, and why words both for berth explain.
+// the instruction counter of weave. Three packages depend on host. Package record keeps who rejected
+// which node in each attempt, simulator asks the same plugins again, and why prints both for berth explain.
 //
 // Every call that decides anything goes through Version.invoke in run/talk.go; a known answer needs
-// none. What a failure means is in run/faults.go; whose pods caused it, in run/neighbours.go.
-// The budget of calls under the queue's lock is in run/aside.go.
-// A pod group is a cycle, too: run/group.go. A new limit needs its field, default and range in
-// policy/policy.go, parse.go and check.go. Rates outlive versions, in World: see Host.forgetRates.
+// none. A pod group is a cycle, too: run/group.go. Where else to look:
+//
+//   - Failures: guest/fault.go has their causes, run/faults.go what they mean for the pod, run/health.go
+//     the quarantine, and run/neighbours.go whose pods are to blame.
+//   - Reasons: guest/reason.go reads them, run/filter.go bounds them, and record/attempt.go sorts them by
+//     policy. A policy that can't run rejects unasked: Entry.AvailableTo in run/policies.go.
+//   - Limits: policy/policy.go, parse.go and check.go have field, default and range. Each has a label in
+//     metrics and a row in limits_test.go. Calls under the queue's lock have a budget in run/aside.go.
+//   - Rates: pace/rates.go. They outlive versions, until Host.forgetRates in host.go.
 //
 // The life of a pod, and the function to open for each step:
 //

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -131,7 +132,7 @@ func checkText(b []byte) error {
 		return fmt.Errorf("want UTF-8 text, got other bytes")
 	}
 	for i, r := range string(b) {
-		if (r < ' ' || r >= unicode.MaxASCII) && !unicode.IsPrint(r) {
+		if (r < ' ' || r >= unicode.MaxASCII) && !strconv.IsPrint(r) {
 			return fmt.Errorf("want printable text, got %U at byte %d", r, i)
 		}
 	}

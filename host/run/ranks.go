@@ -146,21 +146,14 @@ func (cs *CycleState) gather(i int, scores []fwk.PlacementScore, raw []int64) bo
 	return true
 }
 
-// hideUnseen gives the placements with a node that misleads the raw score of another, which changes no
-// scale, and returns their places.
-func (cs *CycleState) hideUnseen(i int, scores []fwk.PlacementScore, raw []int64) (unseen []int) {
+// unseenPlacements are the places of those with a node that misleads.
+func (cs *CycleState) unseenPlacements(i int, scores []fwk.PlacementScore) (unseen []int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	var other int64
 	for j := range scores {
 		if cs.ranks[scores[j].Placement][i].unseen {
 			unseen = append(unseen, j)
-		} else {
-			other = raw[j]
 		}
-	}
-	for _, j := range unseen {
-		raw[j] = other
 	}
 	return unseen
 }
@@ -173,7 +166,8 @@ func (cs *CycleState) normalizePlacements(i int, scores []fwk.PlacementScore, ra
 	if custom {
 		at = abi.NormalizePlacementScore
 	}
-	unseen := cs.hideUnseen(i, scores, raw)
+	unseen := cs.unseenPlacements(i, scores)
+	standIn(raw, unseen)
 	t := cs.Part(i).talk(at)
 	defer t.end()
 	if custom {

@@ -83,8 +83,7 @@ func (now *scoreSet) whole(tokens fwk.NodeScoreList) bool {
 
 // gather collects one policy's raw scores. use is false if the policy dropped
 // out for any of the nodes: then it has no say about the others either. Nodes that it
-// couldn't be shown get the score of another, which changes no scale, and in the end the
-// least.
+// couldn't be shown get a stand-in, and in the end the least.
 func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, whole bool, raw []int64) (use bool, unseen []int, _ error) {
 	if now.policies[k].failed.Load() {
 		return false, nil, nil
@@ -111,6 +110,12 @@ func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, whole bool, raw []i
 			unseen = append(unseen, i)
 		}
 	}
+	standIn(raw, unseen)
+	return true, unseen, nil
+}
+
+// standIn gives the unseen places, which ascend, the first score that was seen. That changes no scale.
+func standIn(raw []int64, unseen []int) {
 	seen := 0
 	for seen < len(unseen) && unseen[seen] == seen {
 		seen++
@@ -120,7 +125,6 @@ func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, whole bool, raw []i
 			raw[i] = raw[seen]
 		}
 	}
-	return true, unseen, nil
 }
 
 // said says whether the policy has a say about a node.

@@ -5,8 +5,8 @@ package wasi
 import (
 	"bytes"
 	"fmt"
+	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -96,7 +96,7 @@ func Clean(text []byte, but string) string {
 		if invalid = r == utf8.RuneError && n == 1; invalid && before {
 			continue
 		}
-		if !unicode.IsPrint(r) && !strings.ContainsRune(but, r) {
+		if !strconv.IsPrint(r) && !strings.ContainsRune(but, r) { // searches one table, where unicode.IsPrint searches five
 			r = ' '
 		}
 		out = utf8.AppendRune(out, r)
