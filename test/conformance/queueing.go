@@ -70,12 +70,14 @@ func testQueueing(t *testing.T, e Engine) {
 		w.Create(p)
 		w.Pending(p, w.Named("hint")+": the node isn't open")
 		tried, colours := asked("hint", "filter"), []string{"red", "green", "blue", "white"}
+		// The policy's activation may still have the pod tried again, with a call for each node. That
+		// attempt sees for itself what happened before it, so no hint is asked.
+		calls := func() float64 { return asked("hint", "queueing_hint") + asked("hint", "filter") }
 		for _, colour := range colours {
-			hinted := asked("hint", "queueing_hint")
+			before := calls()
 			w.relabel("n1", "colour", colour)
-			w.Eventually("the policy is asked about the event", func() bool { return asked("hint", "queueing_hint") > hinted })
+			w.Eventually("the policy is asked after the event "+colour, func() bool { return calls() > before })
 		}
-		// The policy's activation may still have had the pod tried again, with a call for each node.
 		if got := asked("hint", "filter"); got > tried+2 {
 			t.Errorf("want no attempts for %d events that don't help, got %v calls after %v", len(colours), got, tried)
 		}
