@@ -64,10 +64,11 @@ policies: build
 
 .PHONY: test
 ## test: all that must pass before a change lands (the first time takes some 30 minutes)
+# Without cached results: Go doesn't see the sources of guests and schedulers that tests build.
 test: check
-	time go test -timeout 30m ./...
-	time CGO_ENABLED=1 go test -timeout 30m -race $(RACE_PKGS)
-	time CGO_ENABLED=1 go test -timeout 30m -skip TestWazero/. $(WASMTIME)
+	time go test -count=1 -timeout 30m ./...
+	time CGO_ENABLED=1 go test -count=1 -timeout 30m -race $(RACE_PKGS)
+	time CGO_ENABLED=1 go test -count=1 -timeout 30m -skip TestWazero/. $(WASMTIME)
 
 .PHONY: race
 ## race: all that runs concurrently, under the race detector (compiles Kubernetes anew)
