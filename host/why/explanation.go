@@ -78,16 +78,29 @@ type Attempt struct {
 	Number int       `json:"number"`
 	// Woken is the event that had the pod tried again.
 	Woken string `json:"woken,omitempty"`
-	// Decision has the scores of the best nodes only.
+	// Decision has the scores of the best nodes only. Only that of Explanation.Latest has rejected nodes.
 	Decision *simulator.Decision `json:"decision"`
 }
 
+// shownReasons is how many reasons against a node an attempt has. They are repeated for each node, and
+// a pod gets one for each resource that its owner makes up.
+const shownReasons = 8
+
+// past is an attempt without its rejected nodes.
 func past(a *record.Attempt) Attempt {
 	d := &simulator.Decision{Pod: a.Pod, Scheduler: a.Scheduler, Policies: a.Policies, Ignored: a.Ignored, Node: a.Node, Nodes: a.Nodes, Scores: a.Scores}
 	if d.Message = a.Failure; a.Node == "" {
 		d.Message = a.Message()
 	}
+	return Attempt{a.Time, a.Number, a.Woken, d}
+}
+
+// addRejected gives a decision the nodes that were rejected in its attempt.
+func addRejected(d *simulator.Decision, a *record.Attempt) {
 	for _, r := range a.Rejected {
+		if more := len(r.Reasons) - shownReasons; more > 1 {
+			r.Reasons = append(r.Reasons[:shownReasons:shownReasons], record.Reason{Plugin: r.Reasons[shownReasons].Plugin, Reason: fmt.Sprintf("%d more reasons", more)})
+		}
 		for node := range r.Nodes.All() {
 			d.Rejected = append(d.Rejected, simulator.Rejection{Node: node, Reasons: r.Reasons, Final: r.Final})
 		}
@@ -96,7 +109,6 @@ func past(a *record.Attempt) Attempt {
 		}
 	}
 	slices.SortFunc(d.Rejected, func(a, b simulator.Rejection) int { return cmp.Compare(a.Node, b.Node) })
-	return Attempt{a.Time, a.Number, a.Woken, d}
 }
 
 // OfRecord explains the last attempts for a pod, of which there must be one, as things were then.
@@ -115,10 +127,18 @@ func OfRecord(at time.Time, attempts []*record.Attempt) *Explanation {
 	return e
 }
 
-// Remember adds what the scheduler's record has of the pod.
+// Remember adds what the scheduler's record has of the pod. Only the attempt that counts gets its
+// rejected nodes: the record holds thousands of attempts for one pod, with a bit for each node.
 func (e *Explanation) Remember(attempts []*record.Attempt) {
-	for _, a := range attempts {
-		e.Attempts = append(e.Attempts, past(a))
+	e.Attempts = make([]Attempt, len(attempts))
+	for i, a := range attempts {
+		e.Attempts[i] = past(a)
+	}
+	latest := e.Latest()
+	for i, a := range attempts {
+		if &e.Attempts[i] == latest {
+			addRejected(latest.Decision, a)
+		}
 	}
 }
 

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package why
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/berth-scheduler/berth/host/record"
+)
+
+// The scheduler makes pages in its own memory. A pod's owner decides how often it is tried, and gets a
+// reason for each resource that it makes up. Neither is multiplied by the number of nodes.
+func TestPageBounded(t *testing.T) {
+	names := make([]string, 500)
+	for i := range names {
+		names[i] = fmt.Sprint("node-", i)
+	}
+	for _, c := range []struct {
+		name              string
+		attempts, reasons int
+		want              string
+	}{
+		{"many attempts", 200, 1, "attempt 1: no node"},
+		{"many reasons", 1, 200, "192 more reasons"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			rejection := record.Rejection{Nodes: record.SetOf(names...)}
+			for i := range c.reasons {
+				rejection.Reasons = append(rejection.Reasons, record.Reason{Plugin: "NodeResourcesFit", Reason: fmt.Sprint("Insufficient example.com/r", i)})
+			}
+			var attempts []*record.Attempt
+			for i := range c.attempts {
+				attempts = append(attempts, &record.Attempt{Pod: "shop/web", Number: i + 1, Nodes: len(names), Rejected: []record.Rejection{rejection}})
+			}
+			var page bytes.Buffer
+			if err := OfRecord(time.Time{}, attempts).WritePage(&page, ""); err != nil {
+				t.Fatal(err)
+			}
+			if most := 1 << 20; page.Len() > most {
+				t.Errorf("want at most %d bytes, got %d", most, page.Len())
+			}
+			for _, want := range []string{c.want, "node-499", "500 Insufficient example.com/r0"} {
+				if !strings.Contains(page.String(), want) {
+					t.Errorf("want %q on the page", want)
+				}
+			}
+		})
+	}
+}
