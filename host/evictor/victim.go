@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
@@ -69,7 +70,11 @@ func (e *Evictor) say(p *Preemption, v Victim, how string) {
 	} else if v.Unchecked {
 		how += ", possibly in violation of a PodDisruptionBudget: the namespace has too many or too long ones to check"
 	}
-	p.Handle.EventRecorder().Eventf(v.Pod, p.Object, v1.EventTypeNormal, "Preempted", "Preempting", "Preempted by policy %s for %s %s on node %s%s", p.Policy, p.Kind, p.UID, v.Node, how)
+	var related runtime.Object // the event has its name and namespace
+	if p.Pods[0].Namespace == v.Pod.Namespace {
+		related = p.Object
+	}
+	p.Handle.EventRecorder().Eventf(v.Pod, related, v1.EventTypeNormal, "Preempted", "Preempting", "Preempted by policy %s for %s %s on node %s%s", p.Policy, p.Kind, p.UID, v.Node, how)
 }
 
 // remove deletes a victim, but only the very pod that was chosen, on the node
