@@ -13,8 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -214,5 +216,29 @@ func TestNoAggregatesNoLock(t *testing.T) {
 	case <-done:
 	case <-time.After(10 * time.Second):
 		t.Fatal("want no lock taken, got a wait")
+	}
+}
+
+// After a gap in its watch, an informer has only an update for a pod that was replaced by another of its name.
+func TestSumOfReplacedPod(t *testing.T) {
+	old := st.MakePod().Name("db-0").Namespace("a").UID("old").Label("team", "x").Node("n1").Obj()
+	client := fake.NewClientset(old)
+	events := apiwatch.NewFake()
+	client.PrependWatchReactor("pods", clienttesting.DefaultWatchReactor(events, nil))
+	w, _ := testWorld(&hosttest.Handle{Factory: informers.NewSharedInformerFactory(client, 0)})
+	c := testClient(t, "p", "")
+	c.Desc.Aggregates = []string{"label/team"}
+	w.Aggregates.use(w, c.Desc.Aggregates)
+	w.factory().Start(t.Context().Done())
+	pods := func(team string) any {
+		sum, _ := readAggregate(&Reading{World: w, Client: c, key: []string{"label/team", team}}).tree.(map[string]any)
+		return sum["pods"]
+	}
+	events.Modify(st.MakePod().Name("db-0").Namespace("a").UID("new").Label("team", "y").Node("n1").Obj())
+	if err := wait.PollUntilContextTimeout(t.Context(), time.Millisecond, time.Minute, true, func(context.Context) (bool, error) { return pods("y") == int64(1), nil }); err != nil {
+		t.Fatal(err)
+	}
+	if got := pods("x"); got != int64(0) {
+		t.Errorf("pods of the team that had the old one: want 0, got %v", got)
 	}
 }

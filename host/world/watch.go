@@ -5,6 +5,7 @@ package world
 import (
 	"sync/atomic"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 )
 
@@ -23,8 +24,13 @@ func (x *watch) set(on bool, informer func() cache.SharedIndexInformer, seen fun
 		return informer().RemoveEventHandler(*x.handler.Swap(nil))
 	}
 	handler, err := informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(obj any) { seen(obj, false) },
-		UpdateFunc: func(_, obj any) { seen(obj, false) },
+		AddFunc: func(obj any) { seen(obj, false) },
+		UpdateFunc: func(old, obj any) {
+			if old.(metav1.Object).GetUID() != obj.(metav1.Object).GetUID() { // replaced during a gap in the watch
+				seen(old, true)
+			}
+			seen(obj, false)
+		},
 		DeleteFunc: func(obj any) {
 			if last, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 				obj = last.Obj
