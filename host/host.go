@@ -243,11 +243,15 @@ func (h *Host) forgetPod(uid types.UID) {
 	h.desk.Questions.Forget(uid)
 }
 
-// podChanged forgets the sort key of a pod that is bound.
+// podChanged forgets a pod that was replaced during a gap in the watch, and the sort key of one that is bound.
 func (h *Host) podChanged(before, after any) {
 	old, _ := before.(*v1.Pod)
 	pod, _ := after.(*v1.Pod)
-	if old != nil && pod != nil && old.Spec.NodeName == "" && pod.Spec.NodeName != "" {
+	switch {
+	case old == nil || pod == nil:
+	case old.UID != pod.UID:
+		h.podGone(old)
+	case old.Spec.NodeName == "" && pod.Spec.NodeName != "":
 		h.keys.forget(pod.UID)
 		h.desk.Retries.Forget(pod.UID)
 		h.desk.Rejections.Ungate(pod.UID) // if somebody else bound it, it gates its group no more

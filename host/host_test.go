@@ -41,3 +41,15 @@ func TestDeletedBeforeQueued(t *testing.T) {
 		}
 	})
 }
+
+// After a gap in its watch, an informer has only an update for a pod that was replaced by another of its name.
+func TestReplacedPod(t *testing.T) {
+	h, _, _ := testHost()
+	old, pod := hosttest.Pod("p"), hosttest.Pod("p")
+	pod.UID += "-new"
+	h.desk.Rejections.Add(old, &run.Entry{Name: "x"})
+	h.podChanged(old, pod)
+	if by := h.desk.Rejections.By(old.UID); by != nil {
+		t.Errorf("want the old pod forgotten, got %d rejections", len(by))
+	}
+}

@@ -232,7 +232,7 @@ func (e *Evictor) Gone(uid types.UID) {
 	e.Forget(uid)
 	var last []*record
 	e.mu.Lock()
-	for _, r := range distinct(e.records) {
+	for _, r := range e.records { // a group's comes once for each of its pods
 		if _, ok := r.left[uid]; !ok {
 			continue
 		}
@@ -248,19 +248,6 @@ func (e *Evictor) Gone(uid types.UID) {
 			e.activate(r.Pods)
 		}
 	}
-}
-
-// distinct lists the records by pod, which a group's pods share.
-func distinct(records map[types.UID]*record) []*record {
-	var list []*record
-	known := map[*record]bool{}
-	for _, r := range records {
-		if !known[r] {
-			known[r] = true
-			list = append(list, r)
-		}
-	}
-	return list
 }
 
 // Forget drops what is known about a preemptor that is bound or gone.
