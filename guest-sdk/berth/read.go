@@ -60,6 +60,7 @@ func (c *Cycle) DataSet(name, key string) (Object, *Status) {
 // Aggregate is what assigned pods have in common whose namespace or label has a
 // value: a map of pods, their number, and requests, a map of what they ask for
 // in all. The name is one in Policy.Aggregates: "namespace" or "label/KEY".
+// A label's sum has the pods of all namespaces, so any user can add to it.
 func (c *Cycle) Aggregate(name, value string) (Object, *Status) {
 	return c.read(abi.ReadAggregate, "aggregate", "add it to Policy.Aggregates", name, value)
 }

@@ -68,6 +68,10 @@ var excesses = []struct {
 		}
 		p.Spec.Affinity = &v1.Affinity{PodAntiAffinity: a}
 	}},
+	{"owners", func(p *v1.Pod) { // the API server doesn't bound their texts
+		long := strings.Repeat("x", 700_000)
+		p.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "K" + long, Name: long, UID: "u"}}
+	}},
 	{"claims", func(p *v1.Pod) {
 		for i := range 8000 {
 			claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: strings.Repeat("x", 100) + fmt.Sprint(i)}

@@ -22,7 +22,7 @@ func init() {
 		Name:    "witness",
 		Version: "1",
 		Reads: []berth.Section{
-			berth.PodLabels, berth.PodAnnotations, berth.PodResources, berth.PodPodAffinity, berth.PodPorts, berth.PodIdentity,
+			berth.PodLabels, berth.PodAnnotations, berth.PodResources, berth.PodPodAffinity, berth.PodPorts, berth.PodIdentity, berth.PodOwners,
 			berth.NodeLabels, berth.NodeAnnotations, berth.NodeResources, berth.NodePorts, berth.NodePods, berth.NodePVCs, berth.NodePodAffinity,
 		},
 		Resources: []berth.Resource{{Name: odds}},
