@@ -4,7 +4,9 @@ package view
 
 import (
 	"iter"
+	"maps"
 	"math"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -16,16 +18,46 @@ const wildFrom = 1e30
 
 func wild(q *resource.Quantity) bool { return math.Abs(q.AsApproximateFloat64()) > wildFrom }
 
-// Tamed is a pod whose requests and limits can be added up quickly: the pod itself, or a copy.
+// Tamed is a pod whose requests and limits can be added up quickly: the pod itself, or a copy
+// that shares all else with it.
 func Tamed(pod *v1.Pod) *v1.Pod {
 	for range wildOf(pod) {
-		tamed := pod.DeepCopy()
+		tamed := withOwnResources(pod)
 		for list, name := range wildOf(tamed) {
 			list[name] = *resource.NewScaledQuantity(1, 20)
 		}
 		return tamed
 	}
 	return pod
+}
+
+// withOwnResources is a pod with copies of the lists that wildOf finds. A deep copy would take
+// as long as the pod's author likes: no limit counts arguments or variables.
+func withOwnResources(pod *v1.Pod) *v1.Pod {
+	own := func(r *v1.ResourceRequirements) *v1.ResourceRequirements {
+		if r == nil {
+			return nil
+		}
+		return &v1.ResourceRequirements{Requests: maps.Clone(r.Requests), Limits: maps.Clone(r.Limits), Claims: r.Claims}
+	}
+	copied := *pod
+	spec, status := &copied.Spec, &copied.Status
+	spec.Resources, status.Resources, status.AllocatedResources = own(spec.Resources), own(status.Resources), maps.Clone(status.AllocatedResources)
+	for _, containers := range []*[]v1.Container{&spec.InitContainers, &spec.Containers} {
+		*containers = slices.Clone(*containers)
+		for i := range *containers {
+			c := &(*containers)[i]
+			c.Resources = *own(&c.Resources)
+		}
+	}
+	for _, statuses := range []*[]v1.ContainerStatus{&status.InitContainerStatuses, &status.ContainerStatuses} {
+		*statuses = slices.Clone(*statuses)
+		for i := range *statuses {
+			s := &(*statuses)[i]
+			s.Resources, s.AllocatedResources = own(s.Resources), maps.Clone(s.AllocatedResources)
+		}
+	}
+	return &copied
 }
 
 // wildOf finds the wild requests and limits of a pod, also where the kubelet repeats them.

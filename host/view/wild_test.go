@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+// Pods are tamed under the queue's lock and in the attempts of other tenants. What no policy is shown
+// counts for no limit, so it must cost nothing.
+func TestTamedCopiesLittle(t *testing.T) {
+	allocations := func(variables int) float64 {
+		c := v1.Container{Resources: v1.ResourceRequirements{Limits: v1.ResourceList{v1.ResourceMemory: resource.MustParse("1e99")}}}
+		for range variables {
+			c.Env = append(c.Env, v1.EnvVar{Name: "a", ValueFrom: &v1.EnvVarSource{FieldRef: &v1.ObjectFieldSelector{FieldPath: "metadata.uid"}}})
+		}
+		pod := &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{c}}}
+		return testing.AllocsPerRun(10, func() { placedLimits(pod) })
+	}
+	if want, got := 2*allocations(0), allocations(40_000); got > want {
+		t.Errorf("want at most %v allocations, got %v", want, got)
+	}
+}
+
+// The pod is the informer's.
+func TestTamedLeavesPod(t *testing.T) {
+	list := func() v1.ResourceList { return v1.ResourceList{v1.ResourceMemory: resource.MustParse("1e99")} }
+	both := func() *v1.ResourceRequirements { return &v1.ResourceRequirements{Requests: list(), Limits: list()} }
+	containers := func() []v1.Container { return []v1.Container{{Resources: *both()}} }
+	statuses := func() []v1.ContainerStatus {
+		return []v1.ContainerStatus{{Resources: both(), AllocatedResources: list()}, {}}
+	}
+	pod := &v1.Pod{
+		Spec:   v1.PodSpec{Resources: both(), InitContainers: containers(), Containers: containers()},
+		Status: v1.PodStatus{Resources: both(), AllocatedResources: list(), InitContainerStatuses: statuses(), ContainerStatuses: statuses()},
+	}
+	before := pod.DeepCopy()
+	if tamed := Tamed(pod); Tamed(tamed) != tamed {
+		t.Error("want no wild quantity left, got some")
+	}
+	if diff := cmp.Diff(before, pod); diff != "" {
+		t.Errorf("pod (-want +got):\n%s", diff)
+	}
+}
