@@ -84,16 +84,23 @@ func isIncomplete(obj any) bool {
 // sizeOf is about what a tree takes of memory, in bytes.
 func sizeOf(v any) int {
 	const value = 16 // an interface, or the head of a string
+	const slots = 8  // the least that a map with entries has room for
 	n := value
 	switch v := v.(type) {
+	case int64, float64:
+		n += value / 2
 	case string:
 		n += value + len(v)
 	case map[string]any:
 		n += 3 * value
+		if len(v) > 0 {
+			n += 2 * value * max(slots-len(v), len(v)/2) // free slots
+		}
 		for k, x := range v {
 			n += value + len(k) + sizeOf(x)
 		}
 	case []any:
+		n += 2 * value
 		for _, x := range v {
 			n += sizeOf(x)
 		}

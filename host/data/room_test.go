@@ -3,7 +3,9 @@
 package data
 
 import (
+	"encoding/json"
 	"fmt"
+	goruntime "runtime"
 	"strings"
 	"testing"
 
@@ -92,5 +94,27 @@ func TestRoomStaysWritable(t *testing.T) {
 	}
 	if isIncomplete(r.fit(object("aaa", 0))) {
 		t.Error("want an update of the same size whole, got its name only")
+	}
+}
+
+// Whatever shape a tenant gives an object, it takes about the memory that is counted.
+func TestSizeOfShapes(t *testing.T) {
+	heap := func() int {
+		var m goruntime.MemStats
+		goruntime.GC()
+		goruntime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	for _, item := range []string{`{}`, `[]`, `[[[]]]`, `"a"`, `1.5`, `{"a":{"a":{"a":null}}}`, `{"a":1,"b":1,"c":1,"d":1,"e":1,"f":1,"g":1,"h":1,"i":1}`} {
+		text := []byte("[" + strings.Repeat(item+",", 100_000) + item + "]")
+		var tree any
+		before := heap()
+		if err := json.Unmarshal(text, &tree); err != nil {
+			t.Fatal(err)
+		}
+		if took, counted := heap()-before, sizeOf(tree); took > 2*counted {
+			t.Errorf("list of %s: want about the %d bytes that are counted, got %d", item, counted, took)
+		}
+		goruntime.KeepAlive(text)
 	}
 }
