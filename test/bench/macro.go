@@ -70,7 +70,7 @@ func init() {
 		},
 		Row{
 			ID: "memory_per_idle_policy_mib", Unit: "MiB", Target: AtMost(1),
-			What: "what a scheduler's process grows by for each of 200 policies that match no pod, all of one module; beside it of as many modules",
+			What: "memory of the scheduler's process for each of 200 policies that match no pod and share a module",
 			Run:  macro("idle_policies", 100, 0),
 		},
 		Row{

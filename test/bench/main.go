@@ -19,7 +19,7 @@ import (
 
 // The time in which all rows must be measured, and how many values each has.
 const (
-	fullTime, quickTime = time.Hour, 8 * time.Minute
+	fullTime, quickTime = 90 * time.Minute, 8 * time.Minute
 	fullRuns, quickRuns = 7, 3
 )
 
