@@ -96,7 +96,7 @@ func ReasonsOf(plugin string, status *fwk.Status) (list []Reason) {
 
 // ScoreOf is a node's score by plugin and policy. by are the policies' own scores, which add up
 // to those of Berth's two plugins unless the policies share more weight than there is.
-func ScoreOf(s *fwk.NodePluginScores, by map[string]int64) Score {
+func ScoreOf(s *fwk.NodePluginScores, by []fwk.PluginScore) Score {
 	score := Score{Node: s.Name, Total: s.TotalScore}
 	score.Parts = slices.Grow(score.Parts, len(s.Scores)+len(by))
 	var policies int64
@@ -107,9 +107,9 @@ func ScoreOf(s *fwk.NodePluginScores, by map[string]int64) Score {
 			score.Parts = append(score.Parts, Part{p.Name, p.Score})
 		}
 	}
-	for name, n := range by {
-		policies -= n
-		score.Parts = append(score.Parts, Part{"policy " + name, n})
+	for _, p := range by {
+		policies -= p.Score
+		score.Parts = append(score.Parts, Part{"policy " + p.Name, p.Score})
 	}
 	if policies != 0 {
 		score.Parts = append(score.Parts, Part{"shared weight of the policies", policies})

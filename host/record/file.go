@@ -112,12 +112,15 @@ func (r *Recorder) Write(to io.Writer, pod string, cluster bool) error {
 	return w.close()
 }
 
-// named is the attempt with the names of the nodes.
+// named is the attempt with its scores and the names of the nodes.
 func (a *stored) named(names []string) *Attempt {
 	of := a.Attempt
 	of.Rejected = append([]Rejection(nil), a.Rejected...)
 	for i := range of.Rejected {
 		of.Rejected[i].Nodes = a.nodes[i].set(names)
+	}
+	for _, s := range a.best {
+		of.Scores = append(of.Scores, ScoreOf(&s.plugins, s.policies))
 	}
 	return &of
 }

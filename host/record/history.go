@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unsafe"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -34,14 +35,34 @@ type history struct {
 	gone  []gone    // the oldest first
 }
 
+// gone is an object as protobuf, in which the garbage collector has nothing to follow.
+// [measured: throughput_idle_vs_stock_5000]
 type gone struct {
-	Object
-	size int
+	until     time.Time
+	node, cut bool
+	packed    []byte
 }
 
-// maxPod is the most bytes of memory that are kept of a deleted pod. A few pods of a megabyte
+func (g gone) size() int { return cap(g.packed) + 2*int(unsafe.Sizeof(g)) } // the list may be half empty
+
+func (g gone) object() (Object, error) {
+	o := Object{Until: g.until, Cut: g.cut}
+	if g.node {
+		o.Node = &v1.Node{TypeMeta: nodeKind}
+		return o, o.Node.Unmarshal(g.packed)
+	}
+	o.Pod = &v1.Pod{TypeMeta: podKind}
+	return o, o.Pod.Unmarshal(g.packed)
+}
+
+var (
+	nodeKind = metav1.TypeMeta{APIVersion: "v1", Kind: "Node"}
+	podKind  = metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}
+)
+
+// maxPod is the most bytes that are kept of a deleted pod. A few pods of a megabyte
 // would else take the place of everybody's past.
-const maxPod = 64 << 10
+const maxPod = 32 << 10
 
 // Follow has the record keep what is needed to replay the attempts. It is called before the
 // informers start.
@@ -67,7 +88,7 @@ func (h *history) deleted(object any) {
 	switch o := object.(type) {
 	case *v1.Pod:
 		x := podObject(o)
-		if memoryOf(x.Pod) > maxPod {
+		if x.Pod.Size() > maxPod {
 			x.Pod, x.Cut = outline(x.Pod), true
 		}
 		h.add(x)
@@ -86,16 +107,20 @@ func (h *history) updated(before, after any) {
 }
 
 func (h *history) add(o Object) {
-	size := memoryOf(&o)
+	g, marshal := gone{node: o.Node != nil, cut: o.Cut}, o.Pod.Marshal
+	if g.node {
+		marshal = o.Node.Marshal
+	}
+	g.packed, _ = marshal() // these types have no errors
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	o.Until = time.Now()
-	h.gone = append(h.gone, gone{o, size})
-	h.size += size
+	g.until = time.Now()
+	h.gone = append(h.gone, g)
+	h.size += g.size()
 	drop := 0
 	for ; h.size > h.bytes; drop++ {
-		h.size -= h.gone[drop].size
-		h.since = h.gone[drop].Until
+		h.size -= h.gone[drop].size()
+		h.since = h.gone[drop].until
 	}
 	clear(h.gone[:drop])
 	h.gone = h.gone[drop:]
@@ -116,7 +141,11 @@ func (h *history) write(w *writer) error {
 	}
 	w.write(line{Cluster: &Cluster{Since: since}})
 	for _, g := range list {
-		w.write(line{Object: &g.Object})
+		o, err := g.object()
+		if err != nil {
+			return err
+		}
+		w.write(line{Object: &o})
 	}
 	for _, n := range nodes {
 		w.write(line{Object: new(nodeObject(n))})
@@ -129,13 +158,13 @@ func (h *history) write(w *writer) error {
 
 func nodeObject(node *v1.Node) Object {
 	n := *node
-	n.APIVersion, n.Kind, n.ManagedFields = "v1", "Node", nil
+	n.TypeMeta, n.ManagedFields = nodeKind, nil
 	return Object{Node: &n}
 }
 
 func podObject(pod *v1.Pod) Object {
 	p := *pod // shallow: what is changed below is copied first
-	p.APIVersion, p.Kind, p.ManagedFields = "v1", "Pod", nil
+	p.TypeMeta, p.ManagedFields = podKind, nil
 	p.Spec.Containers, p.Spec.InitContainers = unread(p.Spec.Containers), unread(p.Spec.InitContainers)
 	if digits.Many(&p) {
 		return Object{Pod: outline(&p), Cut: true}

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// Deleted pods stay within the record's memory, also those that are far smaller as protobuf.
+// Deleted pods stay within the record's memory, whatever their size.
 func TestHistoryMemory(t *testing.T) {
 	const most = 4 << 20
 	heap := func() int {
@@ -45,7 +45,11 @@ func TestHistoryManyDigits(t *testing.T) {
 	volume.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse(many))}}}}
 	h := &history{bytes: 1 << 20}
 	h.deleted(volume)
-	for _, o := range []Object{podObject(request), podObject(volume), h.gone[0].Object} {
+	deleted, err := h.gone[0].object()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, o := range []Object{podObject(request), podObject(volume), deleted} {
 		if text, err := json.Marshal(o); err != nil || !o.Cut || bytes.Contains(text, []byte(many[:10])) {
 			t.Errorf("want a pod that is cut, without these digits, got %s, %v", text, err)
 		}

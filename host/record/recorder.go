@@ -70,9 +70,9 @@ func (r *Recorder) run(ctx context.Context) {
 
 // add puts an attempt together.
 func (r *Recorder) add(w *watched) {
-	a := &stored{Attempt: w.attempt}
-	for _, p := range w.best {
-		a.Scores = append(a.Scores, ScoreOf(&p.scores, w.policies.At(p.place)))
+	a := &stored{Attempt: w.attempt, best: make([]scored, len(w.best))}
+	for i, p := range w.best {
+		a.best[i] = scored{p.scores, w.policies.At(p.place)}
 	}
 	for _, s := range w.refusals.all {
 		a.Rejected = append(a.Rejected, Rejection{Reasons: ReasonsOf(s.Plugin(), s), Final: final(s)})

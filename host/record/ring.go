@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -36,6 +37,13 @@ type stored struct {
 	Attempt
 	nodes []bitmap // of each of Rejected
 	roll  *roll    // nil without any
+	best  []scored // become Scores for whoever reads them
+}
+
+// scored is what plugins and policies gave a node.
+type scored struct {
+	plugins  fwk.NodePluginScores
+	policies []fwk.PluginScore
 }
 
 // placesOf is where nodes are in the roll.
@@ -129,8 +137,8 @@ func (a *stored) size() int {
 			n += int(unsafe.Sizeof(reason)) + len(reason.Reason)
 		}
 	}
-	for _, s := range a.Scores {
-		n += int(unsafe.Sizeof(s)) + cap(s.Parts)*int(unsafe.Sizeof(Part{}))
+	for _, s := range a.best {
+		n += int(unsafe.Sizeof(s)) + (cap(s.plugins.Scores)+cap(s.policies))*int(unsafe.Sizeof(fwk.PluginScore{}))
 	}
 	return n + n/5 // what the allocator rounds up, and slices and maps that have grown
 }

@@ -34,16 +34,16 @@ func NoteScores(state fwk.CycleState) *PolicyScores {
 	return cs.noted
 }
 
-// At are the scores of the i-th node with their weights, by policy.
-func (s *PolicyScores) At(i int) map[string]int64 {
-	if s == nil || len(*s) == 0 {
+// At are the scores of the i-th node with their weights, each under the name of its policy.
+func (s *PolicyScores) At(i int) []fwk.PluginScore {
+	if s == nil {
 		return nil
 	}
-	of := make(map[string]int64, len(*s))
+	list := make([]fwk.PluginScore, 0, len(*s))
 	for _, n := range *s {
-		of[n.policy] = n.weight * int64(n.scores[i])
+		list = append(list, fwk.PluginScore{Name: n.policy, Score: n.weight * int64(n.scores[i])})
 	}
-	return of
+	return list
 }
 
 func (s *PolicyScores) note(policy string, weight int64, normalized []int64) {
