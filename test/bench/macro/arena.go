@@ -33,7 +33,6 @@ type arena struct {
 	bound   *bindings
 	servers []*extender
 
-	parts     int  // of a run
 	strangers bool // each burst's pods look like none before, so that no answer is remembered
 }
 
@@ -43,7 +42,7 @@ func openArena(ctx context.Context, s settings) (*arena, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &arena{settings: s, Cluster: cluster, client: cluster.Client, parts: manyParts}
+	a := &arena{settings: s, Cluster: cluster, client: cluster.Client}
 	a.log("API server is ready")
 	nodes := makeNodes(s.nodes)
 	for i, n := range nodes {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -124,55 +125,63 @@ func (m *measurement) add(other measurement) {
 	m.wall += other.wall
 }
 
-// burst has the contestant schedule n pods, waits for the last binding, and
-// removes them.
-func (a *arena) burst(ctx context.Context, c *contestant, set string, n int) (m measurement, err error) {
+// burst has each contestant schedule n pods, waits for the last binding, and removes the pods.
+func (a *arena) burst(ctx context.Context, set string, n int, all ...*contestant) ([]measurement, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if err := a.settle(ctx, c); err != nil {
-		return m, err
-	}
-	m.pods = n
-	pods := make([]*v1.Pod, n)
-	for i := range pods {
-		pods[i] = pod(fmt.Sprintf("%s-%d", set, i), c.name, a.label(set), i)
-	}
-	pid := c.scheduler.PID()
-	cpu, err := cpuTime(pid)
-	if err != nil {
-		return m, err
-	}
-	var extenderCPU time.Duration
-	if c.extender != nil {
-		if extenderCPU, err = cpuTime(c.extender.cmd.Process.Pid); err != nil {
-			return m, err
+	for _, c := range all {
+		if err := a.settle(ctx, c); err != nil {
+			return nil, err
 		}
+	}
+	var pods []*v1.Pod
+	for i := range n {
+		for k := range all {
+			pods = append(pods, pod(fmt.Sprintf("%s-%d", set, len(pods)), all[(i+k)%len(all)].name, a.label(set), i))
+		}
+	}
+	before, err := used(all)
+	if err != nil {
+		return nil, err
 	}
 	began := time.Now()
 	if err := a.CreatePods(ctx, pods); err != nil {
-		return m, err
+		return nil, err
 	}
+	var bound int
+	var last time.Time
 	err = wait.PollUntilContextCancel(ctx, 2*time.Millisecond, true, func(context.Context) (bool, error) {
-		bound, last := a.bound.of(set)
-		m.wall = last.Sub(began)
-		return bound == n, nil
+		bound, last = a.bound.of(set)
+		return bound == len(pods), nil
 	})
 	if err != nil {
-		bound, _ := a.bound.of(set)
-		return m, fmt.Errorf("%s: %d of %d pods bound: %w; %s", c.name, bound, n, err, c.scheduler.LogTail())
-	}
-	end, err := cpuTime(pid)
-	if err != nil {
-		return m, err
-	}
-	m.cpu = end - cpu
-	if c.extender != nil {
-		if end, err = cpuTime(c.extender.cmd.Process.Pid); err != nil {
-			return m, err
+		for _, c := range all {
+			err = fmt.Errorf("%w; %s: %s", err, c.name, c.scheduler.LogTail())
 		}
-		m.extender = end - extenderCPU
+		return nil, fmt.Errorf("%d of %d pods bound: %w", bound, len(pods), err)
 	}
-	return m, a.clear(ctx, set)
+	list, err := used(all)
+	if err != nil {
+		return nil, err
+	}
+	for i, m := range list {
+		list[i] = measurement{pods: n, cpu: m.cpu - before[i].cpu, extender: m.extender - before[i].extender, wall: last.Sub(began)}
+	}
+	return list, a.clear(ctx, set)
+}
+
+// used is the processor time of contestants so far.
+func used(all []*contestant) (list []measurement, err error) {
+	list = make([]measurement, len(all))
+	for i, c := range all {
+		if list[i].cpu, err = cpuTime(c.scheduler.PID()); err == nil && c.extender != nil {
+			list[i].extender, err = cpuTime(c.extender.cmd.Process.Pid)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
 }
 
 // label is the value of setLabel for the pods of a burst.
@@ -226,6 +235,9 @@ func (a *arena) settle(ctx context.Context, c *contestant) error {
 		}
 		before = now
 	}
+	if a.together { // all have the same garbage, and a collection saves more the larger the heap is
+		return nil
+	}
 	_, err = c.scheduler.Get(ctx, "/debug/pprof/heap?gc=1")
 	return err
 }
@@ -263,18 +275,20 @@ func pod(name, scheduler, label string, i int) *v1.Pod {
 	}
 }
 
-// profile writes a CPU profile of the contestant while f runs.
-func (a *arena) profile(ctx context.Context, c *contestant, seconds int, f func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		data, err := c.scheduler.Get(ctx, fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds))
-		if err == nil {
-			if err = os.MkdirAll(a.profiles, 0o755); err == nil {
-				err = os.WriteFile(filepath.Join(a.profiles, c.name+".pprof"), data, 0o644)
+// profile writes CPU profiles of contestants while f runs.
+func (a *arena) profile(ctx context.Context, seconds int, f func() error, all ...*contestant) error {
+	var profiles errgroup.Group
+	for _, c := range all {
+		profiles.Go(func() error {
+			data, err := c.scheduler.Get(ctx, fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds))
+			if err == nil {
+				if err = os.MkdirAll(a.profiles, 0o755); err == nil {
+					err = os.WriteFile(filepath.Join(a.profiles, c.name+".pprof"), data, 0o644)
+				}
 			}
-		}
-		done <- err
-	}()
+			return err
+		})
+	}
 	err := f()
-	return errors.Join(err, <-done)
+	return errors.Join(err, profiles.Wait())
 }

@@ -25,6 +25,7 @@ const (
 // busy compares idle Berth with the stock scheduler while pods are pending and
 // kubelets report.
 func busy(ctx context.Context, s settings) (*sample, error) {
+	s.together = true
 	return inArena(ctx, s, (*arena).busy)
 }
 
@@ -61,7 +62,6 @@ func (a *arena) busy(ctx context.Context) (*sample, error) {
 	updated := make(chan int, 1)
 	go func() { updated <- a.update(updates, pods[:running]) }()
 	began := time.Now()
-	a.parts = 2
 	result, err := a.compare(ctx, all)
 	stop()
 	if n := <-updated; err == nil {

@@ -64,6 +64,7 @@ type settings struct {
 	runs        int    // pairs
 	nodes, pods int
 	few         bool     // a team owns a tenth of the nodes, not half
+	together    bool     // contestants schedule at the same time, not by turns; see round
 	dir         string   // for files; removed at the end
 	contestants []string // of scheduler_perf; the first is the one that the row is about
 	profiles    string   // folder for CPU profiles of the schedulers; may be empty

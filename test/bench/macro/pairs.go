@@ -24,6 +24,7 @@ var experiments = map[string]func(context.Context, settings) (*sample, error){
 		return compareKnown(ctx, s, wasm, extenderOf("extender", true), extenderOf("extender-nodes", false), idle)
 	},
 	"throughput_idle_vs_stock": func(ctx context.Context, s settings) (*sample, error) {
+		s.together = true
 		return compareKnown(ctx, s, idle, (*arena).stock)
 	},
 	"throughput_idle_vs_stock_busy": busy,
@@ -62,14 +63,14 @@ func extenderOf(name string, capable bool) starter {
 	return func(a *arena, ctx context.Context) (*contestant, error) { return a.extended(ctx, name, capable) }
 }
 
-// manyParts are the bursts of a run. Their order among contestants changes, so that
+// parts are the bursts of a run by turns. Their order among contestants changes, so that
 // what else the machine does, or has done so far, is the same for all.
-const manyParts = 4
+const parts = 4
 
 // strangeRuns are the runs with strangers.
 const strangeRuns = 2
 
-// compareKnown has the contestants schedule the same pods by turns. The runs are the
+// compareKnown has the contestants schedule the same pods. The runs are the
 // first one's pods per second of CPU divided by the second one's. An extender's
 // process counts as a part of its scheduler: it does what a plugin does there.
 func compareKnown(ctx context.Context, s settings, starters ...starter) (*sample, error) {
@@ -160,38 +161,51 @@ func (a *arena) compareAll(ctx context.Context, all []*contestant) (*sample, err
 	return result, nil
 }
 
-// round is one run: each contestant schedules the same pods, a part at a time.
-func (a *arena) round(ctx context.Context, all []*contestant, run int) ([]measurement, error) {
+// round is one run: each contestant schedules the same pods, by turns and a part at a time.
+//
+// On a shared machine one burst takes 15 % more or less than the next. To show a difference of 1 %, contestants
+// therefore schedule together. Each then also pays for watching the other's pods.
+func (a *arena) round(ctx context.Context, all []*contestant, run int) (sums []measurement, err error) {
+	if a.together {
+		sums, err = a.take(ctx, fmt.Sprint("all-", run+1), a.pods, run == a.runs-1, all...)
+	} else {
+		sums, err = a.byTurns(ctx, all, run)
+	}
+	for i, sum := range sums {
+		pods := float64(sum.pods)
+		a.log("%s, run %d: %.0f µs of CPU a pod, %.0f pods/s", all[i].name, run+1, float64(sum.cpu.Microseconds())/pods, pods/sum.wall.Seconds())
+	}
+	return sums, err
+}
+
+func (a *arena) byTurns(ctx context.Context, all []*contestant, run int) ([]measurement, error) {
 	sums := make([]measurement, len(all))
-	for part := range a.parts {
+	for part := range parts {
 		for turn := range all {
 			i := turn
 			if part%2 != 0 {
 				i = len(all) - 1 - turn
 			}
-			if err := a.take(ctx, all[i], run, part, &sums[i]); err != nil {
+			m, err := a.take(ctx, fmt.Sprintf("%s-%d-%d", all[i].name, run+1, part), max(a.pods/parts, 1), run == a.runs-1 && part == parts-1, all[i])
+			if err != nil {
 				return nil, err
 			}
+			sums[i].add(m[0])
 		}
-	}
-	for i, c := range all {
-		pods := float64(sums[i].pods)
-		a.log("%s, run %d: %.0f µs of CPU a pod, %.0f pods/s", c.name, run+1, float64(sums[i].cpu.Microseconds())/pods, pods/sums[i].wall.Seconds())
 	}
 	return sums, nil
 }
 
-// take has a contestant schedule a part of a run's pods.
-func (a *arena) take(ctx context.Context, c *contestant, run, part int, sum *measurement) error {
-	once := func() error {
-		m, err := a.burst(ctx, c, fmt.Sprintf("%s-%d-%d", c.name, run+1, part), max(a.pods/a.parts, 1))
-		sum.add(m)
+// take is a burst. Of the last one there are profiles, if they are wanted.
+func (a *arena) take(ctx context.Context, set string, n int, last bool, all ...*contestant) (list []measurement, err error) {
+	if !last || a.profiles == "" {
+		return a.burst(ctx, set, n, all...)
+	}
+	err = a.profile(ctx, 5, func() (err error) {
+		list, err = a.burst(ctx, set, n, all...)
 		return err
-	}
-	if a.profiles != "" && run == a.runs-1 && part == a.parts-1 {
-		return a.profile(ctx, c, 5, once)
-	}
-	return once()
+	}, all...)
+	return list, err
 }
 
 // describe puts each contestant's figures beside the ratio.
@@ -224,7 +238,7 @@ func (a *arena) describe(ctx context.Context, beside map[string]float64, all []*
 			return err
 		}
 		beside[c.name+" goroutines"] = metric(metrics, "go_goroutines")
-		if i > 0 {
+		if i > 0 && !a.together {
 			beside["vs "+c.name+" by wall time"] = median(ratio)
 		}
 		if i > 1 {

@@ -234,10 +234,10 @@ func swapCached(ctx context.Context, s settings) (_ *sample, err error) {
 	if w.profiles == "" {
 		return result, nil
 	}
-	return result, w.profile(ctx, w.c, 3, func() error {
+	return result, w.profile(ctx, 3, func() error {
 		_, err := once()
 		return err
-	})
+	}, w.c)
 }
 
 // swapPause is how long the first cycle of a new version waited to begin, while
@@ -260,7 +260,7 @@ func swapPause(ctx context.Context, s settings) (_ *sample, err error) {
 	for run := range s.runs {
 		burst := make(chan error, 1)
 		go func() {
-			_, err := w.burst(ctx, w.c, fmt.Sprintf("load-%d", run), s.pods)
+			_, err := w.burst(ctx, fmt.Sprintf("load-%d", run), s.pods, w.c)
 			burst <- err
 		}()
 		percent, done := 0, false
