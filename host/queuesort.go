@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -259,7 +260,8 @@ func (k *sortKeys) forget(uid types.UID) {
 // sweep drops what has been gone for long enough.
 func (b *keyBook) sweep(now time.Time) {
 	if now.Sub(b.cleared) >= keyLinger {
-		b.lowests, b.roots, b.cleared = nil, nil, now
+		b.cleared = now
+		b.dropRoots()
 	}
 	for len(b.gone) > 0 && now.Sub(b.gone[0].at) >= keyLinger {
 		uid := b.gone[0].uid
@@ -277,6 +279,16 @@ func (b *keyBook) sweep(now time.Time) {
 			delete(b.groups, p.group)
 		}
 	}
+}
+
+// dropRoots forgets the composite groups of which no group has a key. Others may be in a heap.
+func (b *keyBook) dropRoots() {
+	live := map[*framework.PodGroupInfo]bool{}
+	for name := range b.groups {
+		live[b.roots[name]] = true
+	}
+	maps.DeleteFunc(b.lowests, func(root *framework.PodGroupInfo, _ int64) bool { return !live[root] })
+	maps.DeleteFunc(b.roots, func(_ groupName, root *framework.PodGroupInfo) bool { return !live[root] })
 }
 
 // of are the keys of two entities.
@@ -318,10 +330,12 @@ func (b *keyBook) composite(root *framework.PodGroupInfo) int64 {
 }
 
 func (b *keyBook) lowest(root, g *framework.PodGroupInfo) (key int64, found bool) {
-	name := groupName{g.Namespace, g.Name}
-	b.roots[name] = root
-	if own := b.groups[name]; own != nil {
-		key, found = own.key, true
+	if len(g.Children) == 0 { // else it is another kind, and a group may have the same name
+		name := groupName{g.Namespace, g.Name}
+		b.roots[name] = root
+		if own := b.groups[name]; own != nil {
+			return own.key, true
+		}
 	}
 	for _, child := range g.Children {
 		if c, ok := b.lowest(root, child); ok && (!found || c < key) {

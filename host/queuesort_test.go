@@ -177,8 +177,15 @@ func TestKeyOfManyGroups(t *testing.T) {
 	if key, _ := k.of(root, root); key != 3 {
 		t.Errorf("one of its groups has a new key: want 3, got %d", key)
 	}
+	k.forget("b")
+	k.set(inGroup("c", "root"), -1, time.Now().Add(keyLinger))
+	if key, _ := k.of(root, root); key != 3 {
+		t.Errorf("none of its pods passed PreEnqueue: want 3 as before, got %d", key)
+	}
+	k.forget("a")
 	k.change(func(b *keyBook) {
-		if b.sweep(hosttest.Now.Add(keyLinger)); len(b.lowests)+len(b.roots) > 0 {
+		b.sweep(time.Now().Add(2 * keyLinger))
+		if b.sweep(time.Now().Add(3 * keyLinger)); len(b.lowests)+len(b.roots) > 0 {
 			t.Error("want nothing kept for long of a group that may be gone")
 		}
 	})

@@ -204,3 +204,21 @@ func TestHintOfGroupMember(t *testing.T) {
 		}
 	}
 }
+
+// A pod that two policies can't be shown is queued, and doesn't go round between their late answers.
+func TestIgnoredLateAnswers(t *testing.T) {
+	kmetrics.Register()
+	x := newCluster(t, settings{wasm: queueingGuest, fields: "failurePolicy: Ignore\n"})
+	q, order := &realQueue{berth: x.plugin}, &QueueSort{host: x.host, profile: "berth"}
+	q.queue = kq.NewTestQueue(t.Context(), order.Less,
+		kq.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {Name: q, SortName: order}}))
+	x.host.world.Handle = q
+	x.host.gate.release()
+	pod := hosttest.Pod("large")
+	pod.Labels = manyLabels(66_000)
+	q.queue.Add(t.Context(), pod)
+	x.host.world.Closing.Wait()
+	if got := len(q.queue.PodsInActiveQ()); got != 1 || q.calls.Load() > 10 {
+		t.Errorf("want the pod queued after a few calls, got %d after %d", got, q.calls.Load())
+	}
+}

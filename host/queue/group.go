@@ -30,21 +30,30 @@ func (d *Desk) entity(pod *v1.Pod) fwk.EntityKey {
 	return group
 }
 
-// onePerGroup leaves one of the pods of each group that were turned down. Others may have come
-// during the group's attempt, and then don't stand for it.
+// onePerGroup leaves one pod of each group: a group that stays gated would else pass PreEnqueue as
+// often as it has pods.
 func (d *Desk) onePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
-	seen := map[fwk.EntityKey]bool{}
+	places := map[fwk.EntityKey]int{}
 	for _, p := range pods {
-		if inGroup(p) && d.Rejections.waiting(p.UID) != nil {
-			group := d.entity(p)
-			if seen[group] {
-				continue
-			}
-			seen[group] = true
+		if !inGroup(p) {
+			list = append(list, p)
+			continue
 		}
-		list = append(list, p)
+		group := d.entity(p)
+		if at, seen := places[group]; !seen {
+			places[group], list = len(list), append(list, p)
+		} else if d.standsFor(p, list[at]) {
+			list[at] = p
+		}
 	}
 	return list
+}
+
+// standsFor says whether a pod stands for its group better than another. The queue ignores one that came during
+// the group's attempt. That is not true of a pod that was turned down, and least likely of the oldest.
+func (d *Desk) standsFor(pod, other *v1.Pod) bool {
+	return d.Rejections.waiting(other.UID) == nil &&
+		(d.Rejections.waiting(pod.UID) != nil || pod.CreationTimestamp.Before(&other.CreationTimestamp))
 }
 
 func splitGrouped(pods []*v1.Pod) (single, grouped []*v1.Pod) {
@@ -58,14 +67,9 @@ func splitGrouped(pods []*v1.Pod) (single, grouped []*v1.Pod) {
 	return single, grouped
 }
 
-// activateGroups takes the queue's lock for one group at a time. A group that stays gated isn't
-// activated again for its other pods.
+// activateGroups takes the queue's lock for one group at a time.
 func (d *Desk) activateGroups(pods []*v1.Pod) {
-	seen := map[fwk.EntityKey]bool{}
 	for _, p := range pods {
-		if group := d.entity(p); !seen[group] || !d.Rejections.GatesGroupOf(p) {
-			seen[group] = true
-			d.letIn(p)
-		}
+		d.letIn(p)
 	}
 }

@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -35,16 +36,23 @@ const (
 // Answer is what a policy says about a pod at pre_enqueue or queue_key.
 type Answer struct {
 	Said  guest.Verdict
-	Key   int64
+	Key   int64 // 0 unless it is a success
 	Fault *guest.Fault
 }
 
-func (a *Answer) passes() bool { return a.Fault == nil && a.Said.Code == abi.Success }
+// passes says whether the answer to a question lets the pod go on, as a failure does that is ignored.
+func (q *Question) passes() bool {
+	a := q.reply
+	if a.Fault == nil && a.Said.Code != abi.Error {
+		return a.Said.Code == abi.Success
+	}
+	return q.V.Ignores(q.point, a.Fault)
+}
 
 // take copies a result.
 func (a *Answer) take(p abi.Point, r *guest.Result) {
 	a.Said = r.Verdict
-	if p == abi.QueueKey {
+	if p == abi.QueueKey && r.Code == abi.Success {
 		k, _ := r.Reply.Get("key")
 		a.Key = k.Int()
 	}
@@ -80,6 +88,8 @@ type questions struct {
 type book struct {
 	pods map[types.UID]*Question
 	open map[asker][]*Question // as long as somebody answers
+	// Pods of groups that have their answers. They come back with their asker's last answer.
+	parked map[asker]map[types.UID]*v1.Pod
 }
 
 // asker is a namespace that has questions to a version.
@@ -139,7 +149,6 @@ func (d *Desk) AskLate(q Question) {
 func (d *Desk) answerLate(of asker) {
 	s := d.floors.speaker(of.v.Name, party{sends, of.namespace}, party{waits, of.namespace}, time.Time{})
 	defer s.leave()
-	var grouped []*v1.Pod
 	n := 1
 	for list := d.Questions.next(of, n); len(list) > 0; list = d.Questions.next(of, n) {
 		begun := s.spoke()
@@ -152,16 +161,13 @@ func (d *Desk) answerLate(of asker) {
 				replies[i] = nil // which isn't kept
 			}
 		}
-		back, later := splitGrouped(d.Questions.answer(list, replies))
-		grouped = append(grouped, later...)
-		d.bringBack(of.v.Name, back)
+		d.bringBack(of.v.Name, d.Questions.answer(list, replies))
 		if n = min(2*n, lateBatch); s.spoke()-begun > lateWait/2 {
 			n = max(len(list)/2, 1)
 		}
 	}
 	s.leave() // many groups take long
-	d.Questions.renew(grouped)
-	d.bringBack(of.v.Name, grouped)
+	d.bringBack(of.v.Name, d.Questions.unpark(of))
 }
 
 // answerQuestion asks the policy, unless it is out: the queue itself sees to that.
@@ -216,11 +222,10 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 	case time.Since(q.reply.at) > lateLife:
 		x.book.drop(q)
 	default:
-		a := q.reply.Answer
-		if !a.passes() && !inGroup(pod) {
+		if !q.passes() && !inGroup(pod) {
 			x.book.drop(q)
 		}
-		return a, isKnown
+		return q.reply.Answer, isKnown
 	}
 	if _, busy := x.book.open[asker{v, pod.Namespace}]; busy {
 		x.book.put(Question{V: v, point: p, pod: pod})
@@ -234,7 +239,7 @@ func (x *questions) doubt(pods ...*v1.Pod) {
 	for _, pod := range pods {
 		x.mu.Lock()
 		for q := x.book.pods[pod.UID]; q != nil; q = q.other {
-			if q.doubted = true; q.reply != nil && !q.reply.passes() {
+			if q.doubted = true; q.reply != nil && !q.passes() {
 				x.book.drop(q)
 			}
 		}
@@ -242,19 +247,24 @@ func (x *questions) doubt(pods ...*v1.Pod) {
 	}
 }
 
-// renew has the answers about pods count as new. Those about a group must all be there at once,
-// however long it took to get them.
-func (x *questions) renew(pods []*v1.Pod) {
+// unpark takes the parked pods of an asker, and has the answers about them count as new. Those about
+// a group must all be there at once, however long it took to get them.
+func (x *questions) unpark(of asker) []*v1.Pod {
+	x.mu.Lock()
+	parked := x.book.parked[of]
+	delete(x.book.parked, of)
+	x.mu.Unlock()
 	now := time.Now()
-	for _, pod := range pods {
+	for uid := range parked {
 		x.mu.Lock()
-		for q := x.book.pods[pod.UID]; q != nil; q = q.other {
+		for q := x.book.pods[uid]; q != nil; q = q.other {
 			if q.reply != nil {
 				q.reply.at = now
 			}
 		}
 		x.mu.Unlock()
 	}
+	return slices.Collect(maps.Values(parked))
 }
 
 // add notes a question. It says whether somebody answers those of its asker already.
@@ -279,8 +289,16 @@ func (x *questions) keep(q *Question) {
 
 func (b *book) init() {
 	if b.open == nil {
-		b.open, b.pods = map[asker][]*Question{}, map[types.UID]*Question{}
+		b.open, b.pods, b.parked = map[asker][]*Question{}, map[types.UID]*Question{}, map[asker]map[types.UID]*v1.Pod{}
 	}
+}
+
+// park keeps the pod of a question until unpark, unless it is forgotten first.
+func (b *book) park(q *Question) {
+	if b.parked[q.asker()] == nil {
+		b.parked[q.asker()] = map[types.UID]*v1.Pod{}
+	}
+	b.parked[q.asker()][q.pod.UID] = q.pod
 }
 
 // put adds a question to the open ones of its asker.
@@ -346,8 +364,8 @@ func (x *questions) next(of asker, n int) (list []*Question) {
 }
 
 // answer keeps the answers to the first questions of a list for whoever looks for them,
-// and returns the pods that wait for one. Where there is none, the pod comes back to see
-// why.
+// and returns the pods that wait for one; those of groups are parked. Where there is none, the
+// pod comes back to see why.
 func (x *questions) answer(list []*Question, replies []*lateAnswer) []*v1.Pod {
 	pods := make([]*v1.Pod, 0, len(replies))
 	x.mu.Lock()
@@ -357,8 +375,12 @@ func (x *questions) answer(list []*Question, replies []*lateAnswer) []*v1.Pod {
 		if q.void || q.pod == nil {
 			continue
 		}
-		pods = append(pods, q.pod)
-		if q.reply = r; r == nil || q.doubted && !r.passes() {
+		if inGroup(q.pod) {
+			x.book.park(q)
+		} else {
+			pods = append(pods, q.pod)
+		}
+		if q.reply = r; r == nil || q.doubted && !q.passes() {
 			x.book.drop(q)
 		}
 	}
@@ -373,6 +395,9 @@ func (x *questions) Forget(uid types.UID) {
 		q.void = true
 	}
 	delete(x.book.pods, uid)
+	for _, pods := range x.book.parked {
+		delete(pods, uid)
+	}
 }
 
 // EarlySecond is how many pods a second come back for a policy's sake before their

@@ -19,7 +19,7 @@ import (
 // An answer that lets a pod pass stays for a while, unless the pod changes or is
 // tried; any other is given once.
 func TestQuestions(t *testing.T) {
-	v, other, pod := runtest.Version(t, "p", ""), runtest.Version(t, "q", ""), hosttest.Pod("p")
+	v, other, pod := runtest.Version(t, "p", "failurePolicy: Ignore\n"), runtest.Version(t, "q", ""), hosttest.Pod("p")
 	now := time.Now()
 	passes := Answer{Said: guest.Verdict{Code: abi.Success}}
 	open := func(x *questions) int { return len(x.book.open[asker{v, "default"}]) }
@@ -30,7 +30,8 @@ func TestQuestions(t *testing.T) {
 		"passes":    {&lateAnswer{passes, now}, isKnown, isKnown},
 		"old":       {&lateAnswer{passes, now.Add(-2 * lateLife)}, notAsked, notAsked},
 		"gated":     {&lateAnswer{Answer{Said: guest.Verdict{Code: abi.UnschedulableAndUnresolvable}}, now}, isKnown, notAsked},
-		"fault":     {&lateAnswer{Answer{Fault: &guest.Fault{}}, now}, isKnown, notAsked},
+		"fault":     {&lateAnswer{Answer{Fault: &guest.Fault{Foreign: true}}, now}, isKnown, notAsked},
+		"ignored":   {&lateAnswer{Answer{Said: guest.Verdict{Code: abi.Error}}, now}, isKnown, isKnown},
 		"not asked": {nil, notAsked, notAsked},
 	} {
 		var x questions

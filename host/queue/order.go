@@ -9,7 +9,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/run"
@@ -32,12 +31,8 @@ func (d *Desk) ActivateInOrder(pods []*v1.Pod) {
 		}
 	}
 	slices.SortStableFunc(pods, func(a, b *v1.Pod) int { return cmp.Compare(keys[a], keys[b]) })
-	seen := map[fwk.EntityKey]bool{}
-	for _, pod := range pods { // one at a time: the scheduler takes pods while Activate adds them
-		if e := d.entity(pod); !seen[e] {
-			seen[e] = true
-			d.letIn(pod)
-		}
+	for _, pod := range d.onePerGroup(pods) { // one at a time: the scheduler takes pods while Activate adds them
+		d.letIn(pod)
 	}
 }
 
@@ -64,7 +59,7 @@ func (d *Desk) askAhead(v *run.Version, p abi.Point, pod *v1.Pod) (key int64, pa
 	}
 	defer v.Release()
 	q := &Question{V: v, point: p, pod: pod}
-	if q.reply = d.answerQuestion(q); q.reply == nil || !q.reply.passes() {
+	if q.reply = d.answerQuestion(q); q.reply == nil || !q.passes() {
 		return 0, false
 	}
 	d.Questions.keep(q)

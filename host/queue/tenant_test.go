@@ -119,17 +119,37 @@ func TestHearingsOfTwoLargeTenants(t *testing.T) {
 	})
 }
 
-// One pod stands for a group that was turned down, whoever gates it.
+// One pod stands for a group, whoever gates it: one that was turned down, else the oldest.
 func TestOnePerGroup(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
 	h, handle := testHost()
 	pods := podsOf("evil", 100)
 	for i, p := range pods {
 		p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new(fmt.Sprint(i % 2))}
-		h.desk.Rejections.Add(p, &run.Entry{Name: "p"})
+		p.CreationTimestamp.Time = hosttest.Now.Add(-time.Duration(i) * time.Second)
 	}
-	if h.desk.Activate(pods); len(handle.Activated()) != 2 {
-		t.Errorf("want a pod of each of two groups, got %d", len(handle.Activated()))
+	h.desk.Rejections.Add(pods[50], &run.Entry{Name: "p"})
+	want := []string{"evil/" + pods[50].Name, "evil/" + pods[99].Name}
+	if h.desk.Activate(pods); !slices.Equal(handle.Activated(), want) {
+		t.Errorf("want %v, got %v", want, handle.Activated())
+	}
+}
+
+// A namespace whose questions never end has no deleted pods of its groups kept.
+func TestParkedPodsEnd(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	var x questions
+	of, pods := asker{runtest.Version(t, "p", ""), "evil"}, podsOf("evil", 2)
+	for _, p := range append(pods, pods[1].DeepCopy()) {
+		p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
+		x.add(Question{V: of.v, point: abi.PreEnqueue, pod: p})
+		if back := x.answer(x.next(of, 1), []*lateAnswer{{}}); len(back) > 0 {
+			t.Errorf("want %s parked, got it back", p.Name)
+		}
+	}
+	x.Forget(pods[0].UID)
+	if got := x.unpark(of); len(got) != 1 || got[0].UID != pods[1].UID || len(x.book.parked) > 0 {
+		t.Errorf("want only the pod that is left, once, got %d", len(got))
 	}
 }
 
