@@ -265,8 +265,7 @@ func (in *Informers) feed(ctx context.Context, s *set) {
 	informer := dynamicinformer.NewFilteredDynamicInformer(in.client, s.gvr, metav1.NamespaceAll, 0, cache.Indexers{}, func(o *metav1.ListOptions) {
 		o.LabelSelector = s.key.selector
 	}).Informer()
-	trimmed := s.fields.and("metadata", "resourceVersion") // the informer compares it
-	_ = informer.SetTransform(func(obj any) (any, error) { return s.room.fit(trimRaw(obj, trimmed)), nil })
+	_ = informer.SetTransform(s.transform())
 	_ = informer.SetWatchErrorHandlerWithContext(func(_ context.Context, _ *cache.Reflector, err error) {
 		if s.trouble(err) {
 			go in.find(ctx, s)
@@ -316,6 +315,12 @@ func await(ctx context.Context, reg cache.ResourceEventHandlerRegistration, s *s
 	case <-reg.HasSyncedChecker().Done():
 		close(s.ready)
 	}
+}
+
+// transform makes of an object what the informer keeps. It may be given its own result.
+func (s *set) transform() cache.TransformFunc {
+	trimmed := s.fields.and("metadata", "resourceVersion").and(incomplete) // the informer compares the version
+	return func(obj any) (any, error) { return s.room.fit(trimRaw(obj, trimmed)), nil }
 }
 
 // trimRaw drops what nobody reads before an object is kept.

@@ -118,3 +118,14 @@ func TestSizeOfShapes(t *testing.T) {
 		goruntime.KeepAlive(text)
 	}
 }
+
+// The informer transforms each object of a streamed list twice.
+func TestIncompleteStays(t *testing.T) {
+	s, large := testSet(), quota("tenant", "a", 1, nil)
+	s.room, large.Object["spec"] = newRoom(10_000), strings.Repeat("x", 20_000)
+	s.fields, _ = ParseFields([]string{"spec"})
+	once, _ := s.transform()(large)
+	if twice, _ := s.transform()(once); !isIncomplete(twice) {
+		t.Errorf("want it marked as incomplete, got %v", twice)
+	}
+}
