@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -239,5 +240,46 @@ func TestOverflow(t *testing.T) {
 		if got := h.Cycle(pod("evil", "new")).PreFilter(n).Code; got != berthtest.Unschedulable {
 			t.Errorf("%d: want the quota used up, got %v", request, got)
 		}
+	}
+}
+
+// A loan is taken back once, whether its pod is seen terminating already or not.
+func TestLoanTakenOnce(t *testing.T) {
+	for _, seen := range []bool{false, true} {
+		h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "blue": spec("9", "")})
+		blue, evicted := pods("blue", 10), 0
+		for i := range blue { // each pod of evil fits one node only
+			var nodes []*berthtest.NodeBuilder
+			for j, p := range blue {
+				nodes = append(nodes, node(strconv.Itoa(j)).Allocatable("cpu", 1000).Pod(p))
+			}
+			taker := pod("evil", strconv.Itoa(i))
+			c := h.Cycle(taker)
+			c.PreFilter(nodes...)
+			victims := c.PostFilter(berthtest.Fits(taker), nodes[i]).Victims
+			c.End()
+			if evicted += len(victims); seen && len(victims) > 0 {
+				blue[i].Deleted(time.Unix(1, 0))
+				h.SetNow(time.Now().Add(time.Hour))
+			}
+		}
+		if evicted != 1 {
+			t.Errorf("seen %t: want the one pod evicted that borrows, got %d", seen, evicted)
+		}
+	}
+}
+
+// A pod that fits a node's free resources evicts no borrowers, whatever else keeps it from the node.
+func TestTakesOnlyWhatItLacks(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "blue": spec("0", "")})
+	for _, cpu := range []int64{64_000, 20_000} { // one victim is enough for the second node
+		n := node("n", pods("blue", 20)).Allocatable("cpu", cpu)
+		c := h.Cycle(pod("evil", "new"))
+		c.PreFilter(n)
+		alone := berthtest.Fits(berthtest.Pod("evil", "new").Request("cpu", cpu)) // as with an anti-affinity to all pods
+		if got := c.PostFilter(alone, n); len(got.Victims) > 0 {
+			t.Errorf("%d millicores: want nobody evicted, got %d pods", cpu, len(got.Victims))
+		}
+		c.End()
 	}
 }
