@@ -89,6 +89,9 @@ func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
 		if err := ctx.Err(); err != nil {
 			return fwk.AsStatus(err)
 		}
+		if pod := p.Pod.GetPod(); q.spared.Has(pod.Namespace) && pod.DeletionTimestamp == nil {
+			continue
+		}
 		name := p.Node.Node().Name
 		ni := copies[name]
 		if ni == nil {

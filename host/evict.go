@@ -33,6 +33,7 @@ type leave struct{ violate, reclaim bool }
 // doesn't do for anyone: evict for a pod that mustn't preempt, evict a pod whose
 // priority isn't lower, though a policy may reclaim what doesn't run the cluster,
 // or, unless told to, violate a disruption budget or evict without checking them.
+// With a refusal, list has only the pods that budgets protect.
 func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, intents []guest.Intent, p *evictor.Preemption) (list []evictor.Victim, refusal string, _ error) {
 	asked, placed := map[types.UID]leave{}, world.PodFinder{Nodes: nodes}
 	for _, in := range intents {
@@ -83,17 +84,18 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 		}
 		e.Budget(budgets, list)
 	}
-	for _, v := range list {
-		switch {
-		case asked[v.Pod.UID].violate:
-		case v.Unchecked:
-			const why = " may be protected: its namespace has too many or too long PodDisruptionBudgets to check"
-			return nil, "evict: " + p.About(v.Pod, why, why), nil
-		case v.Violates != "":
-			return nil, "evict: " + p.About(v.Pod, " is protected by PodDisruptionBudget "+v.Violates, " is protected by a PodDisruptionBudget"), nil
-		}
+	protected := slices.DeleteFunc(slices.Clone(list), func(v evictor.Victim) bool {
+		return asked[v.Pod.UID].violate || !v.Unchecked && v.Violates == ""
+	})
+	if len(protected) == 0 {
+		return list, "", nil
 	}
-	return list, "", nil
+	v := protected[0]
+	if v.Unchecked {
+		const why = " may be protected: its namespace has too many or too long PodDisruptionBudgets to check"
+		return protected, "evict: " + p.About(v.Pod, why, why), nil
+	}
+	return protected, "evict: " + p.About(v.Pod, " is protected by PodDisruptionBudget "+v.Violates, " is protected by a PodDisruptionBudget"), nil
 }
 
 // final says whether a policy that evicts wants nobody else asked where the host refuses.

@@ -113,7 +113,7 @@ func TestUncheckedVictims(t *testing.T) {
 		value := hosttest.Value(t, map[string]any{"pdb": mode, "pods": []any{map[string]any{"node": "n0", "uid": string(victim.UID)}}})
 		return victimsOf(h.evictor, handle, nodes, []guest.Intent{{Kind: abi.IntentEvict, Value: value}}, &evictor.Preemption{Priority: 1})
 	}
-	if list, refusal, err := evict(respectBudgets); len(list) != 0 || !strings.Contains(refusal, "too long PodDisruptionBudgets to check") {
+	if list, refusal, err := evict(respectBudgets); len(list) != 1 || !strings.Contains(refusal, "too long PodDisruptionBudgets to check") {
 		t.Errorf("Respect: want a refusal that says why, got %d victims, %q, %v", len(list), refusal, err)
 	}
 	if list, refusal, err := evict(violateBudgets); len(list) != 1 || !list[0].Unchecked {

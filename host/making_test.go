@@ -3,6 +3,8 @@
 package host
 
 import (
+	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,6 +18,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -140,4 +143,66 @@ func TestMakingShareOfBudgets(t *testing.T) {
 			t.Errorf("want %.2f of the time, got %.2f", run.MakingShare, got)
 		}
 	})
+}
+
+// onePod is a scheduler's handle whose nodes have room for one pod each.
+type onePod struct{ *hosttest.Handle }
+
+func (onePod) Parallelizer() fwk.Parallelizer { return parallelHandle{}.Parallelizer() }
+
+func (onePod) RunPreFilterExtensionRemovePod(context.Context, fwk.CycleState, *v1.Pod, fwk.PodInfo, fwk.NodeInfo) *fwk.Status {
+	return nil
+}
+
+func (onePod) RunFilterPluginsWithNominatedPods(_ context.Context, _ fwk.CycleState, _ *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	if len(ni.GetPods()) > 0 {
+		return fwk.NewStatus(fwk.Unschedulable, "full")
+	}
+	return nil
+}
+
+// Protected pods that a policy likes best as victims don't keep it from evicting others.
+func TestProtectedDecoy(t *testing.T) {
+	schedulermetrics.Register()
+	for _, c := range []struct {
+		namespaces []string // of the pod on each node, the least important first
+		want       string
+	}{
+		{[]string{"evil", "evil", "evil", "evil", "evil", "other"}, "nominated to node n5"},
+		{[]string{"evil", "worse", "other"}, "nominated to node n2"},
+		{[]string{"evil", "worse"}, "is protected by a PodDisruptionBudget"},
+	} {
+		x := newCluster(t, settings{
+			wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+			fields: "permissions: [{action: evict}]\n",
+		})
+		x.host.options.Evict = func([]*v1.Pod) {}
+		handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}
+		for _, namespace := range []string{"evil", "worse"} {
+			budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "b"}}
+			budget.Spec.Selector = &metav1.LabelSelector{}
+			if err := handle.Factory.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var pods []*v1.Pod
+		var nodes []*v1.Node
+		statuses := framework.NewDefaultNodeToStatus()
+		for i, namespace := range c.namespaces {
+			p := hosttest.Pod(fmt.Sprint("p", i))
+			p.Namespace, p.Spec.NodeName, p.Spec.Priority = namespace, fmt.Sprint("n", i), new(int32(i))
+			pods, nodes = append(pods, p), append(nodes, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: p.Spec.NodeName}})
+			statuses.Set(p.Spec.NodeName, fwk.NewStatus(fwk.Unschedulable, "full"))
+		}
+		handle.Snapshot = internalcache.NewSnapshot(pods, nodes)
+		x.plugin.handle = onePod{handle}
+		pod, state := hosttest.Pod("x"), framework.NewCycleState()
+		pod.Spec.Priority = new(int32(100))
+		list, _ := handle.Snapshot.List()
+		cs := x.host.cycles.Begin(state, "berth", pod, list)
+		if _, s := x.plugin.PostFilter(t.Context(), state, pod, statuses); !strings.Contains(s.Message(), c.want) {
+			t.Errorf("%v: want %q, got %v", c.namespaces, c.want, s)
+		}
+		cs.End()
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -31,6 +32,9 @@ type postFilter struct {
 	pod        *v1.Pod
 	nodes      fwk.NodeInfoLister // of the snapshot
 	candidates []fwk.NodeInfo     // where the pod was rejected for what may change, in the list's order
+
+	spared sets.Set[string] // namespaces whose pods stay where they are in dry runs; see decide
+	tried  bool             // the policy has asked for one
 }
 
 // PostFilter asks the policies, in order, to make room for a pod that fits no
@@ -52,6 +56,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	if !serves && !b.host.evictor.Knows(pod.UID) { // the policy may be gone, its victims not yet
 		return b.noRoom(false)
 	}
+	defer b.host.making.TookSince(pod.Namespace, time.Now()) // with the check of victims: tenants write the budgets
 	q := &postFilter{Berth: b, ctx: ctx, cs: cs, state: state, pod: pod, nodes: nodes().NodeInfos()}
 	switch n := q.remaining(m); {
 	case n == 0 && !serves:
@@ -73,7 +78,6 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 
 // run asks the policies.
 func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
-	defer q.host.making.TookSince(q.pod.Namespace, time.Now()) // with the check of victims: tenants write the budgets
 	var reasons []string
 	first := true
 	for i, cp := range q.cs.Policies {
@@ -86,23 +90,9 @@ func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
 			}
 			first = false
 		}
-		verdict, reply, intents, f := q.ask(i)
+		plan, verdict, f := q.decide(i)
 		if err := q.ctx.Err(); err != nil {
 			return nil, fwk.AsStatus(err)
-		}
-		var plan *evictor.Preemption
-		if f == nil && verdict.Code == abi.Success {
-			var refusal string
-			var err error
-			if plan, refusal, err = q.plan(cp, reply, intents); err != nil {
-				f = q.cs.Part(i).Blame(abi.PostFilter, guest.Wrong("%w", err))
-			}
-			if refusal != "" {
-				verdict = guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + refusal}}
-				if final(intents) {
-					verdict.Code = abi.UnschedulableAndUnresolvable
-				}
-			}
 		}
 		if f != nil {
 			if s := cp.OnFault(abi.PostFilter, f); s != nil {
@@ -127,6 +117,46 @@ func (q *postFilter) run() (*fwk.PostFilterResult, *fwk.Status) {
 		}
 	}
 	return q.noRoom(true, reasons...)
+}
+
+// maxRounds is how often a policy is asked for one pod at most.
+const maxRounds = 4
+
+// decide asks one policy and checks its victims. If disruption budgets protect some, it is asked again, and its
+// dry runs then keep the pods of these namespaces. Else one protected pod that a policy likes best as a
+// victim would stop all preemption. If that leads to nothing, the verdict is the first refusal.
+func (q *postFilter) decide(i int) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
+	cp, begun := q.cs.Policies[i], time.Now()
+	q.spared, q.tried = sets.New[string](), false
+	var refused guest.Verdict
+	for round := 1; ; round++ {
+		verdict, reply, intents, f := q.ask(i)
+		if f != nil || q.ctx.Err() != nil || verdict.Code != abi.Success {
+			if round > 1 && verdict.Code != abi.Error {
+				verdict = refused
+			}
+			return nil, verdict, f
+		}
+		plan, refusal, err := q.plan(cp, reply, intents)
+		switch {
+		case err != nil:
+			return nil, verdict, q.cs.Part(i).Blame(abi.PostFilter, guest.Wrong("%w", err))
+		case refusal == "":
+			return plan, verdict, nil
+		case round == 1:
+			refused = guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + refusal}}
+			if final(intents) {
+				refused.Code = abi.UnschedulableAndUnresolvable
+			}
+		}
+		before := len(q.spared)
+		for _, v := range plan.Victims {
+			q.spared.Insert(v.Pod.Namespace)
+		}
+		if !q.tried || len(q.spared) == before || round == maxRounds || time.Since(begun) > run.StepTime/2 {
+			return nil, refused, nil
+		}
+	}
 }
 
 // makesRoomLater is why a policy isn't asked now to make room for pods of a namespace, nil if
@@ -216,6 +246,7 @@ func (q *postFilter) answer(_ context.Context, question abi.Value, until time.Ti
 		nodes, err = namedNodes(q.nodes, what)
 		return nodes, nil, err
 	}
+	q.tried = true
 	answers, err := q.dryRuns(what, until)
 	switch {
 	case errors.Is(err, run.ErrSlow):
