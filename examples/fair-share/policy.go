@@ -195,11 +195,11 @@ func (p *fairShare) team(pod berth.Pod) berth.ID {
 }
 
 // cost is what a pod asks for, up to the capacity: next to a huge amount in a line's
-// sums, the team's later pods would be rounded to nothing.
+// sums, the team's later pods would be rounded to nothing. A request below 0 has overflowed.
 func (p *fairShare) cost(pod berth.Pod) amounts {
 	cost := make(amounts, len(p.resources))
 	for i, r := range p.resources {
-		cost[i] = min(float64(pod.Resource(r.name).Request()), r.capacity)
+		cost[i] = min(float64(uint64(pod.Resource(r.name).Request())), r.capacity)
 	}
 	return cost
 }

@@ -273,3 +273,12 @@ func TestBoundGroup(t *testing.T) {
 		t.Errorf("want growing keys, got %d and %d", a, b)
 	}
 }
+
+// A request that has overflowed doesn't shorten its team's line.
+func TestOverflow(t *testing.T) {
+	h, pods := newHost(t, config()), map[string]*berthtest.PodBuilder{}
+	h.QueueKey(pod("red", "huge").Request("cpu", -1<<62))
+	if got := inOrder(h, pods, append(crowd(pods, "red", 8), crowd(pods, "blue", 3)...)...); got[0] != "blue1" {
+		t.Errorf("want blue first, got %v", got)
+	}
+}

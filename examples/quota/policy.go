@@ -24,39 +24,8 @@ const quotas = "example.com/v1alpha1/quotas"
 
 // elastic is the plugin.
 type elastic struct {
-	chosen map[string]choice // by the victim's UID
-}
-
-// choice says that a pod is about to be evicted. The next attempt may begin before the pod is seen terminating.
-type choice struct {
-	by    string // UID
-	until berth.Time
-}
-
-// evictionTime is how long that may take.
-const evictionTime = 5 * berth.Second
-
-// leaving says whether a pod is gone soon, without the help of the pod that is tried.
-func (p *elastic) leaving(c *berth.Cycle, pod berth.Pod, other berth.NodePod) bool {
-	if other.Terminating() || len(p.chosen) == 0 {
-		return other.Terminating()
-	}
-	x := p.chosen[other.UID()]
-	return c.Now() < x.until && x.by != pod.UID()
-}
-
-// choose replaces the victims that a pod has chosen.
-func (p *elastic) choose(c *berth.Cycle, pod berth.Pod, victims []berth.Victim) {
-	by, chosen := string([]byte(pod.UID())), map[string]choice{}
-	for _, v := range victims {
-		chosen[v.UID] = choice{by, c.Now() + berth.Time(evictionTime)}
-	}
-	for uid, x := range p.chosen {
-		if c.Now() < x.until && x.by != by {
-			chosen[uid] = x
-		}
-	}
-	p.chosen = chosen
+	claims map[string]*claim // by the UID of the pod that takes something back
+	chosen map[string]*claim // by the UIDs of its victims
 }
 
 var (
@@ -216,6 +185,9 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 	u, _ := berth.StateOf[*usage](c)
 	for other := range node.Pods().All() {
 		if q := u.of(other.Namespace()); q != nil {
+			if len(p.claims) > 0 {
+				delete(p.claims, other.UID()) // it is placed
+			}
 			leaving := p.leaving(c, pod, other)
 			for i, before := range q.amounts {
 				a := &q.amounts[i]
@@ -290,140 +262,6 @@ func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign 
 		q.amounts[i].add(other.Resource(q.amounts[i].resource).Request(), node, sign)
 	}
 	return nil
-}
-
-// maxChoices is how many nodes are compared. Trials are slow here: each calls RemovePod for each pod.
-const maxChoices = 10
-
-// PostFilter makes room. A namespace that stays within its minimum takes back
-// what others borrowed, whatever their pods' priority; else only pods of lower
-// priority in the same namespace leave.
-func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
-	u, ok := berth.StateOf[*usage](c.Cycle)
-	if !ok {
-		return nil, noHelp // the namespace has no quota
-	}
-	if s := c.MayPreempt(); s != nil {
-		return nil, s
-	}
-	entitled := u.entitled(pod)
-	var nodes []string
-	var choices [][]berth.Victim
-	loans := u.Clone().(*usage)
-	for node := range c.Candidates() {
-		name := string([]byte(node.Name()))
-		for i := range u.quotas { // a clone for each node would fill the memory
-			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
-		}
-		needs := u.needsOn(node, pod)
-		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
-			own, leaving := other.Namespace() == pod.Namespace(), p.leaving(c.Cycle, pod, other)
-			eligible := own && other.Priority() < pod.Priority() || !own && entitled && loans.giveBack(other, leaving)
-			if eligible && !leaving {
-				needs.note(other, own)
-			}
-			return eligible
-		})
-		if s == nil && needs.justify(victims) {
-			nodes, choices = append(nodes, name), append(choices, victims)
-		}
-		if len(nodes) == maxChoices {
-			break
-		}
-	}
-	best := berth.PickNode(choices)
-	if best < 0 {
-		p.choose(c.Cycle, pod, nil)
-		return nil, noHelp
-	}
-	p.choose(c.Cycle, pod, choices[best])
-	return &berth.Nomination{Node: nodes[best], Victims: choices[best], AnyPriority: entitled}, nil
-}
-
-// entitled says whether the namespace stays within its minimum with the pod.
-func (u *usage) entitled(pod berth.Pod) bool {
-	for _, a := range u.quotas[u.own].amounts {
-		if a.used+pod.Resource(a.resource).Request() > a.min {
-			return false
-		}
-	}
-	return true
-}
-
-// giveBack takes a pod off its namespace's quota if that has more than its
-// minimum. Only resources of the own quota count: of others nothing was lent.
-// A loan is given back once, so pods that are leaving count only for themselves.
-func (u *usage) giveBack(other berth.NodePod, leaving bool) bool {
-	q := u.of(other.Namespace())
-	if q == nil {
-		return false
-	}
-	over := false
-	for _, a := range q.amounts {
-		if !leaving {
-			a.used -= a.leaving
-		}
-		for _, own := range u.quotas[u.own].amounts {
-			over = over || own.resource == a.resource && a.used > a.min && other.Requests().Get(a.resource) > 0
-		}
-	}
-	if over && !leaving {
-		for i, a := range q.amounts {
-			q.amounts[i].used -= other.Requests().Get(a.resource)
-		}
-	}
-	return over
-}
-
-// needs are what a node lacks of the resources in a pod's quota, and what evictions would free of them.
-type needs struct {
-	resources []berth.ID
-	short     []float64 // huge requests would overflow an integer
-	pods      map[string]freed
-}
-
-type freed struct {
-	own     bool // by a pod of the same namespace
-	amounts []float64
-}
-
-func (u *usage) needsOn(node berth.Node, pod berth.Pod) *needs {
-	n := &needs{pods: map[string]freed{}}
-	for _, a := range u.quotas[u.own].amounts {
-		n.resources = append(n.resources, a.resource)
-		n.short = append(n.short, float64(pod.Resource(a.resource).Request())-float64(node.Resource(a.resource).Free()))
-	}
-	return n
-}
-
-// note keeps what a pod requests: the node is gone after a trial.
-func (n *needs) note(other berth.NodePod, own bool) {
-	f := freed{own, make([]float64, len(n.resources))}
-	for i, resource := range n.resources {
-		f.amounts[i] = float64(other.Requests().Get(resource))
-	}
-	n.pods[string([]byte(other.UID()))] = f
-}
-
-// justify says whether each victim of another namespace frees something that the node lacks even without
-// the other victims. A quota gives no right to evict for a host port or an anti-affinity.
-func (n *needs) justify(victims []berth.Victim) bool {
-	for _, v := range victims {
-		for i, amount := range n.pods[v.UID].amounts {
-			n.short[i] -= amount
-		}
-	}
-	for _, v := range victims {
-		f, counted := n.pods[v.UID]
-		needed := !counted || f.own
-		for i, amount := range f.amounts {
-			needed = needed || amount > 0 && n.short[i]+amount > 0
-		}
-		if !needed {
-			return false
-		}
-	}
-	return true
 }
 
 func main() {}

@@ -243,10 +243,13 @@ func TestOverflow(t *testing.T) {
 	}
 }
 
-// A loan is taken back once, whether its pod is seen terminating already or not.
+// A loan is taken back once, whether its pod is seen terminating already or not. A minimum is claimed once.
 func TestLoanTakenOnce(t *testing.T) {
-	for _, seen := range []bool{false, true} {
-		h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "blue": spec("9", "")})
+	for _, test := range []struct {
+		evil, blue string // minimums
+		seen       bool
+	}{{"10", "9", false}, {"10", "9", true}, {"1", "0", false}} {
+		h, seen := newHost(t, map[string]map[string]any{"evil": spec(test.evil, ""), "blue": spec(test.blue, "")}), test.seen
 		blue, evicted := pods("blue", 10), 0
 		for i := range blue { // each pod of evil fits one node only
 			var nodes []*berthtest.NodeBuilder
@@ -264,7 +267,7 @@ func TestLoanTakenOnce(t *testing.T) {
 			}
 		}
 		if evicted != 1 {
-			t.Errorf("seen %t: want the one pod evicted that borrows, got %d", seen, evicted)
+			t.Errorf("%+v: want one pod evicted, got %d", test, evicted)
 		}
 	}
 }
@@ -281,5 +284,51 @@ func TestTakesOnlyWhatItLacks(t *testing.T) {
 			t.Errorf("%d millicores: want nobody evicted, got %d pods", cpu, len(got.Victims))
 		}
 		c.End()
+	}
+}
+
+// A second pod can take something back on a node where the victim of the first is still there.
+func TestTwoClaimsOnANode(t *testing.T) {
+	h, blue := newHost(t, map[string]map[string]any{"red": spec("2", ""), "blue": spec("0", "")}), pods("blue", 4)
+	for i, name := range []string{"first", "second"} {
+		n := node("n", blue)
+		c := h.Cycle(pod("red", name))
+		c.PreFilter(n)
+		withNominated := berthtest.Fits(berthtest.Pod("red", name).Request("cpu", int64(i+1)*1000))
+		if got := c.PostFilter(withNominated, n); len(got.Victims) != i+1 {
+			t.Errorf("%s: want %d victims, got %v", name, i+1, got.Victims)
+		}
+		c.End()
+	}
+}
+
+// A namespace that borrows memory keeps the cores of its minimum.
+func TestOtherResourceLent(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{
+		"evil": {"min": map[string]any{"cpu": "4", "memory": "1Gi"}},
+		"blue": {"min": map[string]any{"cpu": "100"}, "max": map[string]any{"memory": "100Gi"}},
+	})
+	blue := pods("blue", 4)
+	for _, p := range blue {
+		p.Priority(1000).Request("memory", 1<<20)
+	}
+	n := node("n", blue).Allocatable("memory", 64<<30)
+	taker := berthtest.Pod("evil", "new").Request("cpu", 4000).Request("memory", 1)
+	c := h.Cycle(taker)
+	c.PreFilter(n)
+	if got := c.PostFilter(berthtest.Fits(taker), n); len(got.Victims) > 0 {
+		t.Errorf("want nobody evicted, got %d pods", len(got.Victims))
+	}
+}
+
+// What a terminating pod frees isn't lacking.
+func TestLeavingFrees(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "evil2": spec("0", "1"), "blue": spec("0", "")})
+	n := node("n", pods("blue", 20)).Allocatable("cpu", 64000).Pod(pod("evil2", "x").Request("cpu", 1000000).Deleted(time.Unix(1, 0)))
+	c := h.Cycle(pod("evil", "new"))
+	c.PreFilter(n)
+	alone := berthtest.Fits(berthtest.Pod("evil", "new").Request("cpu", 64000))
+	if got := c.PostFilter(alone, n); len(got.Victims) > 1 {
+		t.Errorf("want no borrower evicted for an anti-affinity, got %d victims", len(got.Victims))
 	}
 }

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import "github.com/berth-scheduler/berth/guest-sdk/berth"
+
+// maxChoices is how many nodes are compared. Trials are slow here: each calls RemovePod for each pod.
+const maxChoices = 10
+
+// PostFilter makes room. A namespace that stays within its minimum takes back
+// what others borrowed, whatever their pods' priority; else only pods of lower
+// priority in the same namespace leave.
+func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
+	u, ok := berth.StateOf[*usage](c.Cycle)
+	if !ok {
+		return nil, noHelp // the namespace has no quota
+	}
+	if s := c.MayPreempt(); s != nil {
+		return nil, s
+	}
+	p.forget(pod, c.Now())
+	own := u.quotas[u.own]
+	entitled := p.entitled(own, pod)
+	var nodes []string
+	var choices [][]berth.Victim
+	loans := u.Clone().(*usage)
+	for node := range c.Candidates() {
+		name := string([]byte(node.Name()))
+		for i := range u.quotas { // a clone for each node would fill the memory
+			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
+		}
+		lack := p.lackOn(node, own, pod)
+		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
+			var lent []berth.ID
+			leaving := p.leaving(c.Cycle, pod, other)
+			eligible := other.Namespace() == pod.Namespace() && other.Priority() < pod.Priority()
+			if other.Namespace() != pod.Namespace() && entitled {
+				lent = loans.giveBack(other, leaving, lack)
+				eligible = lent != nil
+			}
+			if eligible {
+				lack.note(other, lent, leaving)
+			}
+			return eligible
+		})
+		if s == nil && lack.justifies(victims) {
+			nodes, choices = append(nodes, name), append(choices, victims)
+		}
+		if len(nodes) == maxChoices {
+			break
+		}
+	}
+	best := berth.PickNode(choices)
+	if best < 0 {
+		return nil, noHelp
+	}
+	if entitled {
+		p.claim(pod, own, nodes[best], choices[best], c.Now())
+	}
+	return &berth.Nomination{Node: nodes[best], Victims: choices[best], AnyPriority: entitled}, nil
+}
+
+// claim is what a pod is about to take back. No node shows that yet.
+type claim struct {
+	uid, node string
+	namespace berth.ID
+	requests  map[berth.ID]int64
+	at        berth.Time
+}
+
+const (
+	evictionTime = 5 * berth.Second // until victims are seen terminating
+	claimTime    = 2 * berth.Minute // until a pod that isn't placed is taken to be gone
+)
+
+func (p *elastic) claim(pod berth.Pod, own quota, node string, victims []berth.Victim, now berth.Time) {
+	x := &claim{string([]byte(pod.UID())), node, own.namespace, map[berth.ID]int64{}, now}
+	for _, a := range own.amounts {
+		x.requests[a.resource] = pod.Resource(a.resource).Request()
+	}
+	if p.claims == nil {
+		p.claims, p.chosen = map[string]*claim{}, map[string]*claim{}
+	}
+	p.claims[x.uid] = x
+	for _, v := range victims {
+		p.chosen[v.UID] = x
+	}
+}
+
+// forget drops old claims, and that of a pod that chooses anew.
+func (p *elastic) forget(pod berth.Pod, now berth.Time) {
+	for uid, x := range p.claims {
+		if x.uid == pod.UID() || now.Sub(x.at) >= claimTime {
+			delete(p.claims, uid)
+		}
+	}
+	for uid, x := range p.chosen {
+		if x.uid == pod.UID() || now.Sub(x.at) >= evictionTime {
+			delete(p.chosen, uid)
+		}
+	}
+}
+
+// leaving says whether another pod is gone soon, without the help of the pod that is tried.
+func (p *elastic) leaving(c *berth.Cycle, pod berth.Pod, other berth.NodePod) bool {
+	if other.Terminating() || len(p.chosen) == 0 {
+		return other.Terminating()
+	}
+	x := p.chosen[other.UID()]
+	return x != nil && x.uid != pod.UID() && c.Now().Sub(x.at) < evictionTime
+}
+
+// entitled says whether the namespace stays within its minimum with the pod, and with those that have claims.
+func (p *elastic) entitled(own quota, pod berth.Pod) bool {
+	for _, a := range own.amounts {
+		for _, x := range p.claims {
+			if x.namespace == own.namespace {
+				a.used += x.requests[a.resource]
+			}
+		}
+		if pod.Resource(a.resource).Request() > a.min-a.used {
+			return false
+		}
+	}
+	return true
+}
+
+// giveBack takes a pod off its namespace's quota if that has more than its minimum of something
+// that is lacking, and returns these resources. A loan is given back once, so pods that are
+// leaving count only for themselves.
+func (u *usage) giveBack(other berth.NodePod, leaving bool, l *lack) (lent []berth.ID) {
+	q := u.of(other.Namespace())
+	if q == nil {
+		return nil
+	}
+	for _, a := range q.amounts {
+		if !leaving {
+			a.used -= a.leaving
+		}
+		if l.short[a.resource] > 0 && a.used > a.min && other.Requests().Get(a.resource) > 0 {
+			lent = append(lent, a.resource)
+		}
+	}
+	if lent != nil && !leaving {
+		for i, a := range q.amounts {
+			q.amounts[i].used -= other.Requests().Get(a.resource)
+		}
+	}
+	return lent
+}
+
+// lack is what a node lacks for a pod. Only resources of the pod's quota count: of others nothing was lent.
+type lack struct {
+	own   quota
+	short map[berth.ID]float64 // huge requests would overflow an integer
+	pods  map[string]freed     // by UID
+}
+
+// freed is what the eviction of a pod frees. The node is gone after a trial, so that is noted first.
+type freed struct {
+	amounts []float64  // in the order of the quota
+	lent    []berth.ID // nil if the pod may be evicted for any reason
+}
+
+func (p *elastic) lackOn(node berth.Node, own quota, pod berth.Pod) *lack {
+	l := &lack{own, map[berth.ID]float64{}, map[string]freed{}}
+	for _, a := range own.amounts {
+		l.short[a.resource] = float64(pod.Resource(a.resource).Request()) - float64(node.Resource(a.resource).Free())
+		for _, x := range p.claims {
+			if x.node == node.Name() {
+				l.short[a.resource] += float64(x.requests[a.resource])
+			}
+		}
+	}
+	return l
+}
+
+func (l *lack) note(other berth.NodePod, lent []berth.ID, leaving bool) {
+	if leaving { // it loses nothing
+		lent = nil
+	}
+	f := freed{make([]float64, len(l.own.amounts)), lent}
+	for i, a := range l.own.amounts {
+		f.amounts[i] = float64(other.Requests().Get(a.resource))
+	}
+	l.pods[string([]byte(other.UID()))] = f
+}
+
+// justifies says whether each borrower among the victims has something that the node lacks even without
+// the other victims. A quota gives no right to evict for a host port or an anti-affinity.
+func (l *lack) justifies(victims []berth.Victim) bool {
+	for _, v := range victims {
+		for i, amount := range l.pods[v.UID].amounts {
+			l.short[l.own.amounts[i].resource] -= amount
+		}
+	}
+	for _, v := range victims {
+		f := l.pods[v.UID]
+		needed := f.lent == nil
+		for i, a := range l.own.amounts {
+			for _, resource := range f.lent {
+				needed = needed || resource == a.resource && l.short[resource]+f.amounts[i] > 0
+			}
+		}
+		if !needed {
+			return false
+		}
+	}
+	return true
+}
