@@ -210,7 +210,7 @@ func (h *Host) podGone(obj any) {
 		obj = t.Obj
 	}
 	if pod, ok := obj.(*v1.Pod); ok {
-		h.desk.Rejections.Drop(pod.UID)
+		h.desk.Gone(pod)
 		h.evictor.Gone(pod.UID)
 		h.forgetPod(pod.UID)
 		deleted := h.deleted.Lock()

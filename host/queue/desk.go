@@ -50,6 +50,14 @@ func (d *Desk) Forget(policy string) {
 	d.suspects.forget(policy)
 }
 
+// Gone forgets a deleted pod for good. If it was the last one to gate its group, the others are tried.
+func (d *Desk) Gone(pod *v1.Pod) {
+	gated := inGroup(pod) && d.Rejections.gated(pod.UID)
+	if d.Rejections.Drop(pod.UID); gated && !d.Rejections.GatesGroupOf(pod) {
+		d.Wake(pod)
+	}
+}
+
 // Activate moves pods to the active queue. It must not be called under the
 // queue's lock. Activate skips back-off, so it is called once for all single pods of
 // one cause.

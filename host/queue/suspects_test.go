@@ -5,6 +5,7 @@ package queue
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
@@ -15,6 +16,8 @@ func TestHintFaultsOfOthers(t *testing.T) { synctest.Test(t, testHintFaultsOfOth
 func testHintFaultsOfOthers(t *testing.T) {
 	h, _ := testHost()
 	v, started := runningVersion(t, &h.world) // each hint is a fault, so each call has a new instance
+	now := hosttest.Now
+	h.world.Clock = func() time.Time { return now }
 	events := map[string]*happening{}
 	for _, c := range []struct {
 		sends, waits string
@@ -28,6 +31,7 @@ func testHintFaultsOfOthers(t *testing.T) {
 		if events[c.sends] == nil {
 			events[c.sends] = &happening{event: "assigned_pod/add", after: hosttest.PodOn("n", c.sends, "p", nil)}
 		}
+		now = now.Add(30 * time.Second)
 		before := started.count
 		h.desk.helps(v, hosttest.PodOn("", c.waits, "p", nil), events[c.sends])
 		if got := started.count != before; got != c.asked {

@@ -135,6 +135,22 @@ func TestOnePerGroup(t *testing.T) {
 	}
 }
 
+// The queue doesn't look at a group again when the pod that gates it is deleted.
+func TestGatingPodGone(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	h, _ := testHost()
+	pods := podsOf("default", 2)
+	for _, p := range pods {
+		p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
+		h.desk.Rejections.Gate(p, &run.Entry{Name: "p"})
+	}
+	for want, p := range pods {
+		if h.desk.Gone(p); len(h.desk.Waker.Agenda.Pods) != want {
+			t.Errorf("want %d wake-ups after %s, got %d", want, p.Name, len(h.desk.Waker.Agenda.Pods))
+		}
+	}
+}
+
 // A namespace whose questions never end has no deleted pods of its groups kept.
 func TestParkedPodsEnd(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
