@@ -98,6 +98,8 @@ var callLimits = []limit{
 	{"nominated pods of a node that a policy sees", world.ShownNominated, "", "", "shownNominated", "host/evict_test.go TestNominated"},
 	{"simulations in one question", abi.MaxDryRuns, "", badResult, "dry_run: want at most 256 questions, got 257", "host/dryrun_test.go TestDryRunsBounded"},
 	{"time of one `post_filter`, with all simulations", run.StepTime, "", fuelFault, "within 10s", "host/dryrun_test.go TestDryRunsBounded"},
+	{"time of `filter` and `score` for a pod with over 8 KiB of data", run.LargeTime, "", "", "too much time", "host/run/large_test.go TestLargePodsShare"},
+	{"share of the time for such pods of one namespace", run.LargeShare, "", "", "too much time", "host/run/large_test.go TestLargePodsShare"},
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},
 	{"comparisons in one check of PodDisruptionBudgets. Half is divided among the namespaces, and half among the pods to evict.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},
 	{"time that a pod waits for evicted pods", evictor.LongestHold, "", "", "held for longer", "host/evictor/evictor_test.go TestHoldBounded"},

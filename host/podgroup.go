@@ -117,7 +117,7 @@ func (t *groupTalk) run(ctx context.Context, i int) (guest.Verdict, abi.Value, [
 		return guest.Verdict{}, abi.Value{}, nil, t.cs.Part(i).Blame(abi.PodGroupPostFilter, err)
 	}
 	fuel := t.cp.Policy.Limits.Fuel
-	talk := run.Conversation{Part: t.cs.Part(i), Point: abi.PodGroupPostFilter, Fuel: int64(max(fuel.Base, fuel.PerNode*int64(len(t.cs.Pods)))), Arg: arg, Answer: t.answer}
+	talk := run.Conversation{Part: t.cs.Part(i), Point: abi.PodGroupPostFilter, Fuel: int64(max(fuel.Base, fuel.PerNode*int64(len(t.cs.Pods)))), Arg: arg, Begun: time.Now(), Answer: t.answer}
 	return talk.Run(ctx)
 }
 

@@ -130,7 +130,7 @@ func (q *postFilter) decide(i int) (*evictor.Preemption, guest.Verdict, *guest.F
 	q.spared, q.tried = sets.New[string](), false
 	var refused guest.Verdict
 	for round := 1; ; round++ {
-		verdict, reply, intents, f := q.ask(i)
+		verdict, reply, intents, f := q.ask(i, begun)
 		if f != nil || q.ctx.Err() != nil || verdict.Code != abi.Success {
 			if round > 1 && verdict.Code != abi.Error {
 				verdict = refused
@@ -222,12 +222,12 @@ func (h *Host) evict(plan *evictor.Preemption) {
 }
 
 // ask asks one policy.
-func (q *postFilter) ask(i int) (guest.Verdict, abi.Value, []guest.Intent, *guest.Fault) {
+func (q *postFilter) ask(i int, begun time.Time) (guest.Verdict, abi.Value, []guest.Intent, *guest.Fault) {
 	arg, err := abi.EncodeValue(map[string]any{"candidates": len(q.candidates)})
 	if err != nil {
 		return guest.Verdict{}, abi.Value{}, nil, q.cs.Part(i).Blame(abi.PostFilter, err)
 	}
-	talk := run.Conversation{Part: q.cs.Part(i), Point: abi.PostFilter, Fuel: int64(q.cs.Policies[i].Policy.Limits.Fuel.Base), Arg: arg, Answer: q.answer}
+	talk := run.Conversation{Part: q.cs.Part(i), Point: abi.PostFilter, Fuel: int64(q.cs.Policies[i].Policy.Limits.Fuel.Base), Arg: arg, Begun: begun, Answer: q.answer}
 	return talk.Run(q.ctx)
 }
 

@@ -163,8 +163,11 @@ func (in *Instance) ReadingFuel(c *Call) uint64 {
 
 // large says whether the pod or the argument of a call is far larger than ordinary ones.
 func (in *Instance) large(c *Call) bool {
-	return in.podRef.cap > paidPod || len(c.Arg) > paidPod && c.Point == abi.QueueingHint
+	return in.LargePod() || len(c.Arg) > paidPod && c.Point == abi.QueueingHint
 }
+
+// LargePod says whether the pod of SetPod is so large that it brings fuel.
+func (in *Instance) LargePod() bool { return in.podRef.cap > paidPod }
 
 // argLen is the size of a call's argument in the guest.
 func (c *Call) argLen() uint32 { return uint32(len(c.Arg) + 8*len(c.Scores)) }

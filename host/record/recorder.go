@@ -72,6 +72,7 @@ func (r *Recorder) run(ctx context.Context) {
 func (r *Recorder) add(w *watched) {
 	a := &stored{Attempt: w.attempt, best: make([]scored, len(w.best))}
 	for i, p := range w.best {
+		p.scores.RawScores = nil
 		a.best[i] = scored{p.scores, w.policies.At(p.place)}
 	}
 	for _, s := range w.refusals.all {

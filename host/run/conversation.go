@@ -38,6 +38,7 @@ type Conversation struct {
 	Point abi.Point
 	Fuel  int64 // of one call
 	Arg   []byte
+	Begun time.Time // StepTime counts from then
 	// Answer looks for what a question wants: nodes to be shown, or an argument. An error is
 	// a fault of the policy.
 	Answer func(ctx context.Context, question abi.Value, until time.Time) (nodes []fwk.NodeInfo, arg []byte, err error)
@@ -46,7 +47,7 @@ type Conversation struct {
 // Run asks until there is an answer. When ctx ends there is none.
 func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.Value, intents []guest.Intent, _ *guest.Fault) {
 	call, nodes := &guest.Call{Phase: abi.Begin, Arg: q.Arg}, []fwk.NodeInfo(nil)
-	until := time.Now().Add(StepTime)
+	until := q.Begun.Add(StepTime)
 	most, used := StepFuel*uint64(q.Fuel), uint64(0)
 	fault := func(err error) (guest.Verdict, abi.Value, []guest.Intent, *guest.Fault) {
 		return guest.Verdict{}, abi.Value{}, nil, q.Blame(q.Point, err)

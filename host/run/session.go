@@ -42,13 +42,17 @@ type session struct {
 	culprit  string    // the namespace whose pod ended the last instance
 	closed   bool
 	restarts restarts
+	large    pace.Shares // see callLarge
 	epochs   epochs
 }
 
 // newSession makes one without an instance. Generations count from first.
 func newSession(v *Version, shown *views, memoised bool, first uint64) session {
 	shown.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: memoised, versions: new(answers.Versions)}
-	return session{Version: v, gen: first, shown: shown, kept: new(int), users: newUsers(), restarts: newRestarts(), epochs: newEpochs()}
+	return session{
+		Version: v, gen: first, shown: shown, kept: new(int), users: newUsers(), restarts: newRestarts(), epochs: newEpochs(),
+		large: pace.Shares{Most: LargeTime, Share: LargeShare},
+	}
 }
 
 // both are the sessions that the lock guards.

@@ -129,6 +129,10 @@ func (x Part) onWorker(p abi.Point, chunk func(t *Talk) error) bool {
 	if w == nil {
 		return false
 	}
+	if w.inst.LargePod() { // see callLarge
+		v.pool.give(w)
+		return false
+	}
 	w.nodes = w.nodes[:0]
 	if chunk(&Talk{session: &w.session, Part: x, point: p}) != nil {
 		v.pool.lose(w)
