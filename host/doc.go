@@ -30,7 +30,8 @@
 //   - Reasons: guest/reason.go reads them, run/filter.go bounds them, and record/attempt.go sorts them by
 //     policy. A policy that can't run rejects unasked: Entry.AvailableTo in run/policies.go.
 //   - Limits: policy/policy.go, parse.go and check.go have field, default and range. Each has a label in
-//     metrics and a row in limits_test.go. Calls under the queue's lock have a budget in run/aside.go.
+//     metrics and a row in limits_test.go. Calls under the queue's lock have a budget in run/aside.go,
+//     and calls about large pods in run/large.go.
 //   - Rates: pace/rates.go. They outlive versions, until Host.forgetRates in host.go.
 //
 // The life of a pod, and the function to open for each step:

@@ -170,6 +170,7 @@ func TestProtectedDecoy(t *testing.T) {
 	}{
 		{[]string{"evil", "evil", "evil", "evil", "evil", "other"}, "nominated to node n5"},
 		{[]string{"evil", "worse", "other"}, "nominated to node n2"},
+		{[]string{"evil", "worse", "third", "fourth", "other"}, "is protected by a PodDisruptionBudget"},
 		{[]string{"evil", "worse"}, "is protected by a PodDisruptionBudget"},
 	} {
 		x := newCluster(t, settings{
@@ -178,7 +179,7 @@ func TestProtectedDecoy(t *testing.T) {
 		})
 		x.host.options.Evict = func([]*v1.Pod) {}
 		handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}
-		for _, namespace := range []string{"evil", "worse"} {
+		for _, namespace := range []string{"evil", "worse", "third", "fourth"} {
 			budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "b"}}
 			budget.Spec.Selector = &metav1.LabelSelector{}
 			if err := handle.Factory.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {

@@ -131,18 +131,19 @@ func (q *postFilter) decide(i int) (*evictor.Preemption, guest.Verdict, *guest.F
 	var refused guest.Verdict
 	for round := 1; ; round++ {
 		verdict, reply, intents, f := q.ask(i, begun)
-		if f != nil || q.ctx.Err() != nil || verdict.Code != abi.Success {
-			if round > 1 && verdict.Code != abi.Error {
-				verdict = refused
+		var plan *evictor.Preemption
+		var refusal string
+		if f == nil && verdict.Code == abi.Success && q.ctx.Err() == nil {
+			var err error
+			if plan, refusal, err = q.plan(cp, reply, intents); err != nil {
+				plan, refusal, f = nil, "", q.cs.Part(i).Blame(abi.PostFilter, guest.Wrong("%w", err))
 			}
-			return nil, verdict, f
 		}
-		plan, refusal, err := q.plan(cp, reply, intents)
 		switch {
-		case err != nil:
-			return nil, verdict, q.cs.Part(i).Blame(abi.PostFilter, guest.Wrong("%w", err))
+		case plan == nil && round > 1: // also after a fault: with Ignore, it would undo a final refusal
+			return nil, refused, nil
 		case refusal == "":
-			return plan, verdict, nil
+			return plan, verdict, f
 		case round == 1:
 			refused = guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + refusal}}
 			if final(intents) {

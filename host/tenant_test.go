@@ -205,7 +205,7 @@ func TestHintOfGroupMember(t *testing.T) {
 	}
 }
 
-// A pod that two policies can't be shown is queued, and doesn't go round between their late answers.
+// A pod that can't be shown at two extension points is queued, and doesn't go round between their late answers.
 func TestIgnoredLateAnswers(t *testing.T) {
 	kmetrics.Register()
 	x := newCluster(t, settings{wasm: queueingGuest, fields: "failurePolicy: Ignore\n"})

@@ -110,6 +110,7 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if u.own < 0 {
 		return berth.Skip()
 	}
+	p.forget(func(x *claim, life berth.Duration) bool { return c.Now().Sub(x.at) >= life })
 	c.SetState(u)
 	return nil
 }
@@ -188,7 +189,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 			if len(p.claims) > 0 {
 				delete(p.claims, other.UID()) // it is placed
 			}
-			leaving := p.leaving(c, pod, other)
+			leaving := p.leaving(pod, other)
 			for i, before := range q.amounts {
 				a := &q.amounts[i]
 				if a.add(other.Requests().Get(a.resource), node, 1); leaving {

@@ -275,7 +275,7 @@ func TestLoanTakenOnce(t *testing.T) {
 // A pod that fits a node's free resources evicts no borrowers, whatever else keeps it from the node.
 func TestTakesOnlyWhatItLacks(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "blue": spec("0", "")})
-	for _, cpu := range []int64{64_000, 20_000} { // one victim is enough for the second node
+	for _, cpu := range []int64{64_000, 20_000} { // the second node lacks one core, not twenty
 		n := node("n", pods("blue", 20)).Allocatable("cpu", cpu)
 		c := h.Cycle(pod("evil", "new"))
 		c.PreFilter(n)
@@ -330,5 +330,26 @@ func TestLeavingFrees(t *testing.T) {
 	alone := berthtest.Fits(berthtest.Pod("evil", "new").Request("cpu", 64000))
 	if got := c.PostFilter(alone, n); len(got.Victims) > 1 {
 		t.Errorf("want no borrower evicted for an anti-affinity, got %d victims", len(got.Victims))
+	}
+}
+
+// A namespace can't have so many claims that others run out of fuel. They end by themselves.
+func TestClaimsBounded(t *testing.T) {
+	h, n := newHost(t, map[string]map[string]any{"evil": spec("1000", "")}), node("n", pods("evil", 4))
+	claims := func(name string) bool {
+		taker := pod("evil", name).Priority(1)
+		c := h.Cycle(taker)
+		defer c.End()
+		c.PreFilter(n)
+		return c.PostFilter(berthtest.Fits(taker), n).AnyPriority
+	}
+	h.SetNow(time.Unix(1, 0))
+	for i := range maxClaims + 1 {
+		if got := claims(strconv.Itoa(i)); got != (i < maxClaims) {
+			t.Fatalf("pod %d: want %d claims, got one: %t", i, maxClaims, got)
+		}
+	}
+	if h.SetNow(time.Unix(1, int64(claimTime))); !claims("later") {
+		t.Error("want a claim when the others are over")
 	}
 }

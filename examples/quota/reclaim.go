@@ -18,9 +18,9 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
-	p.forget(pod, c.Now())
+	p.forget(func(x *claim, _ berth.Duration) bool { return x.uid == pod.UID() }) // it chooses anew
 	own := u.quotas[u.own]
-	entitled := p.entitled(own, pod)
+	entitled, claimed := p.entitled(own, pod), p.claimsByNode()
 	var nodes []string
 	var choices [][]berth.Victim
 	loans := u.Clone().(*usage)
@@ -29,10 +29,10 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		for i := range u.quotas { // a clone for each node would fill the memory
 			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
 		}
-		lack := p.lackOn(node, own, pod)
+		lack := lackOn(node, own, pod, claimed[name])
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
-			leaving := p.leaving(c.Cycle, pod, other)
+			leaving := p.leaving(pod, other)
 			eligible := other.Namespace() == pod.Namespace() && other.Priority() < pod.Priority()
 			if other.Namespace() != pod.Namespace() && entitled {
 				lent = loans.giveBack(other, leaving, lack)
@@ -55,7 +55,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		return nil, noHelp
 	}
 	if entitled {
-		p.claim(pod, own, nodes[best], choices[best], c.Now())
+		p.remember(pod, own, nodes[best], choices[best], c.Now())
 	}
 	return &berth.Nomination{Node: nodes[best], Victims: choices[best], AnyPriority: entitled}, nil
 }
@@ -71,9 +71,10 @@ type claim struct {
 const (
 	evictionTime = 5 * berth.Second // until victims are seen terminating
 	claimTime    = 2 * berth.Minute // until a pod that isn't placed is taken to be gone
+	maxClaims    = 64               // of one namespace: all others pay for looking at them
 )
 
-func (p *elastic) claim(pod berth.Pod, own quota, node string, victims []berth.Victim, now berth.Time) {
+func (p *elastic) remember(pod berth.Pod, own quota, node string, victims []berth.Victim, now berth.Time) {
 	x := &claim{string([]byte(pod.UID())), node, own.namespace, map[berth.ID]int64{}, now}
 	for _, a := range own.amounts {
 		x.requests[a.resource] = pod.Resource(a.resource).Request()
@@ -87,42 +88,55 @@ func (p *elastic) claim(pod berth.Pod, own quota, node string, victims []berth.V
 	}
 }
 
-// forget drops old claims, and that of a pod that chooses anew.
-func (p *elastic) forget(pod berth.Pod, now berth.Time) {
+// forget drops claims that are over. life is how long they are kept at most.
+func (p *elastic) forget(over func(x *claim, life berth.Duration) bool) {
 	for uid, x := range p.claims {
-		if x.uid == pod.UID() || now.Sub(x.at) >= claimTime {
+		if over(x, claimTime) {
 			delete(p.claims, uid)
 		}
 	}
 	for uid, x := range p.chosen {
-		if x.uid == pod.UID() || now.Sub(x.at) >= evictionTime {
+		if over(x, evictionTime) {
 			delete(p.chosen, uid)
 		}
 	}
 }
 
-// leaving says whether another pod is gone soon, without the help of the pod that is tried.
-func (p *elastic) leaving(c *berth.Cycle, pod berth.Pod, other berth.NodePod) bool {
-	if other.Terminating() || len(p.chosen) == 0 {
-		return other.Terminating()
+func (p *elastic) claimsByNode() map[string][]*claim {
+	by := map[string][]*claim{}
+	for _, x := range p.claims {
+		by[x.node] = append(by[x.node], x)
 	}
-	x := p.chosen[other.UID()]
-	return x != nil && x.uid != pod.UID() && c.Now().Sub(x.at) < evictionTime
+	return by
+}
+
+// leaving says whether another pod is gone soon, without the help of the pod that is tried.
+func (p *elastic) leaving(pod berth.Pod, other berth.NodePod) bool {
+	if len(p.chosen) > 0 {
+		if x := p.chosen[other.UID()]; x != nil && x.uid != pod.UID() {
+			return true
+		}
+	}
+	return other.Terminating()
 }
 
 // entitled says whether the namespace stays within its minimum with the pod, and with those that have claims.
 func (p *elastic) entitled(own quota, pod berth.Pod) bool {
+	var claims []*claim
+	for _, x := range p.claims {
+		if x.namespace == own.namespace {
+			claims = append(claims, x)
+		}
+	}
 	for _, a := range own.amounts {
-		for _, x := range p.claims {
-			if x.namespace == own.namespace {
-				a.used += x.requests[a.resource]
-			}
+		for _, x := range claims {
+			a.used += x.requests[a.resource]
 		}
 		if pod.Resource(a.resource).Request() > a.min-a.used {
 			return false
 		}
 	}
-	return true
+	return len(own.amounts) > 0 && len(claims) < maxClaims
 }
 
 // giveBack takes a pod off its namespace's quota if that has more than its minimum of something
@@ -162,14 +176,12 @@ type freed struct {
 	lent    []berth.ID // nil if the pod may be evicted for any reason
 }
 
-func (p *elastic) lackOn(node berth.Node, own quota, pod berth.Pod) *lack {
+func lackOn(node berth.Node, own quota, pod berth.Pod, claims []*claim) *lack {
 	l := &lack{own, map[berth.ID]float64{}, map[string]freed{}}
 	for _, a := range own.amounts {
 		l.short[a.resource] = float64(pod.Resource(a.resource).Request()) - float64(node.Resource(a.resource).Free())
-		for _, x := range p.claims {
-			if x.node == node.Name() {
-				l.short[a.resource] += float64(x.requests[a.resource])
-			}
+		for _, x := range claims {
+			l.short[a.resource] += float64(x.requests[a.resource])
 		}
 	}
 	return l

@@ -124,7 +124,8 @@ func (c *PostFilterCycle) Node(name string) (Node, bool) {
 func (c *PostFilterCycle) Nodes(names ...string) iter.Seq[Node] { return c.talk.nodes(names) }
 
 // DryRun says of each trial whether the pod would fit: nil, or why not. It runs
-// all filters, those of other policies and of the scheduler, too.
+// all filters, those of other policies and of the scheduler, too. If the scheduler has
+// refused victims for a disruption budget and asks again, trials leave the pods of their namespaces.
 func (c *PostFilterCycle) DryRun(trials []Trial) []*Status {
 	var all []*Status
 	for len(trials) > 0 {

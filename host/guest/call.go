@@ -166,6 +166,14 @@ func (in *Instance) large(c *Call) bool {
 	return in.LargePod() || len(c.Arg) > paidPod && c.Point == abi.QueueingHint
 }
 
+// ViewBytes is the size of the views of a call's nodes.
+func (c *Call) ViewBytes() (n int) {
+	for i := range c.Nodes {
+		n += int(c.Nodes[i].len)
+	}
+	return n
+}
+
 // LargePod says whether the pod of SetPod is so large that it brings fuel.
 func (in *Instance) LargePod() bool { return in.podRef.cap > paidPod }
 

@@ -18,7 +18,10 @@ type Shares struct {
 // Took notes time that was taken for a namespace.
 func (s *Shares) Took(namespace string, d time.Duration) {
 	s.all.Used += d.Seconds()
-	s.of(namespace).Used += d.Seconds()
+	b := s.of(namespace)
+	if b.Used += d.Seconds(); b.UsedAt.IsZero() { // or all would count as paid back
+		b.UsedAt = time.Now()
+	}
 }
 
 // TookSince is Took for defer.

@@ -38,4 +38,9 @@ func testHintFaultsOfOthers(t *testing.T) {
 			t.Errorf("event of %s, pod of %s: want asked %t, got %t", c.sends, c.waits, c.asked, got)
 		}
 	}
+	before := started.count
+	now = now.Add(suspectFor)
+	if h.desk.helps(v, hosttest.PodOn("", "evil", "p", nil), events["a"]); started.count == before {
+		t.Error("want the policy asked again after a while")
+	}
 }

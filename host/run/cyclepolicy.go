@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -59,9 +58,8 @@ type turn struct {
 	gen      uint64 // generation of the instance that holds the states
 	states   bool   // the guest holds states of this cycle
 	faults   int
-	charged  bool          // a fault counts for the policy's health
-	large    time.Duration // of calls; see callLarge
-	keeps    *int          // session.kept that it is counted in, which may be a former's by now
+	charged  bool // a fault counts for the policy's health
+	keeps    *int // session.kept that it is counted in, which may be a former's by now
 }
 
 // turn is for who has the session, since the same lock guards it.

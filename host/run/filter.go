@@ -236,11 +236,7 @@ func (t *Talk) askPending(unseen func(pendingNode)) error {
 
 // succeeds makes a call that the policy must not refuse as a whole.
 func (t *Talk) succeeds(call *guest.Call) error {
-	ask := t.call
-	if len(call.Nodes) > 0 && t.inst.LargePod() {
-		ask = t.callLarge
-	}
-	if err := ask(call); err != nil {
+	if err := t.call(call); err != nil {
 		return err
 	}
 	if t.Result.Code != abi.Success {

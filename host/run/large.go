@@ -6,7 +6,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // A large pod brings the fuel to read it into each call, and there may be a call for each node.
@@ -17,22 +20,57 @@ const (
 	LargeShare = 0.1
 )
 
-// ordinaryNode is how long any pod may take for a node. That doesn't count, so that large pods which are
-// quick to look at come as fast as others.
-const ordinaryNode = 20 * time.Microsecond
+// ordinaryView is how long any pod may take for a node, and for each guest.PaidView of it. That doesn't count:
+// large pods that are quick to look at come as fast as others, and none pays for what others put on nodes.
+const ordinaryView = 20 * time.Microsecond
 
 var errLarge = errors.New("the large pods of the namespace have taken too much time for now")
 
-// callLarge is call for a large pod. The share is looked at only as an attempt begins: else many
+// largePods is the time that a session has taken for them.
+type largePods struct {
+	pace.Shares
+	attempt attemptID // the last one that was let in
+	took    time.Duration
+}
+
+// attemptID is that of a pod group, or else of a pod's cycle.
+type attemptID struct{ group, cycle uint64 }
+
+// admits says whether there is time for a call. The share is looked at only as an attempt begins: else many
 // pods would each get a part of the time that they need, and none would be placed.
-func (t *Talk) callLarge(call *guest.Call) error {
-	namespace, begun := t.scene.Pod.Namespace, time.Now()
-	if t.turn.large > t.large.Most || t.turn.large == 0 && t.large.Spent(namespace) {
-		return t.Cp.giveUp(guest.Unfit(errLarge))
+func (l *largePods) admits(c *world.Scene) bool {
+	id := attemptID{group: c.Group}
+	if c.Group == 0 {
+		id.cycle = c.ID
 	}
-	err := t.call(call)
-	took := max(time.Since(begun)-time.Duration(len(call.Nodes))*ordinaryNode, 0)
-	t.turn.large += took
+	if id != l.attempt {
+		if l.Spent(c.Pod.Namespace) {
+			return false
+		}
+		l.attempt, l.took = id, 0
+	}
+	return l.took <= l.Most
+}
+
+// invokeInTime is invoke for a call of a cycle, within these limits.
+func (t *Talk) invokeInTime(call *guest.Call) error {
+	c := t.scene
+	namespace := world.NamespaceOf(c.About())
+	if !t.inst.LargePod() || len(call.Nodes) == 0 || !looksAtNodes(t.point) {
+		return t.invoke(t.inst, c.Pod, namespace, call, &t.Result)
+	}
+	if !t.large.admits(c) {
+		return t.fail(guest.Unfit(errLarge))
+	}
+	begun := time.Now()
+	err := t.invoke(t.inst, c.Pod, namespace, call, &t.Result)
+	took := max(time.Since(begun)-time.Duration(len(call.Nodes)+call.ViewBytes()/guest.PaidView)*ordinaryView, 0)
+	t.large.took += took
 	t.large.Took(namespace, took)
 	return err
+}
+
+// looksAtNodes says whether a point is asked about many nodes. PostFilter has a share of its own.
+func looksAtNodes(p abi.Point) bool {
+	return p == abi.PreFilter || p == abi.AddPod || p == abi.RemovePod || p == abi.Filter || p == abi.PreScore || p == abi.Score
 }

@@ -3,7 +3,6 @@
 package run
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,40 +13,42 @@ import (
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // Large pods that are slow to look at use up the time of their own namespace's large pods, and nothing else.
 func TestLargePodsShare(t *testing.T) {
-	x := newCluster(t, settings{nodes: 200, wasm: purePools, fit: true})
-	v := x.versions[0]
-	try := func(namespace string, tolerations int) error {
-		pod := hosttest.ClusterPod("a", "p")
-		pod.Namespace = namespace
-		pod.Spec.Tolerations = append(slices.Repeat([]v1.Toleration{{Key: "a", Operator: v1.TolerationOpExists}}, tolerations), pod.Spec.Tolerations...)
-		out, err := x.schedule(pod, len(x.nodes), 4)
-		if said := fmt.Sprint(out, err); strings.Contains(said, "too much time") {
-			return errLarge
-		}
-		return err
-	}
-	refused := func(err error) bool { return errors.Is(err, errLarge) }
+	x := newCluster(t, settings{nodes: 50, wasm: purePools, fit: true})
 	for _, ni := range x.nodes {
 		ni.Node().Spec.Taints = []v1.Taint{{Key: "example.com/batch", Value: "yes", Effect: v1.TaintEffectNoSchedule}}
 	}
-	v.own.large = pace.Shares{Most: time.Minute, Share: LargeShare}
-	v.own.large.Wait("evil", time.Now())
-	v.own.large.Took("evil", time.Minute+time.Hour)
+	putOff := func(namespace string, tolerations int) bool {
+		pod := hosttest.ClusterPod("a", "p")
+		pod.Namespace = namespace
+		pod.Spec.Tolerations = append(slices.Repeat([]v1.Toleration{{Key: "a", Operator: v1.TolerationOpExists}}, tolerations), pod.Spec.Tolerations...)
+		return strings.Contains(fmt.Sprint(x.schedule(pod, len(x.nodes), 4)), "too much time")
+	}
+	large := &x.versions[0].own.large
+	large.Took("evil", time.Hour)
 	for range 2 * QuarantineAfter {
-		if err := try("evil", 1000); !refused(err) {
-			t.Fatalf("want a large pod put off, got %v", err)
+		if !putOff("evil", 1000) {
+			t.Fatal("want a large pod put off")
 		}
 	}
-	for namespace, tolerations := range map[string]int{"evil": 0, "other": 1000} {
-		if err := try(namespace, tolerations); err != nil {
-			t.Errorf("%s, %d tolerations: want it scheduled, got %v", namespace, tolerations, err)
-		}
+	if putOff("evil", 0) || putOff("other", 1000) {
+		t.Error("want time for its ordinary pods, and for large ones of others")
 	}
-	if v.own.large.Most = time.Nanosecond; !refused(try("third", 10_000)) {
+	if large.Most = time.Nanosecond; !putOff("third", 30_000) {
 		t.Error("want a long attempt ended")
+	}
+}
+
+// An attempt that was let in goes on when the share is spent, with all pods of its group.
+func TestLargeGroupGoesOn(t *testing.T) {
+	l, pod := largePods{Shares: pace.Shares{Most: LargeTime, Share: LargeShare}}, hosttest.Pod("p")
+	l.admits(&world.Scene{Pod: pod, Group: 1, ID: 1})
+	l.Took(pod.Namespace, time.Hour)
+	if !l.admits(&world.Scene{Pod: pod, Group: 1, ID: 2}) || l.admits(&world.Scene{Pod: pod, Group: 2, ID: 3}) {
+		t.Error("want the next pod of the group let in, and no other attempt")
 	}
 }

@@ -42,7 +42,7 @@ type session struct {
 	culprit  string    // the namespace whose pod ended the last instance
 	closed   bool
 	restarts restarts
-	large    pace.Shares // see callLarge
+	large    largePods
 	epochs   epochs
 }
 
@@ -51,7 +51,7 @@ func newSession(v *Version, shown *views, memoised bool, first uint64) session {
 	shown.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: memoised, versions: new(answers.Versions)}
 	return session{
 		Version: v, gen: first, shown: shown, kept: new(int), users: newUsers(), restarts: newRestarts(), epochs: newEpochs(),
-		large: pace.Shares{Most: LargeTime, Share: LargeShare},
+		large: largePods{Shares: pace.Shares{Most: LargeTime, Share: LargeShare}},
 	}
 }
 

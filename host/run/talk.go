@@ -129,7 +129,7 @@ func (x Part) onWorker(p abi.Point, chunk func(t *Talk) error) bool {
 	if w == nil {
 		return false
 	}
-	if w.inst.LargePod() { // see callLarge
+	if w.inst.LargePod() { // its time is kept by one session
 		v.pool.give(w)
 		return false
 	}
@@ -202,7 +202,7 @@ func (t *Talk) call(call *guest.Call) error {
 		next.Scene = c
 	}
 	t.reading.Begin(next)
-	if err := t.invoke(t.inst, c.Pod, world.NamespaceOf(c.About()), call, &t.Result); err != nil {
+	if err := t.invokeInTime(call); err != nil {
 		return err
 	}
 	t.meters.answered(t.point, t.Result.Verdicts, cp.known.row != nil)
