@@ -10,10 +10,10 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// A fault in queueing_hint costs an instance, with all that the policy remembers of pending pods.
-// Either the event or the pod may be the cause. So
-// for suspectFor the policy isn't asked about that sender's events for that namespace's pods. A party
-// that was in suspectAfter such pairs is taken for the cause, and isn't asked about at all.
+// A fault in queueing_hint costs an instance, with all that the policy remembers of pending pods. Either
+// the event or the pod may be the cause. So for suspectFor the policy isn't asked about that sender's events
+// for that namespace's pods. A party that was in suspectAfter such pairs is taken for the cause, and isn't
+// asked about at all.
 const (
 	suspectFor   = 10 * time.Minute
 	suspectAfter = 3

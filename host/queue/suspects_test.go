@@ -15,9 +15,8 @@ func TestHintFaultsOfOthers(t *testing.T) { synctest.Test(t, testHintFaultsOfOth
 
 func testHintFaultsOfOthers(t *testing.T) {
 	h, _ := testHost()
+	h.world.Clock = time.Now
 	v, started := runningVersion(t, &h.world) // each hint is a fault, so each call has a new instance
-	now := hosttest.Now
-	h.world.Clock = func() time.Time { return now }
 	events := map[string]*happening{}
 	for _, c := range []struct {
 		sends, waits string
@@ -31,7 +30,7 @@ func testHintFaultsOfOthers(t *testing.T) {
 		if events[c.sends] == nil {
 			events[c.sends] = &happening{event: "assigned_pod/add", after: hosttest.PodOn("n", c.sends, "p", nil)}
 		}
-		now = now.Add(30 * time.Second)
+		time.Sleep(30 * time.Second)
 		before := started.count
 		h.desk.helps(v, hosttest.PodOn("", c.waits, "p", nil), events[c.sends])
 		if got := started.count != before; got != c.asked {
@@ -39,7 +38,7 @@ func testHintFaultsOfOthers(t *testing.T) {
 		}
 	}
 	before := started.count
-	now = now.Add(suspectFor)
+	time.Sleep(suspectFor)
 	if h.desk.helps(v, hosttest.PodOn("", "evil", "p", nil), events["a"]); started.count == before {
 		t.Error("want the policy asked again after a while")
 	}
