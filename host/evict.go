@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,13 +29,18 @@ const (
 // leave is what was asked about one victim.
 type leave struct{ violate, reclaim bool }
 
+// refusal is why the host doesn't evict what a policy asked for. The zero value is none.
+type refusal struct {
+	why       string
+	protected []string // the namespaces of victims that disruption budgets protect
+}
+
 // victimsOf are the pods that intents evict or reclaim, each once. The error is a
-// fault of the guest: a pod that isn't on the node. refusal is what the host
+// fault of the guest: a pod that isn't on the node. The refusal is what the host
 // doesn't do for anyone: evict for a pod that mustn't preempt, evict a pod whose
 // priority isn't lower, though a policy may reclaim what doesn't run the cluster,
 // or, unless told to, violate a disruption budget or evict without checking them.
-// With a refusal, list has only the pods that budgets protect.
-func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, intents []guest.Intent, p *evictor.Preemption) (list []evictor.Victim, refusal string, _ error) {
+func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, intents []guest.Intent, p *evictor.Preemption) (list []evictor.Victim, _ refusal, _ error) {
 	asked, placed := map[types.UID]leave{}, world.PodFinder{Nodes: nodes}
 	for _, in := range intents {
 		if in.Kind != abi.IntentEvict && in.Kind != abi.IntentReclaim {
@@ -44,13 +50,13 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 		switch mode.Text() {
 		case "", respectBudgets, violateBudgets:
 		default:
-			return nil, "", fmt.Errorf("%s: pdb: want %s or %s, got %q", in.Kind, respectBudgets, violateBudgets, mode.Text())
+			return nil, refusal{}, fmt.Errorf("%s: pdb: want %s or %s, got %q", in.Kind, respectBudgets, violateBudgets, mode.Text())
 		}
 		pods, _ := in.Value.Get("pods")
 		for i := range pods.Len() {
 			on, err := placed.Find(pods.At(i))
 			if err != nil {
-				return nil, "", fmt.Errorf("%s: %w", in.Kind, err)
+				return nil, refusal{}, fmt.Errorf("%s: %w", in.Kind, err)
 			}
 			pod := on.Pod.GetPod()
 			l, known := asked[pod.UID]
@@ -59,43 +65,53 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 				continue
 			}
 			if list = append(list, evictor.Victim{Pod: pod, Node: on.Node.Node().Name}); len(list) > abi.MaxVictims {
-				return nil, "", fmt.Errorf("%s: want at most %d pods, got more", in.Kind, abi.MaxVictims)
+				return nil, refusal{}, fmt.Errorf("%s: want at most %d pods, got more", in.Kind, abi.MaxVictims)
 			}
 		}
 	}
 	if len(list) == 0 {
-		return nil, "", nil
+		return nil, refusal{}, nil
 	}
 	for _, pod := range p.Pods {
 		if pod.Spec.PreemptionPolicy != nil && *pod.Spec.PreemptionPolicy == v1.PreemptNever {
-			return nil, "evict: want no victims for a pod with preemptionPolicy Never", nil
+			return nil, refusal{why: "evict: want no victims for a pod with preemptionPolicy Never"}, nil
 		}
 	}
 	for _, v := range list {
 		if n := corev1.PodPriority(v.Pod); n >= p.Priority && (!asked[v.Pod.UID].reclaim || n >= scheduling.SystemCriticalPriority) {
 			why := fmt.Sprintf(": want a priority below %d, got %d", p.Priority, n)
-			return nil, "evict: " + p.About(v.Pod, why, why), nil
+			return nil, refusal{why: "evict: " + p.About(v.Pod, why, why)}, nil
 		}
 	}
 	if f := handle.SharedInformerFactory(); f != nil {
 		budgets, err := evictor.ListBudgets(f, list)
 		if err != nil {
-			return nil, "evict: list disruption budgets: " + err.Error(), nil
+			return nil, refusal{why: "evict: list disruption budgets: " + err.Error()}, nil
 		}
 		e.Budget(budgets, list)
 	}
-	protected := slices.DeleteFunc(slices.Clone(list), func(v evictor.Victim) bool {
-		return asked[v.Pod.UID].violate || !v.Unchecked && v.Violates == ""
-	})
-	if len(protected) == 0 {
-		return list, "", nil
+	var r refusal
+	for _, v := range list {
+		if why := protection(p, v); why != "" && !asked[v.Pod.UID].violate {
+			r.why, r.protected = cmp.Or(r.why, "evict: "+why), append(r.protected, v.Pod.Namespace)
+		}
 	}
-	v := protected[0]
-	if v.Unchecked {
+	if r.why != "" {
+		return nil, r, nil
+	}
+	return list, r, nil
+}
+
+// protection says how disruption budgets protect a victim, "" if they don't.
+func protection(p *evictor.Preemption, v evictor.Victim) string {
+	switch {
+	case v.Unchecked:
 		const why = " may be protected: its namespace has too many or too long PodDisruptionBudgets to check"
-		return protected, "evict: " + p.About(v.Pod, why, why), nil
+		return p.About(v.Pod, why, why)
+	case v.Violates != "":
+		return p.About(v.Pod, " is protected by PodDisruptionBudget "+v.Violates, " is protected by a PodDisruptionBudget")
 	}
-	return protected, "evict: " + p.About(v.Pod, " is protected by PodDisruptionBudget "+v.Violates, " is protected by a PodDisruptionBudget"), nil
+	return ""
 }
 
 // final says whether a policy that evicts wants nobody else asked where the host refuses.

@@ -84,7 +84,8 @@ func TestVictims(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := &evictor.Preemption{Pods: []*v1.Pod{hosttest.Pod("preemptor")}, Priority: c.priority}
-			list, refusal, err := victimsOf(h.evictor, noFactory{}, nodes, c.intents, p)
+			list, r, err := victimsOf(h.evictor, noFactory{}, nodes, c.intents, p)
+			refusal := r.why
 			if len(list) != c.want || !strings.Contains(refusal, c.refusal) || (refusal == "") != (c.refusal == "") {
 				t.Errorf("want %d victims and the refusal %q, got %d, %q", c.want, c.refusal, len(list), refusal)
 			}
@@ -111,9 +112,10 @@ func TestUncheckedVictims(t *testing.T) {
 	h, _, _ := testHost()
 	evict := func(mode string) ([]evictor.Victim, string, error) {
 		value := hosttest.Value(t, map[string]any{"pdb": mode, "pods": []any{map[string]any{"node": "n0", "uid": string(victim.UID)}}})
-		return victimsOf(h.evictor, handle, nodes, []guest.Intent{{Kind: abi.IntentEvict, Value: value}}, &evictor.Preemption{Priority: 1})
+		list, r, err := victimsOf(h.evictor, handle, nodes, []guest.Intent{{Kind: abi.IntentEvict, Value: value}}, &evictor.Preemption{Priority: 1})
+		return list, r.why, err
 	}
-	if list, refusal, err := evict(respectBudgets); len(list) != 1 || !strings.Contains(refusal, "too long PodDisruptionBudgets to check") {
+	if list, refusal, err := evict(respectBudgets); len(list) != 0 || !strings.Contains(refusal, "too long PodDisruptionBudgets to check") {
 		t.Errorf("Respect: want a refusal that says why, got %d victims, %q, %v", len(list), refusal, err)
 	}
 	if list, refusal, err := evict(violateBudgets); len(list) != 1 || !list[0].Unchecked {

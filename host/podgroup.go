@@ -62,9 +62,9 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 		switch verdict.Code {
 		case abi.Success:
 			nominated, err := t.nominated(reply)
-			refusal := ""
+			why := ""
 			if err == nil {
-				refusal, err = t.evict(ctx, nominated, intents)
+				why, err = t.evict(ctx, nominated, intents)
 			}
 			if err != nil {
 				if s := cp.OnFault(abi.PodGroupPostFilter, cs.Part(i).Blame(abi.PodGroupPostFilter, guest.Wrong("%w", err))); s != nil {
@@ -72,8 +72,8 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 				}
 				continue
 			}
-			if refusal != "" {
-				reasons = append(reasons, cp.Name+": "+refusal)
+			if why != "" {
+				reasons = append(reasons, cp.Name+": "+why)
 				if final(intents) {
 					return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, reasons...)
 				}
@@ -225,8 +225,8 @@ func removePod(ctx context.Context, lister fwk.MutableSnapshotSharedLister, p po
 	return fmt.Sprintf("there is no pod %q on node %q", p.uid, p.node)
 }
 
-// evict starts what the guest asked for. refusal is why the host doesn't.
-func (t *groupTalk) evict(ctx context.Context, nominated map[types.NamespacedName]*fwk.NominatingInfo, intents []guest.Intent) (refusal string, err error) {
+// evict starts what the guest asked for. why says why the host doesn't.
+func (t *groupTalk) evict(ctx context.Context, nominated map[types.NamespacedName]*fwk.NominatingInfo, intents []guest.Intent) (why string, err error) {
 	p := &evictor.Preemption{
 		Policy: t.cp.Name, Handle: t.b.handle, Pods: t.cs.Pods, Kind: "pod group", UID: types.UID(t.cs.Info.GetKey()), Object: t.cs.Pods[0],
 		Priority: corev1.PodPriority(t.cs.Pods[0]), Logger: klog.FromContext(ctx),
@@ -239,11 +239,12 @@ func (t *groupTalk) evict(ctx context.Context, nominated map[types.NamespacedNam
 	for _, n := range nominated {
 		p.Nodes = append(p.Nodes, n.NominatedNodeName)
 	}
-	if p.Victims, refusal, err = victimsOf(t.b.host.evictor, t.b.handle, t.b.handle.SnapshotSharedLister().NodeInfos(), intents, p); err != nil {
+	var r refusal
+	if p.Victims, r, err = victimsOf(t.b.host.evictor, t.b.handle, t.b.handle.SnapshotSharedLister().NodeInfos(), intents, p); err != nil {
 		return "", err
 	}
-	if refusal == "" && len(p.Victims) > 0 {
+	if len(p.Victims) > 0 {
 		t.b.host.evict(p)
 	}
-	return refusal, nil
+	return r.why, nil
 }

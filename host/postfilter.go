@@ -132,28 +132,26 @@ func (q *postFilter) decide(i int) (*evictor.Preemption, guest.Verdict, *guest.F
 	for round := 1; ; round++ {
 		verdict, reply, intents, f := q.ask(i, begun)
 		var plan *evictor.Preemption
-		var refusal string
+		var r refusal
 		if f == nil && verdict.Code == abi.Success && q.ctx.Err() == nil {
 			var err error
-			if plan, refusal, err = q.plan(cp, reply, intents); err != nil {
-				plan, refusal, f = nil, "", q.cs.Part(i).Blame(abi.PostFilter, guest.Wrong("%w", err))
+			if plan, r, err = q.plan(cp, reply, intents); err != nil {
+				plan, f = nil, q.cs.Part(i).Blame(abi.PostFilter, guest.Wrong("%w", err))
 			}
 		}
 		switch {
 		case plan == nil && round > 1: // also after a fault: with Ignore, it would undo a final refusal
 			return nil, refused, nil
-		case refusal == "":
+		case r.why == "":
 			return plan, verdict, f
 		case round == 1:
-			refused = guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + refusal}}
+			refused = guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + r.why}}
 			if final(intents) {
 				refused.Code = abi.UnschedulableAndUnresolvable
 			}
 		}
 		before := len(q.spared)
-		for _, v := range plan.Victims {
-			q.spared.Insert(v.Pod.Namespace)
-		}
+		q.spared.Insert(r.protected...)
 		if !q.tried || len(q.spared) == before || round == maxRounds || time.Since(begun) > run.StepTime/2 {
 			return nil, refused, nil
 		}
@@ -272,18 +270,18 @@ func namedNodes(all fwk.NodeInfoLister, names abi.Value) (nodes []fwk.NodeInfo, 
 	return nodes, nil
 }
 
-// plan checks what a policy decided. refusal is why the host doesn't do it.
-func (q *postFilter) plan(cp *run.CyclePolicy, reply abi.Value, intents []guest.Intent) (_ *evictor.Preemption, refusal string, err error) {
+// plan checks what a policy decided.
+func (q *postFilter) plan(cp *run.CyclePolicy, reply abi.Value, intents []guest.Intent) (_ *evictor.Preemption, r refusal, err error) {
 	p := &evictor.Preemption{
 		Policy: cp.Name, Handle: q.handle, Pods: []*v1.Pod{q.pod}, Kind: "pod", UID: q.pod.UID, Object: q.pod,
 		Priority: corev1.PodPriority(q.pod), Logger: klog.FromContext(q.ctx),
 	}
 	if node, _ := reply.Get("node"); node.Text() != "" {
 		if _, err := q.nodes.Get(node.Text()); err != nil {
-			return nil, "", fmt.Errorf("node: want one of the snapshot, got %q", node.Text())
+			return nil, r, fmt.Errorf("node: want one of the snapshot, got %q", node.Text())
 		}
 		p.Nodes = []string{node.Text()}
 	}
-	p.Victims, refusal, err = victimsOf(q.host.evictor, q.handle, q.nodes, intents, p)
-	return p, refusal, err
+	p.Victims, r, err = victimsOf(q.host.evictor, q.handle, q.nodes, intents, p)
+	return p, r, err
 }
