@@ -67,8 +67,8 @@ func splitGrouped(pods []*v1.Pod) (single, grouped []*v1.Pod) {
 	return single, grouped
 }
 
-// activateGroups takes the queue's lock for one group at a time.
-func (d *Desk) activateGroups(pods []*v1.Pod) {
+// activateEach takes the queue's lock for one pod or group at a time.
+func (d *Desk) activateEach(pods []*v1.Pod) {
 	for _, p := range pods {
 		d.letIn(p)
 	}

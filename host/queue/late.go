@@ -439,5 +439,5 @@ func (d *Desk) activateInTurns(pods []*v1.Pod) {
 	for turn := range slices.Chunk(single, lateBatch) {
 		d.letIn(turn...)
 	}
-	d.activateGroups(grouped)
+	d.activateEach(grouped)
 }

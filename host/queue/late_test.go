@@ -19,21 +19,25 @@ import (
 // An answer that lets a pod pass stays for a while, unless the pod changes or is
 // tried; any other is given once.
 func TestQuestions(t *testing.T) {
-	v, other, pod := runtest.Version(t, "p", "failurePolicy: Ignore\n"), runtest.Version(t, "q", ""), hosttest.Pod("p")
+	other, pod := runtest.Version(t, "q", ""), hosttest.Pod("p")
 	now := time.Now()
 	passes := Answer{Said: guest.Verdict{Code: abi.Success}}
-	open := func(x *questions) int { return len(x.book.open[asker{v, "default"}]) }
+	const ignore = "failurePolicy: Ignore\n"
 	for name, c := range map[string]struct {
 		reply       *lateAnswer
 		first, then standing
+		fields      string // of policy.yaml
 	}{
-		"passes":    {&lateAnswer{passes, now}, isKnown, isKnown},
-		"old":       {&lateAnswer{passes, now.Add(-2 * lateLife)}, notAsked, notAsked},
-		"gated":     {&lateAnswer{Answer{Said: guest.Verdict{Code: abi.UnschedulableAndUnresolvable}}, now}, isKnown, notAsked},
-		"fault":     {&lateAnswer{Answer{Fault: &guest.Fault{Foreign: true}}, now}, isKnown, notAsked},
-		"ignored":   {&lateAnswer{Answer{Said: guest.Verdict{Code: abi.Error}}, now}, isKnown, isKnown},
-		"not asked": {nil, notAsked, notAsked},
+		"passes":    {&lateAnswer{passes, now}, isKnown, isKnown, ""},
+		"old":       {&lateAnswer{passes, now.Add(-2 * lateLife)}, notAsked, notAsked, ""},
+		"gated":     {&lateAnswer{Answer{Said: guest.Verdict{Code: abi.UnschedulableAndUnresolvable}}, now}, isKnown, notAsked, ""},
+		"fault":     {&lateAnswer{Answer{Fault: &guest.Fault{}}, now}, isKnown, notAsked, ""},
+		"foreign":   {&lateAnswer{Answer{Fault: &guest.Fault{Foreign: true}}, now}, isKnown, notAsked, ignore},
+		"ignored":   {&lateAnswer{Answer{Said: guest.Verdict{Code: abi.Error}}, now}, isKnown, isKnown, ignore},
+		"not asked": {nil, notAsked, notAsked, ""},
 	} {
+		v := runtest.Version(t, "p", c.fields)
+		open := func(x *questions) int { return len(x.book.open[asker{v, "default"}]) }
 		var x questions
 		find := func(v *run.Version, pod *v1.Pod) standing {
 			_, got := x.find(v, abi.PreEnqueue, pod)

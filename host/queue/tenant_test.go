@@ -133,6 +133,13 @@ func TestOnePerGroup(t *testing.T) {
 	if h.desk.Activate(pods); !slices.Equal(handle.Activated(), want) {
 		t.Errorf("want %v, got %v", want, handle.Activated())
 	}
+	h, handle = testHost()
+	for _, p := range pods {
+		h.desk.Rejections.Add(p, &run.Entry{Name: "p"})
+	}
+	if h.desk.Activate(pods); len(handle.Activated()) != 2 {
+		t.Errorf("all were turned down: want a pod of each of two groups, got %d", len(handle.Activated()))
+	}
 }
 
 // The queue doesn't look at a group again when the pod that gates it is deleted.
