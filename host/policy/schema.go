@@ -11,6 +11,7 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"unicode"
 
 	openapierrors "k8s.io/kube-openapi/pkg/validation/errors"
 	"k8s.io/kube-openapi/pkg/validation/spec"
@@ -18,13 +19,14 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/validate"
 )
 
-// Bounds of a schema and of a config that is checked against one. The work is
-// at most their product.
+// Bounds of a schema and of a config that is checked against one.
 const (
 	MaxSchemas      = 512    // schemas within schemas
 	MaxPattern      = 256    // bytes of a pattern
 	MaxPatternSteps = 50_000 // of all patterns together, once their repetitions are written out
 	MaxConfigValues = 16_384 // values in a config
+	MaxSchemaName   = 253    // bytes of a field's name, or of a text in an enum: errors repeat them
+	MaxExtraChecks  = 8192   // see checks
 )
 
 // schemaTypes are the words that "type" may be.
@@ -96,8 +98,12 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 	if err != nil {
 		return err
 	}
-	if n := countValues(config); n > MaxConfigValues {
-		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d values, got %d", MaxConfigValues, n)}}
+	values := countValues(config)
+	if values > MaxConfigValues {
+		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d values, got %d", MaxConfigValues, values)}}
+	}
+	if n := checks(compiled, config) - values; n > MaxExtraChecks {
+		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d alternatives and missing fields to check, got %d", MaxExtraChecks, n)}}
 	}
 	if config == nil {
 		config = map[string]any{}
@@ -219,6 +225,47 @@ func countValues(v any) int {
 	return n
 }
 
+// checks is how often the library compares a value with a schema, plus the names that its errors list. It
+// compares each error with all before, and can't be stopped.
+func checks(s *spec.Schema, v any) int {
+	if s == nil {
+		return 0
+	}
+	n := 1 + checks(s.Not, v)
+	for _, alternatives := range [][]spec.Schema{s.AllOf, s.AnyOf, s.OneOf} {
+		for i := range alternatives {
+			n += checks(&alternatives[i], v)
+		}
+	}
+	known := v
+	if whole, ok := v.(int64); ok {
+		known = float64(whole) // as the library has read the schema's numbers
+	}
+	if !slices.Contains(s.Enum, known) {
+		n += len(s.Enum)
+	}
+	switch v := v.(type) {
+	case map[string]any:
+		for _, name := range s.Required {
+			if _, ok := v[name]; !ok {
+				n++
+			}
+		}
+		for name, item := range v {
+			if field, ok := s.Properties[name]; ok {
+				n += checks(&field, item)
+			} else if s.AdditionalProperties != nil {
+				n += max(1, checks(s.AdditionalProperties.Schema, item))
+			}
+		}
+	case []any:
+		for i := 0; i < len(v) && s.Items != nil; i++ {
+			n += checks(s.Items.Schema, v[i])
+		}
+	}
+	return n
+}
+
 func compileSchema(tree any) (*spec.Schema, error) {
 	if tree == nil {
 		return nil, nil
@@ -254,15 +301,15 @@ func (c *schemaChecker) fail(field, format string, args ...any) {
 }
 
 func (c *schemaChecker) schema(field string, v any) {
-	m, ok := v.(map[string]any)
-	if !ok {
-		c.fail(field, "want a schema, got %s", quotedValue(v))
-		return
-	}
 	if c.seen++; c.seen == MaxSchemas+1 {
 		c.fail("schema", "want at most %d schemas within schemas, got more", MaxSchemas)
 	}
 	if c.seen > MaxSchemas {
+		return
+	}
+	m, ok := v.(map[string]any)
+	if !ok {
+		c.fail(field, "want a schema, got %s", quotedValue(v))
 		return
 	}
 	for _, word := range slices.Sorted(maps.Keys(m)) {
@@ -293,8 +340,19 @@ func (c *schemaChecker) properties(field string, v any) {
 		c.fail(field, "want a map of schemas, got %s", quotedValue(v))
 	}
 	for _, name := range slices.Sorted(maps.Keys(m)) {
-		c.schema(join(field, name), m[name])
+		if c.name(field, name) {
+			c.schema(join(field, name), m[name])
+		}
 	}
+}
+
+// name checks a text that errors may repeat.
+func (c *schemaChecker) name(field, text string) bool {
+	ok := len(text) <= MaxSchemaName && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+	if !ok {
+		c.fail(field, "want printable text of at most %d bytes, got %s", MaxSchemaName, quoted(text))
+	}
+	return ok
 }
 
 func (c *schemaChecker) additional(field string, v any) {
@@ -318,8 +376,9 @@ func (c *schemaChecker) types(field string, v any) {
 func (c *schemaChecker) required(field string, v any) {
 	list, ok := v.([]any)
 	for _, item := range list {
-		_, text := item.(string)
+		name, text := item.(string)
 		ok = ok && text
+		c.name(field, name)
 	}
 	if !ok {
 		c.fail(field, "want a list of names, got %s", quotedValue(v))
@@ -329,8 +388,10 @@ func (c *schemaChecker) required(field string, v any) {
 func (c *schemaChecker) enum(field string, v any) {
 	list, ok := v.([]any)
 	for _, item := range list {
-		switch item.(type) {
-		case string, int64, float64, bool:
+		switch item := item.(type) {
+		case string:
+			c.name(field, item)
+		case int64, float64, bool:
 		default:
 			ok = false
 		}

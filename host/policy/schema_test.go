@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -76,6 +77,33 @@ func TestCheckConfig(t *testing.T) {
 	}
 }
 
+// A schema can't multiply the work for a small config, and an ordinary one takes a large config.
+func TestChecksBounded(t *testing.T) {
+	var names, numbers list
+	for i := range 500 {
+		names, numbers = append(names, fmt.Sprint("n", i)), append(numbers, int64(i))
+	}
+	for name, test := range map[string]struct {
+		items   object
+		item    any
+		n       int
+		refused bool
+	}{
+		"missing fields":    {object{"required": names}, object{}, 40, true},
+		"alternatives":      {object{"allOf": slices.Repeat(list{object{"type": "string"}}, 500)}, object{}, 40, true},
+		"unknown values":    {object{"type": "string", "enum": names}, "x", 40, true},
+		"known names":       {object{"type": "string", "enum": names}, "n0", 10_000, false},
+		"known numbers":     {object{"type": "integer", "enum": numbers}, int64(1), 10_000, false},
+		"fields that exist": {object{"required": list{"a"}}, object{"a": true}, 8000, false},
+	} {
+		schema := object{"type": "object", "properties": object{"pools": object{"items": test.items}}}
+		err := CheckConfig(schema, object{"pools": slices.Repeat(list{test.item}, test.n)})
+		if (err != nil) != test.refused || err != nil && !strings.Contains(err.Error(), "missing fields to check") {
+			t.Errorf("%s: want it refused: %t, got %v", name, test.refused, err)
+		}
+	}
+}
+
 func TestCheckSchema(t *testing.T) {
 	many := list{}
 	for range MaxSchemas + 1 {
@@ -110,6 +138,10 @@ func TestCheckSchema(t *testing.T) {
 		{"number", object{"type": "object", "maximum": "9"}, `schema.maximum: want a number, got "9"`},
 		{"schemas", object{"type": "object", "allOf": object{}}, "schema.allOf: want a list of schemas, got {}"},
 		{"in a list", object{"type": "object", "anyOf": list{object{"if": true}}}, `schema.anyOf[0]: keyword "if" is not served`},
+		{"many that are none", object{"type": "object", "anyOf": make(list, 8000)}, fmt.Sprint("and ", MaxSchemas-maxPrinted, " more")},
+		{"long name", object{"type": "object", "properties": object{strings.Repeat("k", 254): object{}}}, "schema.properties: want printable text of at most 253 bytes"},
+		{"long text", object{"type": "object", "enum": list{strings.Repeat("k", 254)}}, "schema.enum: want printable text of at most 253 bytes"},
+		{"name for a terminal", object{"type": "object", "required": list{"\x1b[2J"}}, `schema.required: want printable text of at most 253 bytes, got "\x1b[2J"`},
 		{"many", object{"type": "object", "anyOf": many}, "schema: want at most 512 schemas within schemas, got more"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
