@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"context"
 	"errors"
 	"runtime/debug"
 
@@ -14,7 +15,7 @@ import (
 // and the processor that scheduling needs.
 const loaders = 2
 
-// load is a loader: it takes keys until the queue is closed. The queue never
+// load starts a loader for each key, until the queue is closed. The queue never
 // gives one key to two loaders.
 func (m *Manager) load() {
 	for {
@@ -26,10 +27,22 @@ func (m *Manager) load() {
 			continue
 		}
 		m.turns <- struct{}{}
-		m.process(key)
-		<-m.turns
-		m.done(key)
+		m.wg.Go(func() {
+			m.process(key)
+			<-m.turns
+			m.done(key)
+		})
 	}
+}
+
+// provide gets a version what it reads. That may take long, and tenants decide how long: other
+// policies have the loader's turn meanwhile.
+func (m *Manager) provide(ctx context.Context, v *run.Version) error {
+	if len(v.Desc.Resources) > 0 {
+		<-m.turns
+		defer func() { m.turns <- struct{}{} }()
+	}
+	return v.World.Provide(ctx, &v.Client, func() { m.Report(v) })
 }
 
 // manyLoads is after how many policies the memory that loading them took is given back

@@ -146,9 +146,7 @@ func StartManager(ctx context.Context, o Options) (m *Manager, err error) {
 	}
 	m.policies.Lock().unsynced = len(m.sources)
 	m.policies.Unlock()
-	for range loaders {
-		m.wg.Go(m.load)
-	}
+	m.wg.Go(m.load)
 	for _, s := range m.sources {
 		m.wg.Go(func() {
 			if err := s.Run(klog.NewContext(ctx, m.Logger), m); err != nil {

@@ -82,17 +82,28 @@ func (p *policies) add(d *source.Document) *standing {
 
 // namesake is the key of another policy that has a name; "" if there is none. Of two policies
 // without a version the one whose key comes first has it.
-func (p *policies) namesake(name, key string) string {
+func (p *policies) namesake(name, key string) (found string) {
 	for other, o := range p.known {
-		if other != key && o.name == name && (o.current != nil || other < key) {
-			return other
+		if other == key || o.name != name || o.current == nil && other > key {
+			continue
+		}
+		if found = other; !o.broken {
+			break
 		}
 	}
-	return ""
+	return found
 }
 
-func taken(name, namesake string) error {
-	return fmt.Errorf("name: want one that no other policy has, got %q, which is %s", name, namesake)
+var errTaken = errors.New("name: want one that no other policy has")
+
+// taken says why a policy may not run under a name. A broken namesake is no reason: it has the
+// name only until a policy that works wants it.
+func (p *policies) taken(name, key string) error {
+	namesake := p.namesake(name, key)
+	if namesake == "" || p.known[namesake].broken {
+		return nil
+	}
+	return fmt.Errorf("%w, got %q, which is %s", errTaken, name, namesake)
 }
 
 // newest are the documents as the sources told of them last; nil where one is gone.
@@ -172,10 +183,8 @@ func (p *policies) plan(d *source.Document) (before standing, build bool, err er
 	if d.Err != nil || s.current != nil && !s.lost && s.current.Module.Digest == d.ModuleDigest && s.current.Policy.Equal(d.Policy) {
 		return *s, false, d.Err
 	}
-	if namesake := p.namesake(d.Name, d.Key); namesake != "" {
-		return *s, false, taken(d.Name, namesake)
-	}
-	return *s, true, nil
+	err = p.taken(d.Name, d.Key)
+	return *s, err == nil, err
 }
 
 // loaded brings a policy to a document: next decides from now on. If there is none, the version
@@ -184,9 +193,8 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	s := p.known[d.Key]
 	e := effects{standing: s, retry: s.retryIn(err), report: true}
 	if next != nil {
-		if namesake := p.namesake(next.Name, s.key); namesake != "" { // another loader was quicker
-			err = taken(next.Name, namesake)
-			next = nil
+		if taken := p.taken(next.Name, s.key); taken != nil { // another loader was quicker
+			next, err = nil, taken
 		}
 	}
 	old, before := s.current, s.name
@@ -226,8 +234,10 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	if before != s.name {
 		p.free(&e, before)
 	}
-	if next != nil && (old == nil || old.Name != s.name) {
-		e.load = append(e.load, p.wanting(s.name, s.key)...) // one without a version may have had the name
+	wasBroken := s.broken
+	s.broken = s.current == nil && e.retry == 0 && !errors.Is(err, errTaken)
+	if s.broken && !wasBroken || next != nil && (old == nil || old.Name != s.name) { // one without a version may have had the name
+		e.load = append(e.load, p.wanting(s.name, s.key)...)
 	}
 	return e
 }
@@ -263,7 +273,11 @@ func (p *policies) unused(name string) (e effects) {
 
 // wanting has the other policies loaded again that want a name: it became free, or is taken now.
 func (p *policies) wanting(name, but string) []string {
-	return p.again(func(key string, d *source.Document) bool { return key != but && d.Name == name }).load
+	keys := p.again(func(key string, d *source.Document) bool { return key != but && d.Name == name }).load
+	for _, key := range keys {
+		p.unsettled[key] = struct{}{}
+	}
+	return keys
 }
 
 // of is the standing of a version, if that decides.

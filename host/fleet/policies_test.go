@@ -53,6 +53,8 @@ func TestDecisions(t *testing.T) {
 	recreated.UID = "2"
 	alias := doc("b", "")
 	alias.Name, alias.Policy = "a", hosttest.Policy(t, "a", "")
+	second := doc("z", "")
+	second.Name, second.Policy = "a", alias.Policy
 
 	for name, c := range map[string]struct {
 		before  []input
@@ -60,26 +62,30 @@ func TestDecisions(t *testing.T) {
 		decides string
 		effects string
 	}{
-		"pods wait for the first policies":  {nil, told("a", "", true), "a without version", "changed a; load a"},
-		"others are loaded first":           {nil, told("a", "", false), "", "load a"},
-		"a first version":                   {nil, good("a", ""), "a", "changed a; next a; report"},
-		"another version":                   {[]input{good("a", "")}, good("a", "weight: 2"), "a", "changed a; next a; replaced a; report"},
-		"fewer pods are left to it at once": {[]input{good("a", "")}, told("a", "match: {schedulerNames: [x]}", false), "a narrowed", "changed a; load a"},
-		"the same pods are left to it":      {[]input{good("a", "")}, told("a", "weight: 2", false), "a", "load a"},
-		"it isn't allowed any more":         {[]input{good("a", "")}, told("a", "module: {digest: "+source.Digest(nil)+"}", false), "a", "load a; grace a"},
-		"the next one takes too long":       {[]input{good("a", ""), told("a", "module: {digest: "+source.Digest(nil)+"}", false)}, func(p *policies) effects { return p.overdue(current(p, "a")) }, "a without version", "changed a; err module: want it loaded within 1m0s; replaced a; forbidden; report"},
-		"it is turned off at once":          {[]input{good("a", "")}, told("a", "suspend: true", false), "a off", "changed a; load a"},
-		"it is turned on when it is loaded": {[]input{good("a", "suspend: true")}, told("a", "", false), "a off", "load a"},
-		"no version can be made":            {nil, bad("a", ""), "a without version", "changed a; err broken; report"},
-		"the version before stays":          {[]input{good("a", "")}, bad("a", ""), "a", "changed a; err broken; report"},
-		"the version before isn't allowed":  {[]input{good("a", "")}, bad("a", "module: {digest: "+source.Digest(nil)+"}"), "a without version", "changed a; err broken; replaced a; forbidden; report"},
-		"a newer document may allow it":     {[]input{good("a", ""), told("a", "", false)}, bad("a", "module: {digest: "+source.Digest(nil)+"}"), "a", "changed a; err broken; report"},
-		"its module can't be read now":      {nil, unread, "a without version", "changed a; retry 1s; err read the module; report"},
-		"nor when it is tried again":        {[]input{unread, unread}, unread, "a without version", "changed a; retry 4s; report"},
-		"another policy has the name":       {[]input{good("a", "")}, loaded(alias, nil), "a, a_b without version", "changed a_b; err name: want one that no other policy has, got \"a\", which is configmap/ns/a; report"},
-		"its source is gone":                {[]input{good("a", "")}, func(p *policies) effects { return p.removed("configmap/ns/a") }, "", "changed a; forget a; replaced a; removed a"},
-		"the name that others want is free": {[]input{good("a", ""), loaded(alias, nil)}, func(p *policies) effects { return p.removed("configmap/ns/a") }, "a_b without version", "changed a; forget a; load b; replaced a; removed a"},
-		"it is in quarantine":               {[]input{good("a", "")}, func(p *policies) effects { return p.quarantined(current(p, "a"), "faults") }, "a", "report"},
+		"pods wait for the first policies":   {nil, told("a", "", true), "a without version", "changed a; load a"},
+		"others are loaded first":            {nil, told("a", "", false), "", "load a"},
+		"a first version":                    {nil, good("a", ""), "a", "changed a; next a; report"},
+		"another version":                    {[]input{good("a", "")}, good("a", "weight: 2"), "a", "changed a; next a; replaced a; report"},
+		"fewer pods are left to it at once":  {[]input{good("a", "")}, told("a", "match: {schedulerNames: [x]}", false), "a narrowed", "changed a; load a"},
+		"the same pods are left to it":       {[]input{good("a", "")}, told("a", "weight: 2", false), "a", "load a"},
+		"it isn't allowed any more":          {[]input{good("a", "")}, told("a", "module: {digest: "+source.Digest(nil)+"}", false), "a", "load a; grace a"},
+		"the next one takes too long":        {[]input{good("a", ""), told("a", "module: {digest: "+source.Digest(nil)+"}", false)}, func(p *policies) effects { return p.overdue(current(p, "a")) }, "a without version", "changed a; err module: want it loaded within 1m0s; replaced a; forbidden; report"},
+		"it is turned off at once":           {[]input{good("a", "")}, told("a", "suspend: true", false), "a off", "changed a; load a"},
+		"it is turned on when it is loaded":  {[]input{good("a", "suspend: true")}, told("a", "", false), "a off", "load a"},
+		"no version can be made":             {nil, bad("a", ""), "a without version", "changed a; err broken; report"},
+		"the version before stays":           {[]input{good("a", "")}, bad("a", ""), "a", "changed a; err broken; report"},
+		"the version before isn't allowed":   {[]input{good("a", "")}, bad("a", "module: {digest: "+source.Digest(nil)+"}"), "a without version", "changed a; err broken; replaced a; forbidden; report"},
+		"a newer document may allow it":      {[]input{good("a", ""), told("a", "", false)}, bad("a", "module: {digest: "+source.Digest(nil)+"}"), "a", "changed a; err broken; report"},
+		"its module can't be read now":       {nil, unread, "a without version", "changed a; retry 1s; err read the module; report"},
+		"nor when it is tried again":         {[]input{unread, unread}, unread, "a without version", "changed a; retry 4s; report"},
+		"another policy has the name":        {[]input{good("a", "")}, loaded(alias, nil), "a, a_b without version", "changed a_b; err name: want one that no other policy has, got \"a\", which is configmap/ns/a; report"},
+		"a broken policy gives its name up":  {[]input{bad("a", "")}, loaded(second, nil), "a, a without version", "changed a; changed a_z; forget a_z; load a; next a; report"},
+		"one that is still loading keeps it": {[]input{told("a", "", true)}, loaded(second, nil), "a without version, a_z without version", "changed a_z; err name: want one that no other policy has, got \"a\", which is configmap/ns/a; report"},
+		"until it is broken":                 {[]input{told("a", "", true), loaded(second, nil), begin}, bad("a", ""), "a without version, a_z without version", "changed a; load z; err broken; report"},
+		"two broken ones come to rest":       {[]input{bad("a", ""), loaded(second, errors.New("broken"))}, bad("a", ""), "a without version, a_z without version", "changed a; err broken; report"},
+		"its source is gone":                 {[]input{good("a", "")}, func(p *policies) effects { return p.removed("configmap/ns/a") }, "", "changed a; forget a; replaced a; removed a"},
+		"the name that others want is free":  {[]input{good("a", ""), loaded(alias, nil)}, func(p *policies) effects { return p.removed("configmap/ns/a") }, "a_b without version", "changed a; forget a; load b; replaced a; removed a"},
+		"it is in quarantine":                {[]input{good("a", "")}, func(p *policies) effects { return p.quarantined(current(p, "a"), "faults") }, "a", "report"},
 		"a version before it is in quarantine": {[]input{good("a", "")}, func(p *policies) effects {
 			old := current(p, "a")
 			good("a", "")(p)
@@ -179,4 +185,15 @@ func deciding(p *policies) string {
 	}
 	slices.Sort(list)
 	return strings.Join(list, ", ")
+}
+
+// The error of a load may repeat a module's text, and pods hear it.
+func TestLoadErrorInReason(t *testing.T) {
+	p, d := newPolicies(false), &source.Document{Key: "configmap/ns/a", Name: "a"}
+	p.plan(d)
+	p.loaded(d, nil, errors.New("x, 3 quota: over\n\x1b[2J"+strings.Repeat("y", 1<<20)))
+	got := p.known[d.Key].entry(false).Reason
+	if !strings.HasPrefix(got, "no version can run: x; 3 quota - over ?[2Jyyy") || len(got) > 2<<10 {
+		t.Errorf("want one short line in which no other policy speaks, got %d bytes: %.100q", len(got), got)
+	}
 }

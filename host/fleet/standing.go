@@ -29,6 +29,7 @@ type standing struct {
 	off         bool           // the operator turned the policy off
 	outcome     Report         // of the last document
 	config      bool           // which failed because the config was refused
+	broken      bool           // it has no version, and only another document can change that
 	tries       int            // to read what may be readable later
 	quarantined string         // why current is in quarantine; empty when it isn't
 	lost        bool           // current has no code any more

@@ -17,7 +17,7 @@ import (
 )
 
 // Build makes a version: load, describe, and what module.Admit asks. Nothing of it is
-// on the scheduling path.
+// on the scheduling path. It is a loader's work.
 func (m *Manager) Build(ctx context.Context, key string, wasm []byte, digest string, p *policy.Policy) (*run.Version, error) {
 	shared, err := m.Mods.get(ctx, wasm, digest, p)
 	if err != nil {
@@ -29,7 +29,7 @@ func (m *Manager) Build(ctx context.Context, key string, wasm []byte, digest str
 	var v *run.Version
 	err = module.Admit(shared.Desc, p, func(config []byte) (*guest.Instance, []byte, error) {
 		v = m.newVersion(key, shared, p, config)
-		if err := v.World.Provide(ctx, &v.Client, func() { m.Report(v) }); err != nil {
+		if err := m.provide(ctx, v); err != nil {
 			if errors.As(err, new(*data.Unready)) {
 				m.Mods.linger(shared)
 			}

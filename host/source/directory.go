@@ -58,7 +58,7 @@ func NewDirectory(root string) *Directory {
 }
 
 // Run reads the directory and then follows its changes until ctx ends. It is an
-// error if the directory can't be read or watched at first. If it vanishes
+// error if the directory can't be read at first. If it vanishes
 // later, the policies stay until it is back: an empty directory says that they
 // are gone, a missing one says nothing.
 func (s *Directory) Run(ctx context.Context, sink Sink) error {
@@ -75,10 +75,13 @@ func (s *Directory) Run(ctx context.Context, sink Sink) error {
 		return fmt.Errorf("watch %s: %w", s.root, err)
 	}
 	// Watches come before reading, so that no change falls between.
-	watched, err := watchPolicies(watcher, root)
-	if err != nil {
-		return err
+	var watched watchlist
+	watch := func() {
+		if watched, err = watchPolicies(watcher, root); err != nil && !s.missing {
+			logger.Error(err, "Changes of policies may be noticed late")
+		}
 	}
+	watch()
 	if err := s.scan(sink, logger); err != nil {
 		return err
 	}
@@ -115,9 +118,7 @@ func (s *Directory) Run(ctx context.Context, sink Sink) error {
 			changed()
 		case <-quiet:
 			quiet = nil
-			if watched, err = watchPolicies(watcher, root); err != nil && !s.missing {
-				logger.Error(err, "Later changes of policies may go unnoticed")
-			}
+			watch()
 			if err := s.scan(sink, logger); err != nil && !s.missing {
 				s.missing = true
 				logger.Error(err, "Policies stay as they are")

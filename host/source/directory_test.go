@@ -325,3 +325,19 @@ func TestDirectoryEmptyForAMoment(t *testing.T) {
 		t.Errorf("want nothing deleted, got %q, %v", sink.deleted, err)
 	}
 }
+
+// A folder that can't be watched, such as lost+found, takes no policy away.
+func TestDirectoryUnwatchable(t *testing.T) {
+	root := t.TempDir()
+	write(t, []byte(policyHead), root, "p", PolicyFile)
+	write(t, module("a"), root, "p", ModuleFile)
+	if os.Getuid() == 0 {
+		t.Skip("root can watch any folder")
+	}
+	if err := os.Mkdir(filepath.Join(root, "x"), 0); err != nil {
+		t.Fatal(err)
+	}
+	if d := run(t, NewDirectory(root)).wantSet("file/p"); !has("a")(d) {
+		t.Errorf("want module a, got %+v", d)
+	}
+}

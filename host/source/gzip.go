@@ -26,9 +26,14 @@ func Gunzip(data []byte, limit int) ([]byte, error) {
 }
 
 // Gzip compresses data as far as gzip can; the same data gives the same bytes.
-func Gzip(data []byte) []byte {
+func Gzip(data []byte) []byte { return compress(data, gzip.BestCompression) }
+
+// QuickGzip is Gzip for the scheduler. The best compression takes 4 s per MiB of data that is made for it.
+func QuickGzip(data []byte) []byte { return compress(data, 5) }
+
+func compress(data []byte, level int) []byte {
 	var b bytes.Buffer
-	w, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
+	w, err := gzip.NewWriterLevel(&b, level)
 	if err != nil {
 		panic(err) // the level is valid
 	}

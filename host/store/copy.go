@@ -136,7 +136,7 @@ func (c *Copy) configMaps(ctx context.Context, namespace, owner string, now time
 // encode makes the ConfigMap of a copy, and those of the rest of a module that is too
 // large for one.
 func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, rest []*v1.ConfigMap) {
-	gz := source.Gzip(c.Module)
+	gz := source.QuickGzip(c.Module)
 	first := min(len(gz), maxConfigMapBytes-len(c.PolicyYAML))
 	cm := &v1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{

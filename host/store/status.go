@@ -102,8 +102,10 @@ func (st Status) same(other Status) bool {
 // maxMessage is the API's limit on an event's note.
 const maxMessage = 1024
 
-// line makes one line of at most limit bytes of a text, which a policy may have
-// written in part.
+// Line is a text that a policy may have written in part, fit for a status, an Event and a terminal.
+func Line(text string) string { return line(text, maxMessage) }
+
+// line makes one line of at most limit bytes of such a text.
 func line(text string, limit int) string {
 	text = strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) && !unicode.IsSpace(r) {
@@ -129,7 +131,11 @@ func (s *Store) SetStatus(st Status) {
 			st.Reason = UpdateRejected
 		}
 	}
-	st.Message = line(st.Message, maxMessage)
+	st.Message = Line(st.Message)
+	if st.Shadow != nil {
+		st.Shadow = new(*st.Shadow)
+		st.Shadow.Example = Line(st.Shadow.Example)
+	}
 	st.Since = st.Since.UTC().Truncate(time.Second)
 	l := s.lock()
 	defer s.mu.Unlock()

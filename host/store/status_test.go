@@ -21,6 +21,8 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2/ktesting"
+
+	"github.com/berth-scheduler/berth/host/policy"
 )
 
 func active(name, digest string) Status {
@@ -269,6 +271,16 @@ func TestStatusKeys(t *testing.T) {
 	logged := f.logger.GetSink().(ktesting.Underlier).GetBuffer().String()
 	if n := strings.Count(logged, "can't be written"); n != 1 {
 		t.Errorf("want it logged once, got %d times: %s", n, logged)
+	}
+}
+
+// The examples of policies in mode Shadow can't make the document too large to be written.
+func TestShadowExampleCut(t *testing.T) {
+	s, st := New(Options{Client: fake.NewClientset()}), active("p", "1")
+	st.Shadow = &policy.ShadowReport{Example: strings.Repeat("<", 8<<10)}
+	s.SetStatus(st)
+	if got := len(s.status["p"].status.Shadow.Example); got != maxMessage {
+		t.Errorf("want %d bytes, got %d", maxMessage, got)
 	}
 }
 
