@@ -31,13 +31,32 @@ type lines struct {
 
 func newLines(resources int) lines { return lines{resources: resources, places: map[string]*place{}} }
 
-// line is one team's. Its pods' places are marks on a scale that only grows: the
-// sum of all that came. Where the line begins is the sum of all that was bound.
+// line is one team's. Its pods' places are marks on a scale: the sum of all that
+// came. Where the line begins is the sum of all that was bound.
 type line struct {
 	came   amounts
 	bound  amounts // since the line was made
 	before amounts // what was bound before
 	recent amounts // of the places that aren't forgotten
+
+	retried berth.Time // until when the team's retries are paid for
+}
+
+// A team's pods keep their places when they return to the queue: retryBurst of them at once, and
+// then one per retryEvery. Without a limit, pods that never fit could keep the scheduler from all others.
+const (
+	retryBurst = 1000
+	retryEvery = berth.Second / 20
+)
+
+// mayRetry says whether one more pod that returns keeps its place.
+func (l *line) mayRetry(now berth.Time) bool {
+	paid := max(l.retried, now).Add(retryEvery)
+	if paid.Sub(now) > retryBurst*retryEvery {
+		return false
+	}
+	l.retried = paid
+	return true
 }
 
 // place is a pod's place in line.
@@ -63,10 +82,12 @@ func (l *lines) of(team berth.ID, bound amounts) *line {
 	return *at
 }
 
-// waiting is what is in line: what came and wasn't bound, but no more than what
-// was asked about lately, since pods that were deleted are never bound.
-func (l *line) waiting(i int) float64 {
-	return max(0, min(l.came[i]-l.bound[i], l.recent[i]))
+// shorten makes the line no longer than what was asked about lately, since pods that were deleted
+// are never bound. It does so at the end: at the front, a deleted pod would move up those before it.
+func (l *line) shorten() {
+	for i := range l.came {
+		l.came[i] = min(l.came[i], l.bound[i]+max(l.recent[i], 0))
+	}
 }
 
 // place is what is in line up to a pod and with it. The pod gets a place if it
@@ -78,6 +99,7 @@ func (l *lines) place(in *line, uid string, cost amounts, now berth.Time) amount
 		l.remove(p) // it changed its team
 		p = nil
 	}
+	in.shorten()
 	if p == nil {
 		in.came.add(cost, 1)
 		in.recent.add(cost, 1)
@@ -90,8 +112,8 @@ func (l *lines) place(in *line, uid string, cost amounts, now berth.Time) amount
 	l.link(p)
 	sum := make(amounts, len(cost))
 	for i := range sum {
-		begin := in.came[i] - in.waiting(i)
-		sum[i] = max(p.mark[i]-begin, p.cost[i])
+		p.mark[i] = min(p.mark[i], in.came[i])
+		sum[i] = max(p.mark[i]-in.bound[i], p.cost[i])
 	}
 	return sum
 }

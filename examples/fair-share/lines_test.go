@@ -99,7 +99,5 @@ func TestOtherTeam(t *testing.T) {
 	q.ask(blue, "b", 1)
 	q.ask(red, "a", 1)
 	q.want(t, blue, "a", 1, 2)
-	if got := q.of(red, amounts{0}).waiting(0); got != 0 {
-		t.Errorf("want the old line empty, got %v", got)
-	}
+	q.want(t, red, "c", 1, 1) // the old line is empty
 }

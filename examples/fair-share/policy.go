@@ -74,6 +74,9 @@ const keysPerShare = 1e9
 // maxShare keeps keys from overflowing.
 const maxShare = 1e9
 
+// behindAll is added to the keys of pods that come after all others.
+const behindAll = 2 * keysPerShare * maxShare
+
 // Config is the policy's config.
 func (p *fairShare) Config() berth.Properties {
 	return berth.Properties{
@@ -135,8 +138,12 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 	}
 	t := p.team(pod)
 	line := p.lines.of(t, p.bound(c, t))
+	uid, key := string([]byte(pod.UID())), int64(0)
+	if p.lines.places[uid] != nil && !line.mayRetry(c.Now()) {
+		key = behindAll
+	}
 	// One pod is asked about for all of its group, which gets that pod's place.
-	ahead := p.lines.place(line, string([]byte(pod.UID())), p.cost(pod), c.Now())
+	ahead := p.lines.place(line, uid, p.cost(pod), c.Now())
 	share := 0.0
 	held, s := c.Aggregate(p.aggregate, t.String())
 	if s != nil {
@@ -153,7 +160,7 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 	if created := pod.Created(); created != 0 {
 		waited = max(c.Now().Sub(created).Seconds(), 0)
 	}
-	return int64(keysPerShare * (min(share, maxShare)/float64(weight) - waited/60/float64(p.patience)))
+	return key + int64(keysPerShare*(min(share, maxShare)/float64(weight)-waited/60/float64(p.patience)))
 }
 
 // PostBind notes what was bound of a team.

@@ -282,3 +282,37 @@ func TestOverflow(t *testing.T) {
 		t.Errorf("want blue first, got %v", got)
 	}
 }
+
+// Old pods that request nothing and never fit don't keep the scheduler from another team.
+func TestRetries(t *testing.T) {
+	h := newHost(t, config())
+	ahead := func(after time.Duration) (n int) {
+		h.SetNow(now.Add(after))
+		key := h.QueueKey(pod("blue", "honest").Created(now.Add(after)))
+		for i := range 2 * retryBurst {
+			if h.QueueKey(berthtest.Pod("default", fmt.Sprint(i)).Label(teamLabel, "red").Created(now)) < key {
+				n++
+			}
+		}
+		return n
+	}
+	got := []int{ahead(0), ahead(time.Second), ahead(2 * time.Second), ahead(5 * time.Minute)}
+	if want := []int{2 * retryBurst, retryBurst, 20, retryBurst}; !slices.Equal(got, want) {
+		t.Errorf("want %v pods ahead, got %v", want, got)
+	}
+}
+
+// A deleted pod at the end of its team's line doesn't move up those before it.
+func TestDeletedDecoy(t *testing.T) {
+	h, pods := newHost(t, config("patienceMinutes", 100_000)), map[string]*berthtest.PodBuilder{}
+	names := crowd(pods, "red", 10)
+	inOrder(h, pods, names...)
+	h.QueueKey(pod("red", "decoy").Request("cpu", 10_000))
+	for _, minutes := range []time.Duration{5, 10} {
+		h.SetNow(now.Add(minutes * time.Minute))
+		inOrder(h, pods, names...)
+	}
+	if got := inOrder(h, pods, append(names, crowd(pods, "blue", 3)...)...); got[1] != "blue1" {
+		t.Errorf("want the teams in turn, got %v", got)
+	}
+}
