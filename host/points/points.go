@@ -24,6 +24,7 @@ type Info struct {
 	EnabledAt string // where a profile must enable the plugin, separated by spaces; preFilter begins a cycle
 	State     State
 	Outside   bool // the call can come after the scheduling cycle has ended
+	PerNode   bool // the policy may be asked about each node, and preemption's share of the time doesn't bound that
 	Told      bool // the policy is only told what has happened, also after a fault
 
 	Use      string // an example of what a policy does there

@@ -8,7 +8,7 @@ import "github.com/berth-scheduler/berth/abi"
 func scheduled() []Info {
 	return []Info{
 		{
-			Point: abi.PreFilter, EnabledAt: "preFilter", State: Sets,
+			Point: abi.PreFilter, EnabledAt: "preFilter", State: Sets, PerNode: true,
 			Use:      "work out once what filter needs for each node",
 			Called:   "once per attempt to schedule a pod. For a pod group, once for each pod and each set of nodes",
 			Parallel: onePod,
@@ -24,7 +24,7 @@ func scheduled() []Info {
 			Ignore:  leftOut,
 		},
 		{
-			Point: abi.AddPod, Method: "PreFilterExtensions.AddPod", EnabledAt: "preFilter",
+			Point: abi.AddPod, Method: "PreFilterExtensions.AddPod", EnabledAt: "preFilter", PerNode: true,
 			Use:      "keep a count per node right while the scheduler simulates preemption",
 			Called:   "when the scheduler simulates adding a pod to a node",
 			Parallel: parallelCopies,
@@ -37,7 +37,7 @@ func scheduled() []Info {
 			Ignore:  "The policy isn't consulted about this node.",
 		},
 		{
-			Point: abi.RemovePod, Method: "PreFilterExtensions.RemovePod", EnabledAt: "preFilter",
+			Point: abi.RemovePod, Method: "PreFilterExtensions.RemovePod", EnabledAt: "preFilter", PerNode: true,
 			Use:      "keep a count per node right while the scheduler simulates preemption",
 			Called:   "when the scheduler simulates removing a pod from a node",
 			Parallel: parallelCopies,
@@ -50,7 +50,7 @@ func scheduled() []Info {
 			Ignore:  "The policy isn't consulted about this node.",
 		},
 		{
-			Point: abi.Filter, EnabledAt: "preFilter filter",
+			Point: abi.Filter, EnabledAt: "preFilter filter", PerNode: true,
 			Use:      "reject the nodes of other teams",
 			Called:   "for nodes that may fit, until enough are found. The module gets several nodes in one call. Nodes are checked again during preemption",
 			Parallel: inParallel,
@@ -80,7 +80,7 @@ func scheduled() []Info {
 			Ignore:  "The next policy is called, and then the scheduler's own preemption.",
 		},
 		{
-			Point: abi.PreScore, EnabledAt: "preFilter preScore score", State: Sets,
+			Point: abi.PreScore, EnabledAt: "preFilter preScore score", State: Sets, PerNode: true,
 			Use:      "work out once what score needs for each node",
 			Called:   "once per attempt, if at least two nodes fit",
 			Parallel: onePod,
@@ -94,7 +94,7 @@ func scheduled() []Info {
 			Ignore:  noScores,
 		},
 		{
-			Point: abi.Score, EnabledAt: "preFilter preScore score",
+			Point: abi.Score, EnabledAt: "preFilter preScore score", PerNode: true,
 			Use:      "prefer cheap nodes",
 			Called:   "for each node that fits, if there are at least two. The module gets several nodes in one call",
 			Parallel: inParallel,

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/world"
@@ -54,23 +53,25 @@ func (l *largePods) admits(c *world.Scene) bool {
 
 // invokeInTime is invoke for a call of a cycle, within these limits.
 func (t *Talk) invokeInTime(call *guest.Call) error {
-	c := t.scene
-	namespace := world.NamespaceOf(c.About())
-	if !t.inst.LargePod() || len(call.Nodes) == 0 || !looksAtNodes(t.point) {
-		return t.invoke(t.inst, c.Pod, namespace, call, &t.Result)
+	invoke := func() error {
+		return t.invoke(t.inst, t.scene.Pod, world.NamespaceOf(t.scene.About()), call, &t.Result)
 	}
-	if !t.large.admits(c) {
+	if !t.inst.LargePod() || len(call.Nodes) == 0 || !Rules[t.point].perNode {
+		return invoke()
+	}
+	return t.forLargePod(len(call.Nodes)+call.ViewBytes()/guest.PaidView, invoke)
+}
+
+// forLargePod does work that is repeated for many nodes, if there is time for it. The work is about
+// so many ordinary views.
+func (t *Talk) forLargePod(views int, work func() error) error {
+	if !t.large.admits(t.scene) {
 		return t.fail(guest.Unfit(errLarge))
 	}
 	begun := time.Now()
-	err := t.invoke(t.inst, c.Pod, namespace, call, &t.Result)
-	took := max(time.Since(begun)-time.Duration(len(call.Nodes)+call.ViewBytes()/guest.PaidView)*ordinaryView, 0)
+	err := work()
+	took := max(time.Since(begun)-time.Duration(views)*ordinaryView, 0)
 	t.large.took += took
-	t.large.Took(namespace, took)
+	t.large.Took(t.scene.Pod.Namespace, took)
 	return err
-}
-
-// looksAtNodes says whether a point is asked about many nodes. PostFilter has a share of its own.
-func looksAtNodes(p abi.Point) bool {
-	return p == abi.PreFilter || p == abi.AddPod || p == abi.RemovePod || p == abi.Filter || p == abi.PreScore || p == abi.Score
 }

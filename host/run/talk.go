@@ -296,7 +296,11 @@ func (t *Talk) setMoved() error {
 		return nil
 	}
 	t.podCycle = 0 // the next call wants the pod as it is
-	return t.shown.setMoved(t.inst, t.scene, t.moves, t.Counts)
+	encode := func() error { return t.shown.setMoved(t.inst, t.scene, t.moves, t.Counts) }
+	if t.inst.LargePod() || Heavy(t.scene.Pod) { // preemption comes here for each pod that it might evict
+		return t.forLargePod(1, encode)
+	}
+	return encode()
 }
 
 // change tells a policy of a pod that is taken to be on a node, or to have left it. What

@@ -13,8 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic/fake"
 	clientset "k8s.io/client-go/kubernetes/fake"
+	"k8s.io/component-base/metrics/testutil"
 
 	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/metrics"
 )
 
 // crowded are nodes of a pool that pods of 10m fill. All but the first on each are in the namespace of the pool's name.
@@ -100,5 +102,29 @@ func TestPreemptionWithinLimits(t *testing.T) {
 				t.Errorf("want the pod without a budget, got %s", got)
 			}
 		})
+	}
+}
+
+// A policy that counts pods is shown the pod anew for each possible victim. For a large pod, that has an end.
+func TestLargePodInPreemption(t *testing.T) {
+	evil := pod("evil", "10m").Namespace("evil").Priority(1).Label("app", "x")
+	for i := range 60_000 {
+		evil.Label(fmt.Sprint("l", i), "")
+	}
+	objects := []runtime.Object{evil.Obj()}
+	for i := range 80 {
+		name := fmt.Sprint("n", i)
+		objects = append(objects, node(name, "300m").Label("kubernetes.io/hostname", name).Obj())
+		for j := range 30 {
+			objects = append(objects, pod(fmt.Sprint(name, "-", j), "10m").Node(name).Priority(0).Obj())
+		}
+	}
+	s := of(t, withSpec(t, "./testdata/limit", "", "spec: {failurePolicy: Fail}"), objects...)
+	s.preempts = true
+	if _, err := s.Decide(t.Context(), evil.Obj()); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := testutil.GetCounterMetricValue(metrics.Limits.WithLabelValues("limit", metrics.LimitView)); n == 0 {
+		t.Errorf("want the pod refused when its time is over, got no refusal: %v", err)
 	}
 }
