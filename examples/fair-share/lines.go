@@ -23,13 +23,15 @@ const forgetAtOnce = 100
 // lines are the teams' lines: pods that wait, in the order in which they came.
 type lines struct {
 	resources int
-	teams     berth.Table[*line]
-	places    map[string]*place // by UID
-	oldest    *place            // the one that wasn't asked about for longest
+	teams     map[berth.ID]*line // a Table would be as large as tenants make IDs
+	places    map[string]*place  // by UID
+	oldest    *place             // the one that wasn't asked about for longest
 	newest    *place
 }
 
-func newLines(resources int) lines { return lines{resources: resources, places: map[string]*place{}} }
+func newLines(resources int) lines {
+	return lines{resources: resources, teams: map[berth.ID]*line{}, places: map[string]*place{}}
+}
 
 // line is one team's. Its pods' places are marks on a scale: the sum of all that
 // came. Where the line begins is the sum of all that was bound.
@@ -70,16 +72,17 @@ type place struct {
 
 // of is a team's line; bound is what was bound of it in all.
 func (l *lines) of(team berth.ID, bound amounts) *line {
-	at := l.teams.At(team)
-	if *at == nil {
+	in := l.teams[team]
+	if in == nil {
 		zero := func() amounts { return make(amounts, l.resources) }
-		*at = &line{came: zero(), bound: zero(), recent: zero(), before: bound}
+		in = &line{came: zero(), bound: zero(), recent: zero(), before: bound}
+		l.teams[team] = in
 	}
 	for i := range bound {
-		(*at).bound[i] = bound[i] - (*at).before[i]
-		(*at).came[i] = max((*at).came[i], (*at).bound[i]) // a group's other pods are bound without a place
+		in.bound[i] = bound[i] - in.before[i]
+		in.came[i] = max(in.came[i], in.bound[i]) // a group's other pods are bound without a place
 	}
-	return *at
+	return in
 }
 
 // shorten makes the line no longer than what was asked about lately, since pods that were deleted
