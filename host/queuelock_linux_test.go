@@ -16,11 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/component-base/metrics/testutil"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
@@ -123,9 +125,10 @@ func (h holding) alike(r *rand.Rand) holding {
 }
 
 // BenchmarkQueueLock searches for what makes Berth hold the queue's lock for longest, for one
-// event while 5,000 pods wait that policies turned down. It is processor time, or the
-// clock's where that says less, so that other load doesn't count.
+// event while 5,000 pods wait that policies turned down. It is processor time plus the waits for
+// answers, or the clock's where that says less, so that other load counts as little as possible.
 func BenchmarkQueueLock(b *testing.B) {
+	metrics.Register() // or no wait would count
 	hosttest.TouchHeap(b)
 	own := hosttest.Pod("own")
 	own.Labels = manyLabels(118_000)
@@ -215,6 +218,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 				turnDown(pod)
 			}
 		}
+		waitedBefore := waited(b, x.versions)
 		queue.Lock()
 		runtime.LockOSThread()
 		begun, began := threadTime(b), time.Now()
@@ -230,13 +234,26 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 				order.PreEnqueue(b.Context(), pod)
 			}
 		}
-		took[i] = min(threadTime(b)-begun, time.Since(began))
+		worked, passed := threadTime(b)-begun, time.Since(began)
+		took[i] = min(worked+waited(b, x.versions)-waitedBefore, passed)
 		runtime.UnlockOSThread()
 		queue.Unlock()
 		before = after
 	}
 	slices.Sort(took)
 	return took
+}
+
+// waited is for how long the queue has waited for answers.
+func waited(b *testing.B, versions []*run.Version) (sum time.Duration) {
+	for _, v := range versions {
+		seconds, err := testutil.GetCounterMetricValue(metrics.QueueWait.WithLabelValues(v.Name))
+		if err != nil {
+			b.Fatal(err)
+		}
+		sum += time.Duration(seconds * float64(time.Second))
+	}
+	return sum
 }
 
 // lockingHandle is a framework's handle that waits for the queue's lock, as Activate

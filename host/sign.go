@@ -15,7 +15,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/view"
@@ -103,24 +102,19 @@ func (b *Berth) askSignPod(v *run.Version, pod *v1.Pod) (key string, status *fwk
 		return "", fwk.NewStatus(fwk.Unschedulable, v.Name+": sign_pod can't be asked")
 	}
 	defer v.GiveBack()
-	var said guest.Verdict
-	f, asked := b.host.desk.AtOnce(v, abi.SignPod, pod, func(r *guest.Result) {
-		said = r.Verdict
-		k, _ := r.Reply.Get("key")
-		key = k.Text()
-	})
+	a, _, asked := b.host.desk.AtOnce(v, abi.SignPod, pod)
 	switch {
 	case !asked:
 		v.Aside.CountLate()
 		b.host.desk.AskLate(queue.Question{V: v})
 		return "", fwk.NewStatus(fwk.Unschedulable, v.Name+": sign_pod can't be asked at once")
-	case f != nil:
-		why, _ := v.Failure(abi.SignPod, guest.Verdict{}, f) // an unsigned pod is scheduled all the same
+	case a.Fault != nil:
+		why, _ := v.Failure(abi.SignPod, a.Said, a.Fault) // an unsigned pod is scheduled all the same
 		return "", fwk.NewStatus(fwk.Unschedulable, v.Name+": "+why)
-	case said.Code != abi.Success:
-		return "", fwk.NewStatus(fwk.Unschedulable, said.Reasons...)
+	case a.Said.Code != abi.Success:
+		return "", fwk.NewStatus(fwk.Unschedulable, a.Said.Reasons...)
 	}
-	return key, nil
+	return a.Signature, nil
 }
 
 // podHash hashes what pods of the same template share. encoding/json sorts the

@@ -139,9 +139,11 @@ func testGatedGroup(t *testing.T, enabled, composite bool) {
 	kmetrics.Register()
 	x := newCluster(t, settings{wasm: queueingGuest, fields: "config: {gate: true}\n"})
 	// After a slow answer, the next ones come late.
-	if _, asked := x.versions[0].AtOnce(1, abi.PreEnqueue, hosttest.Pod("slow"), func(*guest.Result) { time.Sleep(run.SlowAnswer) }); !asked {
+	ask := x.versions[0].AtOnce(1, abi.PreEnqueue, hosttest.Pod("slow"))
+	if ask == nil {
 		t.Fatal("want the first answer at once")
 	}
+	_ = ask(func(*guest.Result) { time.Sleep(run.SlowAnswer) })
 	q := &realQueue{berth: x.plugin, cache: internalcache.New(t.Context(), nil, enabled, composite)}
 	q.queue = kq.NewPriorityQueue((&queuesort.PrioritySort{}).Less, informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0),
 		kq.WithMetricsRecorder(kmetrics.NewMetricsAsyncRecorder(10, time.Second, t.Context().Done())),

@@ -54,6 +54,7 @@ var (
 	BoundWithout     = counter("pods_bound_without_total", "Pods that were scheduled without a policy because it had failed, by policy.", "policy")
 	ShadowPods       = counter("shadow_pods_total", "Pods that got a node, by policy in mode Shadow and what it would have changed (same: nothing, without_node: the pod would have got no node, lost_node: not this node, not_compared).", "policy", "result")
 	Limits           = counter("limits_total", "Times that a policy reached a limit, by policy and limit (log, state, read, reasons, wait, queue, view). These aren't failures. Queue: an answer was delayed to keep the scheduling queue free. View: an object was too large for the policy.", "policy", "limit")
+	QueueWait        = counter("queue_wait_seconds_total", "Time for which the scheduling queue was blocked while it waited for answers, by policy.", "policy")
 	ModuleLoads      = counter("module_loads_total", "Loaded modules by result. Hit: from the cache. Compiled. Rebuilt: the cached code was damaged. Time, memory: compiling exceeded the limit. Refused.", "result")
 	CompileSeconds   = metrics.NewHistogram(&metrics.HistogramOpts{Subsystem: subsystem, Name: "compile_cpu_seconds", Help: "Processor time for compiling one module.", Buckets: metrics.ExponentialBuckets(0.125, 2, 10), StabilityLevel: metrics.ALPHA})
 	CompileMemory    = metrics.NewHistogram(&metrics.HistogramOpts{Subsystem: subsystem, Name: "compile_memory_bytes", Help: "Peak memory for compiling one module.", Buckets: metrics.ExponentialBuckets(32<<20, 2, 8), StabilityLevel: metrics.ALPHA})
@@ -103,7 +104,7 @@ type vector interface {
 }
 
 // byPolicy are the metrics with a policy's name among their labels.
-var byPolicy = []vector{Calls, CallSeconds, Fuel, Verdicts, CacheHits, MemoMisses, MemoBytes, MemoEvictions, MemoAudits, Faults, Swaps, Instances, LiveVersions, GuestMemory, ViewsEncoded, ViewBytes, State, Evictions, BudgetViolations, DataSetAge, PolicyEvents, Count, Gauge, BoundWithout, ShadowPods, Limits}
+var byPolicy = []vector{Calls, CallSeconds, Fuel, Verdicts, CacheHits, MemoMisses, MemoBytes, MemoEvictions, MemoAudits, Faults, Swaps, Instances, LiveVersions, GuestMemory, ViewsEncoded, ViewBytes, State, Evictions, BudgetViolations, DataSetAge, PolicyEvents, Count, Gauge, BoundWithout, ShadowPods, Limits, QueueWait}
 
 var register sync.Once
 

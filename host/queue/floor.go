@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"runtime"
 	"slices"
 	"time"
 
@@ -22,6 +23,11 @@ const (
 	// hearingShare is the part of a processor for a policy's hearings, after HearingMost at once.
 	hearingShare = 0.25
 )
+
+// The speakers of all policies share half of the processors. Without a free one, a goroutine that is
+// interrupted while it holds the queue's lock waits 10 ms for each of them. [measured: queue_lock_ms]
+// A speaker waits for a processor for processorWait at most, so that no policy's long call stops another policy.
+const processorWait = 20 * time.Millisecond
 
 // party is a namespace in one of its roles.
 type party struct {
@@ -48,7 +54,8 @@ type floor struct {
 
 // floors are those of all policies, by name. It is safe for concurrent use.
 type floors struct {
-	by locked.Value[map[string]*locked.Value[floor]]
+	by         locked.Value[map[string]*locked.Value[floor]]
+	processors chan struct{} // that speakers have; made with the first floor
 }
 
 // speaker is a goroutine that has calls to make.
@@ -59,6 +66,9 @@ type speaker struct {
 	called  chan struct{}
 	since   time.Time // it has the floor; zero if it hasn't
 	before  time.Duration
+
+	processors chan struct{}
+	running    bool // it has one of them
 }
 
 // speaker makes one that doesn't have the floor yet. It must leave in the end.
@@ -66,12 +76,12 @@ func (f *floors) speaker(policy string, from, about party, until time.Time) *spe
 	by := f.by.Lock()
 	defer f.by.Unlock()
 	if *by == nil {
-		*by = map[string]*locked.Value[floor]{}
+		*by, f.processors = map[string]*locked.Value[floor]{}, make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 	}
 	if (*by)[policy] == nil {
 		(*by)[policy] = new(locked.New(floor{used: map[party]time.Duration{}}))
 	}
-	return &speaker{floor: (*by)[policy], parties: [2]party{from, about}, until: until, called: make(chan struct{}, 1)}
+	return &speaker{floor: (*by)[policy], parties: [2]party{from, about}, until: until, called: make(chan struct{}, 1), processors: f.processors}
 }
 
 func (f *floors) forget(policy string) {
@@ -110,6 +120,11 @@ func (s *speaker) await() bool {
 	}
 	select {
 	case <-s.called:
+		select {
+		case s.processors <- struct{}{}:
+			s.running = true
+		case <-time.After(processorWait):
+		}
 		s.since = time.Now()
 		return true
 	case <-over:
@@ -140,6 +155,10 @@ func (f *floor) remove(s *speaker) {
 func (f *floor) takeBack(s *speaker) {
 	if s.since.IsZero() {
 		return
+	}
+	if s.running {
+		s.running = false
+		<-s.processors
 	}
 	if n := time.Since(f.halved) / halfLife; n > 0 {
 		f.halved = time.Now()

@@ -4,6 +4,7 @@ package queue
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -86,6 +87,31 @@ func TestQuestionsInTurn(t *testing.T) {
 		}
 		if h.world.Closing.Wait(); len(handle.Activated()) != 600 {
 			t.Errorf("want all 600 pods back, got %d", len(handle.Activated()))
+		}
+	})
+}
+
+// The calls of all policies leave half of the processors free, and a call that doesn't end delays others only shortly.
+func TestSpeakersShareProcessors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f floors
+		waits := func(policy string) (*speaker, time.Duration) {
+			s, begun := f.speaker(policy, party{}, party{}, time.Time{}), time.Now()
+			s.await()
+			return s, time.Since(begun)
+		}
+		first, _ := waits("first")
+		for i := range runtime.GOMAXPROCS(0)/2 - 1 {
+			if _, waited := waits(fmt.Sprint(i)); waited != 0 {
+				t.Errorf("want a free processor taken at once, got it after %v", waited)
+			}
+		}
+		if _, waited := waits("impatient"); waited != processorWait {
+			t.Errorf("want a wait of %v, got %v", processorWait, waited)
+		}
+		time.AfterFunc(floorSlice, first.leave)
+		if _, waited := waits("next"); waited != floorSlice {
+			t.Errorf("want the processor when it is free, after %v, got %v", floorSlice, waited)
 		}
 	})
 }

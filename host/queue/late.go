@@ -13,6 +13,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -33,11 +34,12 @@ const (
 	lateWait  = 5 * time.Millisecond
 )
 
-// Answer is what a policy says about a pod at pre_enqueue or queue_key.
+// Answer is what a policy says about a pod at pre_enqueue, queue_key or sign_pod.
 type Answer struct {
-	Said  guest.Verdict
-	Key   int64 // 0 unless it is a success
-	Fault *guest.Fault
+	Said      guest.Verdict
+	Key       int64  // of queue_key
+	Signature string // of sign_pod
+	Fault     *guest.Fault
 }
 
 // passes says whether the answer to a question lets the pod go on, as a failure does that is ignored.
@@ -50,11 +52,10 @@ func (q *Question) passes() bool {
 }
 
 // take copies a result.
-func (a *Answer) take(p abi.Point, r *guest.Result) {
+func (a *Answer) take(r *guest.Result) {
 	a.Said = r.Verdict
-	if p == abi.QueueKey && r.Code == abi.Success {
-		k, _ := r.Reply.Get("key")
-		a.Key = k.Int()
+	if k, ok := r.Reply.Get("key"); ok && r.Code == abi.Success {
+		a.Key, a.Signature = k.Int(), k.Text()
 	}
 }
 
@@ -64,10 +65,11 @@ type Question struct {
 	V       *run.Version
 	pod     *v1.Pod
 	point   abi.Point
-	void    bool        // nobody waits for the answer any more
-	doubted bool        // since the policy was asked
-	reply   *lateAnswer // nil if there is none yet
-	other   *Question   // about the same pod
+	coming  <-chan Answer // of a call that the queue stopped waiting for; nil if none was made
+	void    bool          // nobody waits for the answer any more
+	doubted bool          // since the policy was asked
+	reply   *lateAnswer   // nil if there is none yet
+	other   *Question     // about the same pod
 }
 
 // lateAnswer is an answer that came late.
@@ -108,28 +110,53 @@ func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool
 	case isKnown:
 		return a, true
 	case notAsked:
-		if f, asked := d.AtOnce(v, p, pod, func(r *guest.Result) { a.take(p, r) }); asked {
-			a.Fault = f
+		a, coming, ok := d.AtOnce(v, p, pod)
+		if ok {
 			return a, true
 		}
-		d.AskLate(Question{V: v, point: p, pod: pod})
+		d.AskLate(Question{V: v, point: p, pod: pod, coming: coming})
 	}
 	return Answer{}, false
 }
 
-// AtOnce asks a version under the queue's lock, unless it or all policies together have used up
-// their time. A call may take longer than was left, which then happens to one policy only.
-func (d *Desk) AtOnce(v *run.Version, p abi.Point, pod *v1.Pod, use func(r *guest.Result)) (*guest.Fault, bool) {
+// LockWait is how long the queue waits for one answer. Fuel doesn't bound that well enough: a call
+// that takes new memory from the system may need 20 ms. [measured: queue_lock_ms]
+const LockWait = time.Millisecond
+
+// AtOnce asks a retained version while the queue's lock is held, unless it or all policies together have
+// used up their time. If the call takes longer than LockWait it goes on, and its answer is coming.
+func (d *Desk) AtOnce(v *run.Version, p abi.Point, pod *v1.Pod) (a Answer, coming <-chan Answer, ok bool) {
 	all := d.asking.Lock()
 	defer d.asking.Unlock()
 	begun, most := time.Now(), run.LockBurst.Seconds()
 	if all.Spent(begun, most, run.LockShare) {
-		return nil, false
+		return Answer{}, nil, false
 	}
-	f, asked := v.AtOnce(d.cycles.Active.Load().Asides, p, pod, use)
+	if ask := v.AtOnce(d.cycles.Active.Load().Asides, p, pod); ask != nil {
+		a, coming, ok = d.await(v, ask)
+	}
 	all.UsedAt = time.Now()
 	all.Used = min(all.Used+all.UsedAt.Sub(begun).Seconds(), 2*most)
-	return f, asked
+	return a, coming, ok
+}
+
+// await makes a call in a goroutine, so that the queue can stop waiting for it.
+func (d *Desk) await(v *run.Version, ask func(use func(*guest.Result)) *guest.Fault) (_ Answer, coming <-chan Answer, ok bool) {
+	begun, answer := time.Now(), make(chan Answer, 1)
+	defer func() { metrics.QueueWait.WithLabelValues(v.Name).Add(time.Since(begun).Seconds()) }()
+	v.Retain()
+	d.world.Closing.Go(func() {
+		defer v.Release()
+		var a Answer
+		a.Fault = ask(a.take)
+		answer <- a
+	})
+	select {
+	case a := <-answer:
+		return a, nil, true
+	case <-time.After(LockWait):
+		return Answer{}, answer, false
+	}
 }
 
 // AskLate has a question answered soon, by a version that is retained.
@@ -176,11 +203,15 @@ func (d *Desk) answerQuestion(q *Question) *lateAnswer {
 		_ = q.V.Aside.Warm() // its next call is a fault
 		return nil
 	}
-	if q.V.OutFor(q.pod, d.world.Clock()) {
-		return nil
-	}
 	r := &lateAnswer{}
-	r.Fault = q.V.Beside(q.point, q.pod, nil, func(said *guest.Result) { r.take(q.point, said) })
+	switch {
+	case q.coming != nil:
+		r.Answer = <-q.coming
+	case q.V.OutFor(q.pod, d.world.Clock()):
+		return nil
+	default:
+		r.Fault = q.V.Beside(q.point, q.pod, nil, r.take)
+	}
 	r.at = time.Now()
 	return r
 }
@@ -351,7 +382,7 @@ func (x *questions) next(of asker, n int) (list []*Question) {
 	for len(open) > 0 && len(list) < n {
 		q := open[0]
 		open[0], open = nil, open[1:]
-		if q.doubted = false; !q.void {
+		if q.doubted = q.doubted && q.coming != nil; !q.void {
 			list = append(list, q)
 		}
 	}

@@ -5,6 +5,7 @@ package queue
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -135,5 +136,33 @@ func TestWakeUpDuringQuestion(t *testing.T) {
 	back := x.answer(asked, []*lateAnswer{{Answer{Said: guest.Verdict{Code: abi.Unschedulable}}, time.Now()}})
 	if _, got := x.find(v, abi.PreEnqueue, pod); len(back) != 1 || got != isAsked {
 		t.Errorf("want the pod back, and asked about again, got %d pods and standing %d", len(back), got)
+	}
+}
+
+// The queue stops waiting for a call that goes on. The pod gets the answer of this very call, unless
+// something happened meanwhile that may help it.
+func TestQueueWalksAway(t *testing.T) {
+	for woken, want := range map[bool]standing{false: isKnown, true: notAsked} {
+		synctest.Test(t, func(t *testing.T) {
+			v, pod := runtest.Version(t, "p", "", abi.PreEnqueue), hosttest.Pod("p")
+			h, _ := testHost(runtest.Entry(v))
+			begun := time.Now()
+			_, coming, ok := h.desk.await(v, func(use func(*guest.Result)) *guest.Fault {
+				time.Sleep(time.Minute)
+				use(&guest.Result{Verdict: guest.Verdict{Code: abi.Unschedulable}})
+				return nil
+			})
+			if waited := time.Since(begun); ok || waited != LockWait {
+				t.Fatalf("want no answer after %v, got one: %t, after %v", LockWait, ok, waited)
+			}
+			q := Question{V: v, point: abi.PreEnqueue, pod: pod, coming: coming}
+			if h.desk.Questions.add(q); woken {
+				h.desk.Questions.doubt(pod)
+			}
+			h.desk.answerLate(q.asker())
+			if a, got := h.desk.Questions.find(v, abi.PreEnqueue, pod); got != want || !woken && a.Said.Code != abi.Unschedulable {
+				t.Errorf("woken %t: want standing %d, got %d and %+v", woken, want, got, a)
+			}
+		})
 	}
 }

@@ -34,8 +34,7 @@ const (
 	LockShare = 0.25
 )
 
-// A policy that holds up the queue for SlowAnswer with one call, or fails in it, isn't asked
-// under its lock for slowPause.
+// The queue doesn't wait for a policy for slowPause after one of these calls took SlowAnswer, or failed.
 const (
 	SlowAnswer = 2 * time.Millisecond
 	slowPause  = time.Minute
@@ -281,24 +280,26 @@ func (v *Version) Beside(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest
 	return v.answered(p, pod, err)
 }
 
-// AtOnce is Beside under the queue's lock. It is false if the policy wasn't asked,
-// because that could have held up the queue: that is no fault of anybody's. policies is how
-// many the queue asks.
-func (v *Version) AtOnce(policies int, p abi.Point, pod *v1.Pod, use func(r *guest.Result)) (*guest.Fault, bool) {
+// AtOnce takes the instance for a call that the queue waits for, and ask is Beside with that instance. It
+// must be called once. It is nil if the call could hold up the queue, which is no fault of anybody's.
+// policies is how many the queue asks.
+func (v *Version) AtOnce(policies int, p abi.Point, pod *v1.Pod) (ask func(use func(r *guest.Result)) *guest.Fault) {
 	a := &v.Aside
 	if Heavy(pod) || !a.mu.TryLock() {
-		return nil, false
+		return nil
 	}
-	begun := time.Now()
-	if a.apart.has(pod.Namespace, v.World.Clock()) || !a.session.ready(begun, policies) {
+	if a.apart.has(pod.Namespace, v.World.Clock()) || !a.session.ready(time.Now(), policies) {
 		a.mu.Unlock()
-		return nil, false
+		return nil
 	}
-	err := a.ask(&a.session, p, pod, nil, use)
-	now := time.Now()
-	a.session.pay(now, now.Sub(begun), err != nil && !guest.IsUnfit(err))
-	a.mu.Unlock()
-	return v.answered(p, pod, err), true
+	return func(use func(r *guest.Result)) *guest.Fault {
+		begun := time.Now()
+		err := a.ask(&a.session, p, pod, nil, use)
+		now := time.Now()
+		a.session.pay(now, now.Sub(begun), err != nil && !guest.IsUnfit(err))
+		a.mu.Unlock()
+		return v.answered(p, pod, err)
+	}
 }
 
 // answered accounts for the outcome of a call.

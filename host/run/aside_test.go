@@ -82,8 +82,11 @@ func TestNotAtOnce(t *testing.T) {
 		large.Labels[fmt.Sprint("l", i)] = ""
 	}
 	asked := func() bool {
-		_, ok := v.AtOnce(1, abi.PreEnqueue, hosttest.Pod("p"), func(*guest.Result) {})
-		return ok
+		ask := v.AtOnce(1, abi.PreEnqueue, hosttest.Pod("p"))
+		if ask != nil {
+			_ = ask(ignoreResult)
+		}
+		return ask != nil
 	}
 	if asked() {
 		t.Error("want a policy without an instance not asked")
@@ -91,7 +94,7 @@ func TestNotAtOnce(t *testing.T) {
 	if err := v.Aside.Warm(); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := v.AtOnce(1, abi.PreEnqueue, large, nil); ok {
+	if v.AtOnce(1, abi.PreEnqueue, large) != nil {
 		t.Error("want no policy asked about a pod with very many labels")
 	}
 	v.Aside.mu.Lock()
@@ -271,7 +274,7 @@ func TestIsolationInQueue(t *testing.T) {
 	if len(instances) != 2 || !strings.Contains(v.tenants(), "isolated namespaces: evil") {
 		t.Errorf("want two instances for others and the namespace isolated, got %d and %q", len(instances), v.tenants())
 	}
-	if _, asked := v.AtOnce(1, abi.PreEnqueue, bad, ignoreResult); asked {
+	if v.AtOnce(1, abi.PreEnqueue, bad) != nil {
 		t.Error("want no call under the queue's lock for an isolated namespace")
 	}
 	now = now.Add(isolationTime)
