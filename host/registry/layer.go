@@ -28,6 +28,8 @@ func chooseManifest(index ocispec.Index) (ocispec.Descriptor, error) {
 	for i := range index.Manifests {
 		one := &index.Manifests[i]
 		switch p := one.Platform; {
+		case one.Digest.Validate() != nil: // it would be taken for a tag, which can be moved
+			return *one, ContentError(fmt.Sprintf("want digests in the index, got %.100q", one.Digest))
 		case p != nil && p.Architecture == "unknown":
 		case p != nil && p.Architecture == "wasm":
 			return *one, nil
@@ -87,22 +89,25 @@ func unpack(mediaType string, data []byte, most int) ([]byte, error) {
 	const heads = 64 << 10 // of the archive's entries
 	archive := tar.NewReader(io.LimitReader(r, int64(most)+heads))
 	var wasm []byte
-	var names []string
+	modules := 0
 	for {
 		file, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err == nil && file.Typeflag == tar.TypeReg && path.Ext(file.Name) == ".wasm" {
-			names = append(names, file.Name)
-			wasm, err = io.ReadAll(archive)
+			if modules++; file.Size > int64(most) { // the reader makes up the holes of a sparse file
+				err = fmt.Errorf("got a file of %d", file.Size)
+			} else if modules == 1 {
+				wasm, err = io.ReadAll(archive)
+			}
 		}
 		if err != nil {
 			return nil, ContentError(fmt.Sprintf("layer: want an archive of at most %d bytes: %v", most, err))
 		}
 	}
-	if len(names) != 1 {
-		return nil, ContentError(fmt.Sprintf("want one file *.wasm in the image, got %d", len(names)))
+	if modules != 1 {
+		return nil, ContentError(fmt.Sprintf("want one file *.wasm in the image, got %d", modules))
 	}
 	return wasm, nil
 }

@@ -165,6 +165,32 @@ func zip(t *testing.T, data []byte) []byte {
 	return b.Bytes()
 }
 
+// sparse is an archive with one file that is a hole of so many bytes.
+func sparse(t *testing.T, size int) []byte {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	// Go's writer drops these records under their own names. They have no checksum.
+	err := w.WriteHeader(&tar.Header{Name: "p.wasm", Format: tar.FormatPAX, PAXRecords: map[string]string{
+		"XXX.sparse.major": "0", "XXX.sparse.minor": "1", "XXX.sparse.size": fmt.Sprint(size), "XXX.sparse.numblocks": "1", "XXX.sparse.map": "0,0",
+	}})
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return bytes.ReplaceAll(b.Bytes(), []byte("XXX.sparse"), []byte("GNU.sparse"))
+}
+
+// The digest of an index pins the module: the index can't lead to a tag.
+func TestIndexNamesTag(t *testing.T) {
+	host := serve(t, &fake.Registry{})
+	push(t, host+"/other:moving", module)
+	index := image(t, host, ocispec.MediaTypeImageIndex, ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex,
+		Manifests: []ocispec.Descriptor{{MediaType: ocispec.MediaTypeImageManifest, Digest: "moving"}}})
+	_, _, err := (&Client{}).Pull(t.Context(), host+"/other@"+index.Digest.String(), most)
+	if want := ContentError(`want digests in the index, got "moving"`); !errors.Is(err, want) {
+		t.Errorf("want %q, got %v", want, err)
+	}
+}
+
 func TestPullLayouts(t *testing.T) {
 	const gz, docker = ocispec.MediaTypeImageLayerGzip, "application/vnd.docker.image.rootfs.diff.tar.gzip"
 	one := archive(t, module, "etc/motd", "plugin.wasm")
@@ -189,6 +215,7 @@ func TestPullLayouts(t *testing.T) {
 		{"zstd", []string{ocispec.MediaTypeImageLayerZstd}, [][]byte{one}, "want a layer of type application/wasm, tar or tar+gzip, got "},
 		{"not an archive", []string{gz}, [][]byte{zip(t, bytes.Repeat([]byte("x"), 1024))}, "layer: want an archive"},
 		{"a module that is too large", []string{wasmType}, [][]byte{make([]byte, most+1)}, "want a module of at most 1048576 bytes, got a layer of 1048577"},
+		{"a sparse bomb", []string{gz}, [][]byte{zip(t, sparse(t, 256*most))}, "layer: want an archive of at most 1048576 bytes: got a file of 268435456"},
 		{"a bomb", []string{gz}, [][]byte{zip(t, archive(t, make([]byte, 2*most), "plugin.wasm"))}, "layer: want an archive of at most 1048576 bytes"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
