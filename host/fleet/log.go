@@ -24,7 +24,7 @@ const (
 // LogFault logs what went wrong, unless there is too much of it.
 func (m *Manager) LogFault(v *run.Version, f *guest.Fault, pod *v1.Pod) {
 	if ok, dropped := m.faultLog.TakeFor(v.Name, world.NamespaceOf(pod)); ok {
-		m.Logger.Error(f.Err, "Policy fault", "policy", v.Name, "digest", v.Module.Digest, "point", f.Point, "cause", f.Cause, "pod", klog.KObj(pod).String(), "output", f.Output, "notLogged", dropped)
+		m.Logger.Error(errors.New(f.What()), "Policy fault", "policy", v.Name, "digest", v.Module.Digest, "point", f.Point, "cause", f.Cause, "pod", klog.KObj(pod).String(), "output", f.Output, "notLogged", dropped)
 	}
 }
 

@@ -42,11 +42,25 @@ type Fault struct {
 
 // Error is one line, with what a panic said.
 func (f *Fault) Error() string {
-	msg := fmt.Sprintf("%s: %s: %v", f.Point, f.Cause, f.Err)
+	return fmt.Sprintf("%s: %s", f.Point, f.Why())
+}
+
+// Why is Error without the point.
+func (f *Fault) Why() string {
+	msg := fmt.Sprintf("%s: %s", f.Cause, f.What())
 	if f.Panic != "" {
 		msg += " (" + f.Panic + ")"
 	}
 	return msg
+}
+
+// What is the text of Err, fit for a pod's event. It may quote the guest at any length.
+func (f *Fault) What() string {
+	text := fmt.Sprint(f.Err)
+	if len(text) > abi.MaxReasonBytes {
+		text = strings.ToValidUTF8(text[:abi.MaxReasonBytes], "") + "..."
+	}
+	return OwnWords(text)
 }
 
 // panics says whether a line is the one in which a Go guest says why it ends.

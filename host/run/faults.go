@@ -40,10 +40,8 @@ func (v *Version) fault(p abi.Point, pod *v1.Pod, err error) (_ *guest.Fault, ow
 // failure policy lets the pod go on. why doesn't name the policy.
 func (v *Version) Failure(p abi.Point, said guest.Verdict, f *guest.Fault) (why string, ignored bool) {
 	switch {
-	case f != nil && f.Panic != "":
-		why = fmt.Sprintf("%s: %s: %v (%s)", p, f.Cause, f.Err, f.Panic)
 	case f != nil:
-		why = fmt.Sprintf("%s: %s: %v", p, f.Cause, f.Err)
+		why = p.String() + ": " + f.Why()
 	case len(said.Reasons) > 0:
 		why = strings.TrimPrefix(said.Reasons[0], v.Name+": ")
 	default:

@@ -6,6 +6,9 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 func appendCustom(dst []byte, name string, data []byte) []byte {
@@ -79,18 +82,37 @@ func joinSections(sections []section, size int) []byte {
 	return out
 }
 
+// maxFunctionName is after how many bytes the name of a function is cut.
+const maxFunctionName = 256
+
 // functionNames returns what a name section says of functions, which is what
 // stack traces need. wazero keeps 32 bytes for each entry of two, in the
 // scheduler: names of locals, and more names than functions, don't get there.
+// A trap repeats a name for each frame, and it ends up in logs: names are short and printable.
 func (m *module) functionNames(names []byte) []byte {
 	const functions = 1
 	for r := (&reader{data: names}); r.more(); {
-		at := r.off
 		id := r.byte()
 		content := &reader{data: r.bytes(r.u32())}
-		if n := content.u32(); id == functions && content.err == nil && uint64(n) <= uint64(len(m.imports)+len(m.funcs)) {
-			return names[at:r.off]
+		n := content.u32()
+		if id != functions || uint64(n) > uint64(len(m.imports)+len(m.funcs)) {
+			continue
+		}
+		out := appendU32(nil, n)
+		for range n {
+			index, name := content.u32(), content.bytes(content.u32())
+			out = appendName(appendU32(out, index), strings.Map(printable, string(name[:min(len(name), maxFunctionName)])))
+		}
+		if content.err == nil {
+			return appendSection(nil, functions, out)
 		}
 	}
 	return nil
+}
+
+func printable(r rune) rune {
+	if r == utf8.RuneError || !unicode.IsPrint(r) {
+		return '?'
+	}
+	return r
 }

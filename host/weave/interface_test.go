@@ -4,6 +4,7 @@ package weave
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -109,11 +110,14 @@ func TestCustomSections(t *testing.T) {
 	}
 }
 
-// Of names only those of functions stay, and no more than there are functions.
+// Of names only those of functions stay, and no more than there are functions. They are fit for a log.
 func TestFunctionNames(t *testing.T) {
 	const functions = "\x01\x07\x02\x00\x01f\x01\x01g"
+	first := func(name string) string { return string(appendSection(nil, 1, appendName([]byte{1, 0}, name))) }
 	for names, want := range map[string]string{
-		functions: functions,
+		functions:                                    functions,
+		first("f\r\x1b[2J\xff"):                      first("f??[2J?"),
+		first(strings.Repeat("x", 1000)):             first(strings.Repeat("x", maxFunctionName)),
 		"\x00\x02\x01m" + functions + "\x02\x01\x00": functions,
 		"\x02\x05\x02\x00\x00\x01\x00":               "",
 		"\x01\x0a\x03\x00\x01f\x01\x01g\x02\x01h":    "",
