@@ -44,8 +44,11 @@ func parsePodCount(s string) (c PodCount, ok bool) {
 	scope, rest, _ := cutAt(s, ',')
 	c.Label, c.By, _ = cutAt(rest, ',')
 	c.Cluster = scope == countCluster
-	return c, (c.Cluster || scope == countNamespace) && c.Label != "" && c.By != "" && count(c.By, ',') == 0
+	return c, (c.Cluster || scope == countNamespace) && isKey(c.Label) && isKey(c.By) && count(c.By, ',') == 0
 }
+
+// isKey says whether a text has the length of a label's or annotation's key.
+func isKey(s string) bool { return s != "" && len(s) <= MaxNamePartBytes }
 
 // cutAt is strings.Cut at a byte.
 func cutAt(s string, at byte) (before, after string, found bool) {
@@ -68,7 +71,7 @@ func sectionOf(read string) (s Section, part string, ok bool) {
 		_, ok = parsePodCount(part)
 	case !parted:
 	case name == NodeSections[NodeAnnotations].Name, name == PodSections[PodAnnotations].Name, name == NodeSections[NodePods].Name:
-		ok = part != "" && len(part) <= MaxNamePartBytes
+		ok = isKey(part)
 	default:
 		ok = false
 	}

@@ -267,7 +267,7 @@ func (d *Description) check() error {
 		{"events", d.Events, knownEvent},
 		{"resources", resources, func(s string) bool { return count(s, '/') == 1 || count(s, '/') == 2 }},
 		{"data_sets", d.DataSets, func(s string) bool { return s != "" && len(s) <= MaxNameBytes }},
-		{"aggregates", d.Aggregates, func(s string) bool { return s == "namespace" || len(s) > 6 && s[:6] == "label/" }},
+		{"aggregates", d.Aggregates, func(s string) bool { return s == "namespace" || len(s) > 6 && s[:6] == "label/" && isKey(s[6:]) }},
 	} {
 		if err := checkNames(l.key, l.list, l.known); err != nil {
 			return err

@@ -106,6 +106,7 @@ func TestParseDescriptionErrors(t *testing.T) {
 		"resource's key":          {with("resources", []any{map[string]any{"colour": "red"}}), `key "resources": want resource and selector, strings, and fields, a list, got "colour" string`},
 		"resource's fields":       {with("resources", []any{map[string]any{"fields": []any{1}}}), `key "resources": want strings, got int`},
 		"data set empty":          {with("data_sets", []string{""}), `data_sets: "" is unknown here`},
+		"aggregate too long":      {with("aggregates", []string{"label/" + strings.Repeat("k", MaxNamePartBytes+1)}), `aggregates: "label/` + strings.Repeat("k", 58) + `..." is unknown here`},
 		"aggregate unknown":       {with("aggregates", []string{"label/"}), `aggregates: "label/" is unknown here`},
 		"normalize unknown":       {with("normalize", "min"), `normalize: want none, max, reversed or custom, got "min"`},
 		"custom, no point":        {with("normalize", NormalizeCustom), "normalize: custom goes with the point normalize_score, and only with it"},

@@ -136,6 +136,7 @@ var loadLimits = []limit{
 	{"levels in `config`, and in every object that a policy reads", abi.MaxValueDepth, "", refusedLoad, "nested deeper than 64", "host/policy/parse_test.go TestParseRefuses"},
 	{"schemas in a config schema", policy.MaxSchemas, "", refusedLoad, "schemas within schemas", "host/policy/schema_test.go TestCheckSchema"},
 	{"name or allowed text in a config schema, bytes", policy.MaxSchemaName, "", refusedLoad, "want printable text", "host/policy/schema_test.go TestCheckSchema"},
+	{"levels of `allOf`, `anyOf`, `oneOf` and `not` in a config schema", policy.MaxAlternativeDepth, "", refusedLoad, "levels of alternatives", "host/policy/schema_test.go TestCheckSchema"},
 	{"alternatives and missing fields when `config` is checked", policy.MaxExtraChecks, "", refusedLoad, "missing fields to check", "host/policy/schema_test.go TestChecksBounded"},
 	{"complexity of all patterns in a config schema", policy.MaxPatternSteps, "", refusedLoad, "steps in all", "host/policy/schema_test.go TestCheckSchema"},
 	{"size of the module's description, bytes", abi.MaxDescribeBytes, "", refusedLoad, "got 262145", "test/conformance/hostile.go testLoad"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -34,8 +35,8 @@ func ParseFields(paths []string) (Fields, error) {
 	}
 	for _, p := range paths {
 		keys := strings.Split(p, ".")
-		if slices.Contains(keys, "") {
-			return Fields{}, fmt.Errorf("fields: want paths like spec.min, got %q", p)
+		if slices.Contains(keys, "") || len(keys) > abi.MaxValueDepth {
+			return Fields{}, fmt.Errorf("fields: want paths like spec.min, got %.100q", p)
 		}
 		f.add(keys)
 	}

@@ -352,6 +352,9 @@ func TestFields(t *testing.T) {
 			t.Errorf("%v (-want +got):\n%s", test.paths, diff)
 		}
 	}
+	if _, err := ParseFields([]string{strings.Repeat("a.", abi.MaxValueDepth) + "a"}); err == nil {
+		t.Error("want a path refused that is deeper than any object")
+	}
 	f, _ := ParseFields([]string{"spec.min"})
 	g := f.and("metadata", "resourceVersion")
 	if _, ok := g.trim(tree)["metadata"].(map[string]any)["resourceVersion"]; !ok {

@@ -21,12 +21,13 @@ import (
 
 // Bounds of a schema and of a config that is checked against one.
 const (
-	MaxSchemas      = 512    // schemas within schemas
-	MaxPattern      = 256    // bytes of a pattern
-	MaxPatternSteps = 50_000 // of all patterns together, once their repetitions are written out
-	MaxConfigValues = 16_384 // values in a config
-	MaxSchemaName   = 253    // bytes of a field's name, or of a text in an enum: errors repeat them
-	MaxExtraChecks  = 8192   // see checks
+	MaxSchemas          = 512    // schemas within schemas
+	MaxPattern          = 256    // bytes of a pattern
+	MaxPatternSteps     = 50_000 // of all patterns together, once their repetitions are written out
+	MaxConfigValues     = 16_384 // values in a config
+	MaxSchemaName       = 253    // bytes of a field's name, or of a text in an enum: errors repeat them
+	MaxAlternativeDepth = 3      // levels of allOf, anyOf, oneOf and not: the library merges all errors at each
+	MaxExtraChecks      = 8192   // see checks
 )
 
 // schemaTypes are the words that "type" may be.
@@ -69,7 +70,7 @@ func init() { // not in the declaration, which would be a cycle
 		"allOf":                (*schemaChecker).schemas,
 		"anyOf":                (*schemaChecker).schemas,
 		"oneOf":                (*schemaChecker).schemas,
-		"not":                  (*schemaChecker).schema,
+		"not":                  (*schemaChecker).alternative,
 	}
 }
 
@@ -146,7 +147,7 @@ func configProblem(err error, schema *spec.Schema) Problem {
 	case openapierrors.UnallowedPropertyCode:
 		p.Field, p.Message = join(v.Name, fmt.Sprint(v.Value)), "unknown field"
 		if known := fieldsAt(schema, v.Name); len(known) > 0 {
-			p.Message += ", want one of " + strings.Join(known, ", ")
+			p.Message += fmt.Sprintf(", want one of %.1000s", strings.Join(known, ", "))
 		}
 	case openapierrors.InvalidTypeCode:
 		want, _, _ := strings.Cut(after("must be of type "), ":")
@@ -294,6 +295,7 @@ type schemaChecker struct {
 	problems Problems
 	seen     int
 	steps    int // of patterns
+	depth    int // of alternatives
 }
 
 func (c *schemaChecker) fail(field, format string, args ...any) {
@@ -330,8 +332,16 @@ func (c *schemaChecker) schemas(field string, v any) {
 		c.fail(field, "want a list of schemas, got %s", quotedValue(v))
 	}
 	for i, item := range list {
-		c.schema(fmt.Sprintf("%s[%d]", field, i), item)
+		c.alternative(fmt.Sprintf("%s[%d]", field, i), item)
 	}
+}
+
+func (c *schemaChecker) alternative(field string, v any) {
+	if c.depth++; c.depth == MaxAlternativeDepth+1 {
+		c.fail(field, "want at most %d levels of alternatives, got more", MaxAlternativeDepth)
+	}
+	c.schema(field, v)
+	c.depth--
 }
 
 func (c *schemaChecker) properties(field string, v any) {
@@ -365,6 +375,10 @@ func (c *schemaChecker) types(field string, v any) {
 	list, ok := v.([]any)
 	if !ok {
 		list = []any{v}
+	}
+	if len(list) > len(schemaTypes) {
+		c.fail(field, "want each type once, got %d types", len(list))
+		return
 	}
 	for _, item := range list {
 		if name, ok := item.(string); !ok || !slices.Contains(schemaTypes, name) {

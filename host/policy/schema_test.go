@@ -139,6 +139,8 @@ func TestCheckSchema(t *testing.T) {
 		{"schemas", object{"type": "object", "allOf": object{}}, "schema.allOf: want a list of schemas, got {}"},
 		{"in a list", object{"type": "object", "anyOf": list{object{"if": true}}}, `schema.anyOf[0]: keyword "if" is not served`},
 		{"many that are none", object{"type": "object", "anyOf": make(list, 8000)}, fmt.Sprint("and ", MaxSchemas-maxPrinted, " more")},
+		{"repeated types", object{"type": slices.Repeat(list{"object"}, 8)}, "schema.type: want each type once, got 8 types"},
+		{"nested alternatives", object{"type": "object", "not": object{"allOf": list{object{"not": object{"anyOf": list{object{}}}}}}}, "want at most 3 levels of alternatives"},
 		{"long name", object{"type": "object", "properties": object{strings.Repeat("k", 254): object{}}}, "schema.properties: want printable text of at most 253 bytes"},
 		{"long text", object{"type": "object", "enum": list{strings.Repeat("k", 254)}}, "schema.enum: want printable text of at most 253 bytes"},
 		{"name for a terminal", object{"type": "object", "required": list{"\x1b[2J"}}, `schema.required: want printable text of at most 253 bytes, got "\x1b[2J"`},

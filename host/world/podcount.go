@@ -80,6 +80,11 @@ func (a *aggregates) dropCounts(w *World, counts []abi.PodCount) {
 			delete(d.pods, c)
 		}
 	}
+	needed := map[string]bool{}
+	for c := range d.users {
+		needed[c.By] = true
+	}
+	maps.DeleteFunc(d.values, func(by string, _ map[string]int) bool { return !needed[by] })
 }
 
 // seenNode takes a node as the API server has it. If its domains changed, its pods are

@@ -82,7 +82,12 @@ func TestPodCounts(t *testing.T) {
 	}
 	want("a pod is gone", own, 2, map[string]int{"r1": 1})
 
-	w.Aggregates.dropCounts(w, []abi.PodCount{own, all})
+	byZone := abi.PodCount{Label: "team", By: "zone"}
+	w.Aggregates.useCounts(w, []abi.PodCount{byZone})
+	w.Aggregates.dropCounts(w, []abi.PodCount{own, all, byZone})
+	if _, kept := w.Aggregates.tally.domains.values["zone"]; kept {
+		t.Error("want the domains forgotten that nobody counts by")
+	}
 	want("one version still counts", own, 2, map[string]int{"r1": 1})
 	w.Aggregates.dropCounts(w, []abi.PodCount{own})
 	if w.Aggregates.used.Load() || len(w.Aggregates.tally.pods) > 0 || w.Aggregates.tally.domains.users != nil {
