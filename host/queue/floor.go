@@ -68,7 +68,8 @@ type speaker struct {
 	before  time.Duration
 
 	processors chan struct{}
-	running    bool // it has one of them
+	running    bool          // it has one of them
+	idled      time.Duration // with the floor, until it got one
 }
 
 // speaker makes one that doesn't have the floor yet. It must leave in the end.
@@ -120,12 +121,14 @@ func (s *speaker) await() bool {
 	}
 	select {
 	case <-s.called:
+		called := time.Now()
 		select {
 		case s.processors <- struct{}{}:
 			s.running = true
 		case <-time.After(processorWait):
 		}
 		s.since = time.Now()
+		s.idled = s.since.Sub(called)
 		return true
 	case <-over:
 		s.leave()
@@ -170,7 +173,7 @@ func (f *floor) takeBack(s *speaker) {
 	}
 	took := time.Since(s.since)
 	for _, p := range s.parties {
-		f.used[p] += took
+		f.used[p] += s.idled + took // others waited for all of it
 	}
 	if s.hears() {
 		f.hearings.Used += took.Seconds()

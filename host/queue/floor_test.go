@@ -3,9 +3,11 @@
 package queue
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -113,5 +115,43 @@ func TestSpeakersShareProcessors(t *testing.T) {
 		if _, waited := waits("next"); waited != floorSlice {
 			t.Errorf("want the processor when it is free, after %v, got %v", floorSlice, waited)
 		}
+	})
+}
+
+// While other policies keep the processors busy, short hearings don't keep the floor from a namespace's questions.
+func TestWaitForProcessorCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f floors
+		var wg sync.WaitGroup
+		ctx, stop := context.WithCancel(t.Context())
+		speak := func(policy, namespace string, call time.Duration) {
+			s := f.speaker(policy, party{sends, namespace}, party{waits, namespace}, time.Time{})
+			s.await()
+			time.Sleep(call)
+			s.leave()
+		}
+		keepOn := func(policy, namespace string, call time.Duration) {
+			wg.Go(func() {
+				for ctx.Err() == nil {
+					speak(policy, namespace, call)
+				}
+			})
+		}
+		for i := range runtime.GOMAXPROCS(0) {
+			keepOn(fmt.Sprint("busy", i), "evil", time.Second)
+		}
+		for i := range 3 {
+			keepOn("p", fmt.Sprint("chatty", i), 50*time.Microsecond)
+		}
+		const turns = 100
+		begun := time.Now()
+		for range turns {
+			speak("p", "victim", floorSlice)
+		}
+		if took, most := time.Since(begun), turns*5*(processorWait+floorSlice); took > most {
+			t.Errorf("want about a fourth of the time, so at most %v, got %v", most, took)
+		}
+		stop()
+		wg.Wait()
 	})
 }

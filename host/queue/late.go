@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -82,6 +83,8 @@ type lateAnswer struct {
 // here for each of thousands of pods while it is locked: nobody keeps mu for longer than
 // it takes to look a pod up, and who answers comes here once for many pods.
 type questions struct {
+	doubts atomic.Uint64 // pods that doubt was called for
+
 	mu   sync.Mutex
 	book book
 }
@@ -110,11 +113,15 @@ func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool
 	case isKnown:
 		return a, true
 	case notAsked:
+		doubts := d.Questions.doubts.Load()
 		a, coming, ok := d.AtOnce(v, p, pod)
 		if ok {
 			return a, true
 		}
 		d.AskLate(Question{V: v, point: p, pod: pod, coming: coming})
+		if coming != nil && d.Questions.doubts.Load() != doubts { // one of them may have looked for this question
+			d.Questions.doubt(pod)
+		}
 	}
 	return Answer{}, false
 }
@@ -268,6 +275,7 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 // doubt drops the answers that gate pods, also those on their way: something has happened that may help them.
 func (x *questions) doubt(pods ...*v1.Pod) {
 	for _, pod := range pods {
+		x.doubts.Add(1)
 		x.mu.Lock()
 		for q := x.book.pods[pod.UID]; q != nil; q = q.other {
 			if q.doubted = true; q.reply != nil && !q.passes() {
