@@ -95,9 +95,11 @@ func (m *Manager) fetch(key string) bool {
 		defer cancel()
 		defer m.done(key)
 		at := m.places.of(&d.Policy.Module)
+		leave := func() {}
 		select {
 		case at.turns <- struct{}{}:
-			defer func() { <-at.turns }()
+			leave = sync.OnceFunc(func() { <-at.turns })
+			defer leave()
 		case <-ctx.Done():
 		}
 		limit := fetchTime
@@ -117,6 +119,7 @@ func (m *Manager) fetch(key string) bool {
 		m.policies.Unlock()
 		if newest { // else the queue gives the key again
 			m.turns <- struct{}{}
+			leave() // the load may wait for a list
 			m.apply(&fetched)
 			<-m.turns
 		}

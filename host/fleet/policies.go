@@ -94,8 +94,6 @@ func (p *policies) namesake(name, key string) (found string) {
 	return found
 }
 
-var errTaken = errors.New("name: want one that no other policy has")
-
 // taken says why a policy may not run under a name. A broken namesake is no reason: it has the
 // name only until a policy that works wants it.
 func (p *policies) taken(name, key string) error {
@@ -103,7 +101,7 @@ func (p *policies) taken(name, key string) error {
 	if namesake == "" || p.known[namesake].broken {
 		return nil
 	}
-	return fmt.Errorf("%w, got %q, which is %s", errTaken, name, namesake)
+	return fmt.Errorf("name: want one that no other policy has, got %q, which is %s", name, namesake)
 }
 
 // newest are the documents as the sources told of them last; nil where one is gone.
@@ -235,7 +233,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		p.free(&e, before)
 	}
 	wasBroken := s.broken
-	s.broken = s.current == nil && e.retry == 0 && !errors.Is(err, errTaken)
+	s.broken = s.current == nil && s.name == d.Name && e.retry == 0 && !errors.Is(err, errOverdue)
 	if s.broken && !wasBroken || next != nil && (old == nil || old.Name != s.name) { // one without a version may have had the name
 		e.load = append(e.load, p.wanting(s.name, s.key)...)
 	}

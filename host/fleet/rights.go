@@ -86,8 +86,10 @@ func (p *policies) overdue(v *run.Version) effects {
 	if s := p.of(v); s == nil || d == nil || s.forbids(v) == nil {
 		return effects{}
 	}
-	return p.loaded(d, nil, fmt.Errorf("module: want it loaded within %s", LongestGrace))
+	return p.loaded(d, nil, errOverdue)
 }
+
+var errOverdue = fmt.Errorf("module: want it loaded within %s", LongestGrace)
 
 // notAllowed adds to the error of a document why the version before it doesn't go on,
 // and what to do.

@@ -29,7 +29,7 @@ type standing struct {
 	off         bool           // the operator turned the policy off
 	outcome     Report         // of the last document
 	config      bool           // which failed because the config was refused
-	broken      bool           // it has no version, and only another document can change that
+	broken      bool           // it has its name but no version, and only another document can change that
 	tries       int            // to read what may be readable later
 	quarantined string         // why current is in quarantine; empty when it isn't
 	lost        bool           // current has no code any more
@@ -47,7 +47,7 @@ func (s *standing) take(d *source.Document, namesake string) {
 	switch {
 	case s.current != nil:
 		s.name = s.current.Name
-	case s.name != "" && d.Policy == nil:
+	case s.name != "" && d.Policy == nil && (s.name != d.Name || namesake == ""):
 	case namesake != "":
 		s.name = refusedName(d)
 	default:
