@@ -2,7 +2,11 @@
 
 package main
 
-import "github.com/berth-scheduler/berth/guest-sdk/berth"
+import (
+	"slices"
+
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
+)
 
 // amounts are what pods ask for, by the index of the resource.
 type amounts []float64
@@ -27,6 +31,7 @@ type lines struct {
 	places    map[string]*place  // by UID
 	oldest    *place             // the one that wasn't asked about for longest
 	newest    *place
+	count     int // of all places so far
 }
 
 func newLines(resources int) lines {
@@ -37,34 +42,37 @@ func newLines(resources int) lines {
 // came. Where the line begins is the sum of all that was bound.
 type line struct {
 	came   amounts
-	bound  amounts // since the line was made
-	before amounts // what was bound before
-	recent amounts // of the places that aren't forgotten
-
-	retried berth.Time // until when the team's retries are paid for
+	bound  amounts  // since the line was made
+	before amounts  // what was bound before
+	recent amounts  // of the places that aren't forgotten
+	front  []*place // see keepsPlace
 }
 
-// A team's pods keep their places when they return to the queue: retryBurst of them at once, and
-// then one per retryEvery. Without a limit, pods that never fit could keep the scheduler from all others.
+// The frontSeats oldest pods of a team keep their places when they return to the queue. Without a limit,
+// pods that never fit could keep the scheduler from all others. A pod that hasn't returned for
+// seatLife may be bound by now, and loses its seat.
 const (
-	retryBurst = 1000
-	retryEvery = berth.Second / 20
+	frontSeats = 100
+	seatLife   = 15 * berth.Second
 )
 
-// mayRetry says whether one more pod that returns keeps its place.
-func (l *line) mayRetry(now berth.Time) bool {
-	paid := max(l.retried, now).Add(retryEvery)
-	if paid.Sub(now) > retryBurst*retryEvery {
-		return false
+// keepsPlace says whether a pod that returns has a seat, or gets one.
+func (l *line) keepsPlace(p *place, now berth.Time) bool {
+	if slices.Contains(l.front, p) {
+		return true
 	}
-	l.retried = paid
-	return true
+	l.front = slices.DeleteFunc(l.front, func(o *place) bool { return now.Sub(o.asked) >= seatLife })
+	at, _ := slices.BinarySearchFunc(l.front, p, func(a, b *place) int { return a.number - b.number })
+	l.front = slices.Insert(l.front, at, p)
+	l.front = l.front[:min(len(l.front), frontSeats)]
+	return at < frontSeats
 }
 
 // place is a pod's place in line.
 type place struct {
 	uid          string
 	line         *line
+	number       int // in the order in which pods came
 	mark, cost   amounts
 	asked        berth.Time
 	older, newer *place
@@ -106,7 +114,8 @@ func (l *lines) place(in *line, uid string, cost amounts, now berth.Time) amount
 	if p == nil {
 		in.came.add(cost, 1)
 		in.recent.add(cost, 1)
-		p = &place{uid: uid, line: in, mark: append(amounts(nil), in.came...), cost: cost}
+		l.count++
+		p = &place{uid: uid, line: in, number: l.count, mark: append(amounts(nil), in.came...), cost: cost}
 		l.places[uid] = p
 	} else {
 		l.unlink(p)

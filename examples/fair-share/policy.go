@@ -139,7 +139,7 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 	t := p.team(pod)
 	line := p.lines.of(t, p.bound(c, t))
 	uid, key := string([]byte(pod.UID())), int64(0)
-	if p.lines.places[uid] != nil && !line.mayRetry(c.Now()) {
+	if returned := p.lines.places[uid]; returned != nil && !line.keepsPlace(returned, c.Now()) {
 		key = behindAll
 	}
 	// One pod is asked about for all of its group, which gets that pod's place.

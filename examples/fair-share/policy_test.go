@@ -283,23 +283,37 @@ func TestOverflow(t *testing.T) {
 	}
 }
 
-// Old pods that request nothing and never fit don't keep the scheduler from another team.
+// Of a team's pods that return to the queue, only the oldest stay ahead of another team. When they
+// are gone, the next ones do.
 func TestRetries(t *testing.T) {
 	h := newHost(t, config())
-	ahead := func(after time.Duration) (n int) {
+	ahead := func(after time.Duration, from int) (first, n int) {
 		h.SetNow(now.Add(after))
 		key := h.QueueKey(pod("blue", "honest").Created(now.Add(after)))
-		for i := range 2 * retryBurst {
-			if h.QueueKey(berthtest.Pod("default", fmt.Sprint(i)).Label(teamLabel, "red").Created(now)) < key {
-				n++
+		for i := 999; i >= from; i-- { // the worst order
+			if h.QueueKey(free(i)) < key {
+				first, n = i, n+1
 			}
 		}
-		return n
+		return first, n
 	}
-	got := []int{ahead(0), ahead(time.Second), ahead(2 * time.Second), ahead(5 * time.Minute)}
-	if want := []int{2 * retryBurst, retryBurst, 20, retryBurst}; !slices.Equal(got, want) {
-		t.Errorf("want %v pods ahead, got %v", want, got)
+	for i := range 1000 {
+		h.QueueKey(free(i))
 	}
+	for _, step := range []struct {
+		after time.Duration
+		from  int
+	}{{time.Second, 0}, {time.Minute, 500}} {
+		ahead(step.after, step.from)
+		if first, n := ahead(step.after+time.Second, step.from); first != step.from || n != frontSeats {
+			t.Errorf("want %d pods ahead from pod %d on, got %d from %d on", frontSeats, step.from, n, first)
+		}
+	}
+}
+
+// free is a pod that requests nothing.
+func free(i int) *berthtest.PodBuilder {
+	return berthtest.Pod("default", fmt.Sprint(i)).Label(teamLabel, "red").Created(now)
 }
 
 // A deleted pod at the end of its team's line doesn't move up those before it.
