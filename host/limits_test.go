@@ -14,6 +14,7 @@ import (
 	"github.com/berth-scheduler/berth/host/args"
 	"github.com/berth-scheduler/berth/host/codecache"
 	"github.com/berth-scheduler/berth/host/data"
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/engine/wasi"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/fleet"
@@ -81,6 +82,7 @@ var callLimits = []limit{
 	{"work of `alloc`, in addition to one instruction per byte", guest.AllocFuel, "", fuelFault, "units", "host/guest/heap_test.go TestAllocFuel"},
 	{"instructions after which Go's garbage collector can run", weave.SliceUnits, "", "", "the collector waited", "host/weave/run_test.go TestCollectorGetsIn"},
 	{"memory of one instance, bytes", int64(policy.DefaultMemory), "spec.limits.memory", trapFault, "out of memory", "test/conformance/faults.go testLeak"},
+	{"memory that wazero keeps for all call stacks of one instance, bytes", engine.KeptStacks, "", trapFault, "ReasonStack", "host/weave/frames_test.go TestKeptStacks"},
 	{"call stack of one instance, bytes", weave.StackBytes, "spec.limits.stack", trapFault, "call stack", "test/conformance/hostile.go testEndless"},
 	{"log output of one call, bytes", int64(policy.DefaultLog), "spec.limits.log", noFault + `{limit="log"}`, "output dropped: want at most", "host/guest/imports_test.go TestLog"},
 	{"length of a log line, bytes", abi.MaxLogBytes, "", noFault + `{limit="log"}`, "[cut]", "host/guest/imports_test.go TestLog"},

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -116,6 +117,7 @@ type wazeroInstance struct {
 	ctx    callContext
 	state  atomic.Int32
 	funcs  map[string]*wazeroFunc
+	stacks int // bytes that funcs keep
 }
 
 // attach makes a wazero instance ours; a start function may call the host before that.
@@ -179,14 +181,32 @@ func (i *wazeroInstance) Func(name string) (Func, bool) {
 	}
 	def := fn.Definition()
 	f := &wazeroFunc{inst: i, fn: fn, slots: max(len(def.ParamTypes()), len(def.ResultTypes()))}
+	if engine := reflect.Indirect(reflect.ValueOf(fn)); engine.Kind() == reflect.Struct {
+		f.native = engine.FieldByName("stack")
+	}
 	i.funcs[name] = f
 	return f, true
 }
 
 type wazeroFunc struct {
-	inst  *wazeroInstance
-	fn    api.Function
-	slots int
+	inst   *wazeroInstance
+	fn     api.Function
+	slots  int
+	native reflect.Value // wazero's stack for fn, which it has no API for: see TestKeptStacks
+	kept   int           // bytes of it
+}
+
+// KeptStacks is how many bytes all call stacks of an instance may take on wazero. It keeps one for each export, on
+// Go's heap, and a module can make its frames far larger than the weaver takes them to be.
+const KeptStacks = 48 << 20
+
+// overflows says whether the stacks have grown beyond that.
+func (f *wazeroFunc) overflows() bool {
+	if f.native.Kind() == reflect.Slice {
+		f.inst.stacks += f.native.Len() - f.kept
+		f.kept = f.native.Len()
+	}
+	return f.inst.stacks > KeptStacks
 }
 
 // Call implements Func.
@@ -206,6 +226,9 @@ func (f *wazeroFunc) Call(stack []uint64) (err error) {
 	}()
 	if err := f.fn.CallWithStack(&f.inst.ctx, stack); err != nil {
 		return newTrap(err)
+	}
+	if f.overflows() {
+		return &Trap{Reason: ReasonStack}
 	}
 	return nil
 }

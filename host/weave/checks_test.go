@@ -26,7 +26,7 @@ func TestIndices(t *testing.T) {
 		"br_if in a block":        {v.body("\x02\x40\x20\x00\x0d\x02\x0b\x41\x00"), "label: want less than 2, got 2"},
 		"br_table":                {v.body("\x41\x00\x20\x00\x0e\x01\x00\x01"), "label: want less than 1, got 1"},
 		"call":                    {v.body("\x42\x00\x10\x02\x1a\x41\x00"), "function index: want less than 2, got 2"},
-		"ref.func":                {v.body("\xd2\x02\x1a\x41\x00"), "function index: want less than 2, got 2"},
+		"ref.func":                {v.body("\xd2\x00\x1a\x41\x00"), "ref.func is not allowed in a function"},
 		"call_indirect type":      {v.body("\x42\x00\x41\x00\x11\x02\x00\x1a\x41\x00"), "type index: want less than 2, got 2"},
 		"call_indirect table":     {v.body("\x41\x00\x41\x00\x11\x01\x01"), "table index: want less than 1, got 1"},
 		"block type":              {v.body("\x42\x00\x02\x02\x0b\x1a\x41\x00"), "type index: want less than 2, got 2"},

@@ -95,17 +95,21 @@ func (m *module) functionNames(names []byte) []byte {
 		id := r.byte()
 		content := &reader{data: r.bytes(r.u32())}
 		n := content.u32()
-		if id != functions || uint64(n) > uint64(len(m.imports)+len(m.funcs)) {
+		if id != functions {
 			continue
+		}
+		if uint64(n) > uint64(len(m.imports)+len(m.funcs)) {
+			break
 		}
 		out := appendU32(nil, n)
 		for range n {
 			index, name := content.u32(), content.bytes(content.u32())
 			out = appendName(appendU32(out, index), strings.Map(printable, string(name[:min(len(name), maxFunctionName)])))
 		}
-		if content.err == nil {
-			return appendSection(nil, functions, out)
+		if content.err != nil {
+			break
 		}
+		return appendSection(nil, functions, out)
 	}
 	return nil
 }

@@ -19,8 +19,8 @@
 // current slice, "berth:budget" the rest. A function keeps the fuel in a local,
 // spills it before each call and at its exit, and reloads it after each call.
 // It looks whether the fuel is below zero at its entry (but not where a loop's
-// head comes next anyway), at loop heads, after bulk charges and on long ways in
-// between; entries and loop heads also pay, up to 8 units, for the dearest way
+// head comes next anyway), at loop heads, after bulk charges, at its exit if it calls,
+// and on long ways in between; entries and loop heads also pay, up to 8 units, for the dearest way
 // through the short pieces of code behind them. Below zero it calls an added
 // function, which is a safepoint and grants the next slice, or sets the fuel to
 // -1, the budget to 0, and traps as unreachable.
@@ -53,7 +53,7 @@
 //
 // A guest imports functions only and has one memory at most. Exceptions, tail
 // calls, GC types, threads, relaxed SIMD, memory64, multi-memory and extended
-// constant expressions are refused, as are the names of the added exports, any
+// constant expressions are refused, as are ref.func in a function, the names of the added exports, any
 // index out of range, and whatever exceeds Limits. Custom sections stay, but
 // for those that speak of code offsets and names of anything but functions.
 package weave

@@ -53,28 +53,82 @@ func TestFramesWeighEnough(t *testing.T) {
 				t.Errorf("%s: %v", what, err)
 				continue
 			}
-			m, err := e.Compile(t.Context(), r.Wasm, engine.CompileOptions{MemoryPages: 1024})
-			if err != nil {
-				t.Errorf("%s: %v", what, err)
-				continue
-			}
-			i, err := m.Instantiate(t.Context(), engine.InstanceOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
-			meter := &Meter{}
-			meter.Fuel, _ = i.Global(FuelExport)
-			meter.Budget, _ = i.Global(BudgetExport)
-			meter.Stack, _ = i.Global(StackExport)
-			meter.Grant(1 << 40)
-			f, _ := i.Func("run")
+			f, meter := runOn(t, e, r.Wasm)
 			err = f.Call([]uint64{7})
 			var trap *engine.Trap
 			if !errors.As(err, &trap) || trap.Reason != engine.ReasonUnreachable || !meter.StackExhausted() {
 				t.Errorf("%s on %s: want the counted stack exhausted, got %v", what, name, err)
 			}
-			_ = i.Close()
-			_ = m.Close()
 		}
 	}
+}
+
+// Where many locals merge, a frame is far larger than its weight. The engine then ends the call, and doesn't keep the stack.
+func TestKeptStacks(t *testing.T) {
+	const locals, merges = 64, 100
+	code := "\x20\x00\x04\x40\x20\x00\x41\x01\x6b\x10\x00\x1a\x0b" // if n != 0 { f(n-1) }
+	code += strings.Repeat("\x02\x40", merges)
+	for i := range merges {
+		code += "\x20\x00\x0d" + string(rune(i))
+	}
+	var stores string
+	for l := range locals {
+		code += "\x20\x00\xfd\x00\x00\x00\x21" + string(rune(l+1))
+		stores += "\x20\x00\x20" + string(rune(l+1)) + "\xfd\x0b\x00\x00"
+	}
+	code += strings.Repeat("\x0b", merges) + stores + "\x20\x00"
+	run, _ := instanceOf(t, recursion(vec(string(rune(locals))+"\x7b"), code))
+	if err := run.Call([]uint64{10}); err != nil {
+		t.Fatal(err)
+	}
+	var trap *engine.Trap
+	if err := run.Call([]uint64{700}); !errors.As(err, &trap) || trap.Reason != engine.ReasonStack {
+		t.Errorf("want the engine's stack exhausted, got %v", err)
+	}
+}
+
+// The fuel is looked at while a recursion returns.
+func TestFuelOnTheWayBack(t *testing.T) {
+	code := "\x20\x00\x04\x7f\x20\x00\x41\x01\x6b\x10\x00\x05\x41\x00\x0b" + strings.Repeat("\x28\x02\x00", 400) // f(n-1), then loads
+	run, meter := instanceOf(t, recursion("", code))
+	meter.Grant(100_000)
+	if err := run.Call([]uint64{1000}); err == nil || !meter.OutOfFuel() {
+		t.Errorf("want it out of fuel, got %v after %d units", err, meter.Spent())
+	}
+}
+
+// recursion is a module of one function, which it exports as run.
+func recursion(locals, code string) sections {
+	return valid().without(secImport, secElement, secTable).with(secFunction, vec("\x01")).
+		with(secExport, vec(str("run")+"\x00\x00", str("memory")+"\x02\x00")).with(secCode, vec(fn(locals, code)))
+}
+
+// instanceOf is that function on wazero, with plenty of fuel.
+func instanceOf(t *testing.T, s sections) (engine.Func, *Meter) {
+	r, err := Weave(s.wasm(), DefaultLimits())
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := engine.NewWazero()
+	t.Cleanup(func() { _ = e.Close() })
+	return runOn(t, e, r.Wasm)
+}
+
+func runOn(t *testing.T, e engine.Engine, woven []byte) (engine.Func, *Meter) {
+	m, err := e.Compile(t.Context(), woven, engine.CompileOptions{MemoryPages: 1024})
+	if err != nil {
+		t.Fatal(err)
+	}
+	i, err := m.Instantiate(t.Context(), engine.InstanceOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = i.Close(), m.Close() })
+	meter := &Meter{}
+	meter.Fuel, _ = i.Global(FuelExport)
+	meter.Budget, _ = i.Global(BudgetExport)
+	meter.Stack, _ = i.Global(StackExport)
+	meter.Grant(1 << 40)
+	f, _ := i.Func("run")
+	return f, meter
 }

@@ -16,7 +16,7 @@ func (p *planner) indices(in *instruction) {
 	switch in.op {
 	case opBlock, opLoop, opIf:
 		p.blockType(in.block)
-	case opCall, opRefFunc:
+	case opCall:
 		m.checkFunction(r, in.index)
 	case opCallInd:
 		m.checkType(r, in.index)

@@ -101,8 +101,10 @@ func (r *reader) next(in *instruction) {
 	switch op := in.op; {
 	case op == opBlock || op == opLoop || op == opIf:
 		in.block = r.s33()
-	case op == opBr || op == opBrIf || op == opCall || op == opRefFunc:
+	case op == opBr || op == opBrIf || op == opCall:
 		in.index = r.u32()
+	case op == opRefFunc: // wazero keeps memory for each time that it runs
+		r.fail("ref.func is not allowed in a function: put the function into a table, and use table.get")
 	case op >= opLocalGet && op <= opTableSet:
 		in.index = r.u32()
 	case op >= opLoadFirst && op <= opStoreLast:
@@ -243,7 +245,7 @@ func (in *instruction) cost() int64 {
 		return callUnits
 	case opBrTable:
 		return 2
-	case opMemoryGrow, opRefFunc:
+	case opMemoryGrow:
 		return leaveUnits
 	case opMisc:
 		switch in.sub {

@@ -115,6 +115,7 @@ func TestFunctionNames(t *testing.T) {
 	const functions = "\x01\x07\x02\x00\x01f\x01\x01g"
 	first := func(name string) string { return string(appendSection(nil, 1, appendName([]byte{1, 0}, name))) }
 	for names, want := range map[string]string{
+		"\x01\x01\x02" + functions:                   "", // only the first counts: each may claim all functions
 		functions:                                    functions,
 		first("f\r\x1b[2J\xff"):                      first("f??[2J?"),
 		first(strings.Repeat("x", 1000)):             first(strings.Repeat("x", maxFunctionName)),

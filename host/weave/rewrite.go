@@ -102,6 +102,10 @@ func (w *rewriter) leave() {
 	c := &w.out
 	if w.p.wrapped() {
 		c.op(opEnd)
+		if w.p.calls { // or thousands of frames could return without a look
+			w.get()
+			w.look(nil)
+		}
 		if w.local {
 			w.spill()
 		}
@@ -239,6 +243,12 @@ func (w *rewriter) check(carry []uint32) {
 		w.set()
 		w.get()
 	}
+	w.look(carry)
+}
+
+// look pops the fuel, and begins the next slice if it is used up.
+func (w *rewriter) look(carry []uint32) {
+	c := &w.out
 	c.i64(0)
 	c.op(opI64LtS, opIf, blockEmpty)
 	for _, l := range carry {
