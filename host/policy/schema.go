@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -430,6 +431,13 @@ func (c *schemaChecker) pattern(field string, v any) {
 		c.fail(field, "want a string of at most %d bytes, got %s", MaxPattern, quotedValue(v))
 		return
 	}
+	if ignoresCase.MatchString(text) && beyondASCII.MatchString(text) { // a range would be folded letter by letter
+		c.fail(field, "want only ASCII in a pattern that ignores case, got %s", quotedValue(v))
+		return
+	}
+	if c.steps > MaxPatternSteps {
+		return
+	}
 	parsed, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
 		c.fail(field, "%s", oneLine(err.Error()))
@@ -439,6 +447,11 @@ func (c *schemaChecker) pattern(field string, v any) {
 		c.fail(field, "want patterns of at most %d steps in all, got more", MaxPatternSteps)
 	}
 }
+
+var (
+	ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z]*i`)
+	beyondASCII = regexp.MustCompile(`[^[:ascii:]]|\\x\{`)
+)
 
 // patternSteps is about how many instructions and characters a pattern has when it
 // is compiled, which the library keeps for ever: 256 bytes may make 250,000.

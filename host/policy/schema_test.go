@@ -129,6 +129,8 @@ func TestCheckSchema(t *testing.T) {
 		{"large patterns", object{"type": "object", "allOf": list{
 			object{"pattern": "a{900}" + strings.Repeat(`\pL`, 20)}, object{"pattern": "(?:[a-z]{10}){100}" + strings.Repeat(`\pL`, 25)},
 		}}, "schema.allOf[1].pattern: want patterns of at most 50000 steps in all"},
+		{"pattern of any case", object{"type": "object", "pattern": "(?i)^[a-z]+$"}, ""},
+		{"letters of any case", object{"type": "object", "pattern": `(?si)[B-\x{1E942}]`}, "want only ASCII in a pattern that ignores case"},
 		{"long pattern", object{"type": "object", "pattern": strings.Repeat("a", 257)}, "want a string of at most 256 bytes"},
 		{"format", object{"type": "object", "format": "colour"}, `schema.format: format "colour" is not served`},
 		{"enum without type", object{"type": "object", "properties": object{"a": object{"enum": list{"x"}}}}, "schema.properties.a: enum: want a type, too, got none"},
