@@ -38,7 +38,10 @@ type preemptionToleration struct {
 	candidates int64
 }
 
-var _ berth.PostFilterPlugin = &preemptionToleration{}
+var (
+	_ berth.PostFilterPlugin         = &preemptionToleration{}
+	_ berth.PodGroupPostFilterPlugin = &preemptionToleration{}
+)
 
 // What becomes of victims that a disruption budget protects.
 const (
@@ -52,6 +55,7 @@ var (
 	noVictims  = berth.UnschedulableAndUnresolvable("preemption: no node fits without pods of a lower priority")
 	guarded    = berth.UnschedulableAndUnresolvable("preemption: disruption budgets protect the pods in the way")
 	tolerating = berth.UnschedulableAndUnresolvable("preemption: the pods in the way still tolerate it")
+	noGroups   = berth.UnschedulableAndUnresolvable("preemption: a pod group evicts nobody while pods tolerate preemption")
 )
 
 // Config is the policy's config.
@@ -108,6 +112,12 @@ func (p *preemptionToleration) PostFilter(c *berth.PostFilterCycle, pod berth.Po
 		c.Store("end/"+pod.UID(), search.end, search.end.Sub(search.now))
 	}
 	return nil, tolerating
+}
+
+// PodGroupPostFilter keeps the scheduler from making room for a pod group. Otherwise a group of one
+// pod would evict what this pod alone may not.
+func (p *preemptionToleration) PodGroupPostFilter(*berth.PodGroupCycle, berth.Group) (map[string]string, *berth.Status) {
+	return nil, noGroups
 }
 
 // choose finds the node where the victims hurt least: as few as possible that a

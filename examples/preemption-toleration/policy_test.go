@@ -312,3 +312,11 @@ func TestManyReads(t *testing.T) {
 		t.Errorf("want (-), got (+):\n%s", diff)
 	}
 }
+
+// A group of one pod isn't left to the scheduler's own preemption.
+func TestGroup(t *testing.T) {
+	got := newHost(t, nil).PodGroupPostFilter(berthtest.Group("ns", "g").Pod(berthtest.Pod("ns", "p")), nil)
+	if got.Code != berthtest.UnschedulableAndUnresolvable || len(got.Victims) > 0 {
+		t.Errorf("want the search ended without victims, got %+v", got)
+	}
+}
