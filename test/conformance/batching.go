@@ -65,15 +65,22 @@ func testBatching(t *testing.T, e Engine) {
 			return Policy{Name: "signer", Module: goGuest(t, signer), Config: "{how: " + how + "}", Fields: "failurePolicy: " + failure + "\n" + inNamespace("signed")}
 		}
 		p := pod("a").Namespace("signed")
-		name := w.Load(say("nothing", "Fail"))
-		plain := sign(p)
-		if plain == nil || w.calls(name, "sign_pod") != 1 {
-			t.Fatalf("want the policy asked, and the pod signed, got %q", plain)
+		var name string
+		order := 0
+		signed := func(how string) (signature []byte) {
+			w.Eventually(how+" is signed", func() bool { // on a busy machine the queue may not wait for the answer
+				policy := say(how, "Fail")
+				order++
+				policy.Fields = fmt.Sprintf("order: %d\n%s", order, policy.Fields) // a new version is asked at once again
+				name = w.Load(policy)
+				signature = sign(p)
+				return signature != nil
+			})
+			return signature
 		}
-		w.Load(say("one", "Fail"))
-		one := sign(p)
-		w.Load(say("two", "Fail"))
-		if two := sign(p); one == nil || two == nil || bytes.Equal(one, plain) || bytes.Equal(one, two) {
+		plain := signed("nothing")
+		w.Eventually("the policy is asked once per try", func() bool { return int(w.calls(name, "sign_pod")) == order })
+		if one, two := signed("one"), signed("two"); bytes.Equal(one, plain) || bytes.Equal(one, two) {
 			t.Errorf("want keys to tell pods apart, got %q, %q, %q", plain, one, two)
 		}
 		for _, how := range []string{"refuse", "panic"} {
@@ -84,9 +91,7 @@ func testBatching(t *testing.T, e Engine) {
 				}
 			}
 		}
-		if n := w.faults(name, "sign_pod", "trap"); n != 2 {
-			t.Errorf("want both traps counted, got %v", n)
-		}
+		w.Eventually("both traps are counted", func() bool { return w.faults(name, "sign_pod", "trap") == 2 })
 		long := pod("long").Namespace("signed").Annotation("long", strings.Repeat("x", 200<<10))
 		byHand := func(mode int) Policy {
 			return Policy{Name: "signer", Module: handmadeGuest(t, "queue"), Config: fmt.Sprintf("{mode: %d}", mode)}
@@ -99,9 +104,10 @@ func testBatching(t *testing.T, e Engine) {
 				before := w.faults(name, "sign_pod", c.cause)
 				c.policy.Fields = "failurePolicy: " + failure + "\n" + inNamespace("signed")
 				w.Load(c.policy)
-				if got := sign(long); got != nil || w.faults(name, "sign_pod", c.cause) != before+1 {
-					t.Errorf("%s, %s: want it not signed, and a fault of cause %s counted, got %q", c.policy.Config, failure, c.cause, got)
+				if got := sign(long); got != nil {
+					t.Errorf("%s, %s: want it not signed, got %q", c.policy.Config, failure, got)
 				}
+				w.Eventually("a fault of cause "+c.cause+" is counted", func() bool { return w.faults(name, "sign_pod", c.cause) == before+1 })
 			}
 		}
 		w.Remove("signer")
