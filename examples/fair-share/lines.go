@@ -2,11 +2,7 @@
 
 package main
 
-import (
-	"slices"
-
-	"github.com/berth-scheduler/berth/guest-sdk/berth"
-)
+import "github.com/berth-scheduler/berth/guest-sdk/berth"
 
 // amounts are what pods ask for, by the index of the resource.
 type amounts []float64
@@ -31,7 +27,6 @@ type lines struct {
 	places    map[string]*place  // by UID
 	oldest    *place             // the one that wasn't asked about for longest
 	newest    *place
-	count     int // of all places so far
 }
 
 func newLines(resources int) lines {
@@ -42,37 +37,15 @@ func newLines(resources int) lines {
 // came. Where the line begins is the sum of all that was bound.
 type line struct {
 	came   amounts
-	bound  amounts  // since the line was made
-	before amounts  // what was bound before
-	recent amounts  // of the places that aren't forgotten
-	front  []*place // see keepsPlace
-}
-
-// The frontSeats oldest pods of a team keep their places when they return to the queue. Without a limit,
-// pods that never fit could keep the scheduler from all others. A pod that hasn't returned for
-// seatLife may be bound by now, and loses its seat.
-const (
-	frontSeats = 100
-	seatLife   = 15 * berth.Second
-)
-
-// keepsPlace says whether a pod that returns has a seat, or gets one.
-func (l *line) keepsPlace(p *place, now berth.Time) bool {
-	if slices.Contains(l.front, p) {
-		return true
-	}
-	l.front = slices.DeleteFunc(l.front, func(o *place) bool { return now.Sub(o.asked) >= seatLife })
-	at, _ := slices.BinarySearchFunc(l.front, p, func(a, b *place) int { return a.number - b.number })
-	l.front = slices.Insert(l.front, at, p)
-	l.front = l.front[:min(len(l.front), frontSeats)]
-	return at < frontSeats
+	bound  amounts // since the line was made
+	before amounts // what was bound before
+	recent amounts // of the places that aren't forgotten
 }
 
 // place is a pod's place in line.
 type place struct {
 	uid          string
 	line         *line
-	number       int // in the order in which pods came
 	mark, cost   amounts
 	asked        berth.Time
 	older, newer *place
@@ -114,8 +87,7 @@ func (l *lines) place(in *line, uid string, cost amounts, now berth.Time) amount
 	if p == nil {
 		in.came.add(cost, 1)
 		in.recent.add(cost, 1)
-		l.count++
-		p = &place{uid: uid, line: in, number: l.count, mark: append(amounts(nil), in.came...), cost: cost}
+		p = &place{uid: uid, line: in, mark: append(amounts(nil), in.came...), cost: cost}
 		l.places[uid] = p
 	} else {
 		l.unlink(p)

@@ -47,6 +47,7 @@ type fairShare struct {
 	resources []resource // of capacity
 	weightOf  berth.Table[int64]
 	lines     lines
+	round     berth.Time // when it began
 }
 
 // resource is one of the resources that shares are measured in.
@@ -71,11 +72,16 @@ var team = berth.NewSymbol(teamLabel)
 // keysPerShare is how much a key grows with one whole cluster's worth.
 const keysPerShare = 1e9
 
-// maxShare keeps keys from overflowing.
-const maxShare = 1e9
+// A pod is at most maxShare clusters' worth ahead or behind.
+const maxShare = 100
 
-// behindAll is added to the keys of pods that come after all others.
-const behindAll = 2 * keysPerShare * maxShare
+// Pods are ordered within rounds, and earlier rounds come first. A round ends when a pod returns to the
+// queue after roundTime. Otherwise pods that never fit could return to the front without end.
+const (
+	roundTime    = berth.Minute
+	keysPerRound = 2*maxShare*keysPerShare + 1
+	firstRound   = 29_000_000 // in 2025; keys overflow 87 years later
+)
 
 // Config is the policy's config.
 func (p *fairShare) Config() berth.Properties {
@@ -138,9 +144,9 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 	}
 	t := p.team(pod)
 	line := p.lines.of(t, p.bound(c, t))
-	uid, key := string([]byte(pod.UID())), int64(0)
-	if returned := p.lines.places[uid]; returned != nil && !line.keepsPlace(returned, c.Now()) {
-		key = behindAll
+	uid := string([]byte(pod.UID()))
+	if p.round == 0 || p.lines.places[uid] != nil && c.Now().Sub(p.round) >= roundTime {
+		p.round = c.Now()
 	}
 	// One pod is asked about for all of its group, which gets that pod's place.
 	ahead := p.lines.place(line, uid, p.cost(pod), c.Now())
@@ -160,7 +166,8 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 	if created := pod.Created(); created != 0 {
 		waited = max(c.Now().Sub(created).Seconds(), 0)
 	}
-	return key + int64(keysPerShare*(min(share, maxShare)/float64(weight)-waited/60/float64(p.patience)))
+	within := keysPerShare * max(-maxShare, min(share/float64(weight)-waited/60/float64(p.patience), maxShare))
+	return (int64(p.round)/int64(roundTime)-firstRound)*keysPerRound + int64(within)
 }
 
 // PostBind notes what was bound of a team.

@@ -70,6 +70,11 @@ func crowd(pods map[string]*berthtest.PodBuilder, team string, n int) (names []s
 	return names
 }
 
+// inRound is a pod's key within the round that began now.
+func inRound(h *berthtest.Host, pod *berthtest.PodBuilder) int64 {
+	return h.QueueKey(pod) - (now.Unix()/60-firstRound)*keysPerRound
+}
+
 func TestOrder(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -103,7 +108,7 @@ func TestDominantResource(t *testing.T) {
 	h := newHost(t, config())
 	small := pod("red", "small").Request("memory", gi)     // a tenth of the cores
 	large := pod("blue", "large").Request("memory", 20*gi) // a fifth of the memory
-	if a, b := h.QueueKey(small), h.QueueKey(large); a != keysPerShare/10 || b != keysPerShare/5 {
+	if a, b := inRound(h, small), inRound(h, large); a != keysPerShare/10 || b != keysPerShare/5 {
 		t.Errorf("want a tenth and a fifth of %v, got %d and %d", int64(keysPerShare), a, b)
 	}
 }
@@ -116,7 +121,7 @@ func TestKeysHold(t *testing.T) {
 	names := crowd(pods, "red", 5)
 	var keys []int64
 	for _, name := range names {
-		keys = append(keys, h.QueueKey(pods[name]))
+		keys = append(keys, inRound(h, pods[name]))
 	}
 	for i, name := range names[:3] {
 		c := h.Cycle(pods[name])
@@ -124,10 +129,10 @@ func TestKeysHold(t *testing.T) {
 		c.End()
 		h.SetAggregate(byLabel, "red", i+1, map[string]int64{"cpu": int64(i+1) * 1000})
 	}
-	if got := h.QueueKey(pods["red5"]); got != keys[4] {
+	if got := inRound(h, pods["red5"]); got != keys[4] {
 		t.Errorf("want the same key as before, %d, got %d", keys[4], got)
 	}
-	if got := h.QueueKey(pod("red", "late")); got != keysPerShare*6/10 {
+	if got := inRound(h, pod("red", "late")); got != keysPerShare*6/10 {
 		t.Errorf("want the sixth place, got %d", got)
 	}
 }
@@ -136,11 +141,11 @@ func TestKeysHold(t *testing.T) {
 func TestPatience(t *testing.T) {
 	h := newHost(t, config("patienceMinutes", 10))
 	h.SetAggregate(byLabel, "red", 9, map[string]int64{"cpu": 9000})
-	starving := h.QueueKey(pod("red", "old").Created(now.Add(-10 * time.Minute)))
-	if fresh := h.QueueKey(pod("blue", "new")); starving != 0 || starving >= fresh {
+	starving := inRound(h, pod("red", "old").Created(now.Add(-10 * time.Minute)))
+	if fresh := inRound(h, pod("blue", "new")); starving != 0 || starving >= fresh {
 		t.Errorf("want 0 for a pod that waited that long, before a new one of an idle team, got %d and %d", starving, fresh)
 	}
-	if got := h.QueueKey(pod("green", "future").Created(now.Add(time.Hour))); got != keysPerShare/10 {
+	if got := inRound(h, pod("green", "future").Created(now.Add(time.Hour))); got != keysPerShare/10 {
 		t.Errorf("want a creation in the future to count as none, got %d", got)
 	}
 }
@@ -162,17 +167,17 @@ func TestUrgent(t *testing.T) {
 // A group has one key, at the end of its team's line, and leaves it when it is bound.
 func TestGroup(t *testing.T) {
 	h := newHost(t, config())
-	h.QueueKey(pod("red", "single"))
+	inRound(h, pod("red", "single"))
 	gang := pod("red", "gang-0").Group("gang")
 	for range 2 {
-		if got := h.QueueKey(gang); got != keysPerShare*2/10 {
+		if got := inRound(h, gang); got != keysPerShare*2/10 {
 			t.Errorf("want the second place each time, got %d", got)
 		}
 	}
 	c := h.Cycle(gang)
 	c.PostBind(berthtest.Node("n1"))
 	c.End()
-	if got := h.QueueKey(pod("red", "next")); got != keysPerShare*2/10 {
+	if got := inRound(h, pod("red", "next")); got != keysPerShare*2/10 {
 		t.Errorf("want the group's place free, got %d", got)
 	}
 }
@@ -181,11 +186,11 @@ func TestTeams(t *testing.T) {
 	h := newHost(t, config("teams", "Namespace"))
 	h.SetAggregate(byNamespace, "default", 1, map[string]int64{"cpu": 5000})
 	h.SetAggregate(byLabel, "red", 1, map[string]int64{"cpu": 1000})
-	if got := h.QueueKey(pod("red", "a")); got != keysPerShare*6/10 {
+	if got := inRound(h, pod("red", "a")); got != keysPerShare*6/10 {
 		t.Errorf("by namespace: want 6/10, got %d", got)
 	}
 	h = newHost(t, config())
-	if got := h.QueueKey(berthtest.Pod("default", "nobody's").Request("cpu", 2000)); got != keysPerShare*2/10 {
+	if got := inRound(h, berthtest.Pod("default", "nobody's").Request("cpu", 2000)); got != keysPerShare*2/10 {
 		t.Errorf("without a label: want 2/10, got %d", got)
 	}
 }
@@ -194,7 +199,7 @@ func TestTeams(t *testing.T) {
 func TestNotReady(t *testing.T) {
 	h := newHost(t, config())
 	h.SetNotReady(byLabel, true)
-	if got := h.QueueKey(pod("red", "a")); got != keysPerShare/10 || len(h.Logs()) == 0 {
+	if got := inRound(h, pod("red", "a")); got != keysPerShare/10 || len(h.Logs()) == 0 {
 		t.Errorf("want the place in line alone and a line in the log, got %d, %q", got, h.Logs())
 	}
 }
@@ -283,37 +288,22 @@ func TestOverflow(t *testing.T) {
 	}
 }
 
-// Of a team's pods that return to the queue, only the oldest stay ahead of another team. When they
-// are gone, the next ones do.
-func TestRetries(t *testing.T) {
+// An old pod that requests nothing and never fits returns ahead of a pod that waits, but only in the same round.
+// New pods end no round.
+func TestRounds(t *testing.T) {
 	h := newHost(t, config())
-	ahead := func(after time.Duration, from int) (first, n int) {
-		h.SetNow(now.Add(after))
-		key := h.QueueKey(pod("blue", "honest").Created(now.Add(after)))
-		for i := 999; i >= from; i-- { // the worst order
-			if h.QueueKey(free(i)) < key {
-				first, n = i, n+1
-			}
-		}
-		return first, n
+	free := berthtest.Pod("default", "free").Label(teamLabel, "red").Created(now.Add(-time.Hour))
+	h.QueueKey(free)
+	waiting := h.QueueKey(pod("blue", "waiting").Request("cpu", 5000))
+	if h.SetNow(now.Add(59 * time.Second)); h.QueueKey(free) >= waiting {
+		t.Error("want it ahead in the same round")
 	}
-	for i := range 1000 {
-		h.QueueKey(free(i))
+	if h.SetNow(now.Add(time.Minute)); h.QueueKey(pod("green", "new")) >= waiting {
+		t.Error("want a new pod of a team with less ahead")
 	}
-	for _, step := range []struct {
-		after time.Duration
-		from  int
-	}{{time.Second, 0}, {time.Minute, 500}} {
-		ahead(step.after, step.from)
-		if first, n := ahead(step.after+time.Second, step.from); first != step.from || n != frontSeats {
-			t.Errorf("want %d pods ahead from pod %d on, got %d from %d on", frontSeats, step.from, n, first)
-		}
+	if h.QueueKey(free) <= waiting {
+		t.Error("want it behind in the next round")
 	}
-}
-
-// free is a pod that requests nothing.
-func free(i int) *berthtest.PodBuilder {
-	return berthtest.Pod("default", fmt.Sprint(i)).Label(teamLabel, "red").Created(now)
 }
 
 // A deleted pod at the end of its team's line doesn't move up those before it.

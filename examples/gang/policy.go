@@ -119,6 +119,10 @@ func (p *gang) PreEnqueue(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	return nil
 }
 
+// longestTurn is after how long a pod or a gang counts as new again. Pods that never fit return to the
+// queue again and again: if they always came first, they could keep the scheduler from all others.
+const longestTurn = 5 * berth.Minute
+
 // QueueKey puts pods of higher priority first, then those whose gang came first,
 // so that the pods of a gang come one after another.
 func (p *gang) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
@@ -127,6 +131,9 @@ func (p *gang) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 		if first, s := c.Stored(since + name); s == nil && first.Exists() {
 			came = berth.Time(first.Int())
 		}
+	}
+	if age := c.Now().Sub(came); age > 0 {
+		came = c.Now().Add(-(age % longestTurn))
 	}
 	return (1<<31-1-int64(pod.Priority()))<<31 | came.Unix()&(1<<31-1)
 }

@@ -186,6 +186,7 @@ func TestPostFilter(t *testing.T) {
 // The queue holds a gang's pods together, more important ones before.
 func TestQueueKey(t *testing.T) {
 	h := newHost(t)
+	h.SetNow(time.Unix(300, 0))
 	key := func(pod *berthtest.PodBuilder) int64 {
 		if v := h.PreEnqueue(pod); v.Code != berthtest.Success {
 			t.Fatal(v)
@@ -198,6 +199,10 @@ func TestQueueKey(t *testing.T) {
 	high := key(berthtest.Pod("default", "y").Created(time.Unix(300, 0)).Priority(1))
 	if first != late || first >= other || high >= first {
 		t.Errorf("want high < first = late < other, got %d, %d, %d, %d", high, first, late, other)
+	}
+	h.SetNow(time.Unix(410, 0))
+	if a, b := key(worker("g", "a", "2")), key(worker("g", "b", "2")); a != b || a <= other {
+		t.Errorf("want the gang together, and now behind a pod that still waits, got %d, %d, %d", a, b, other)
 	}
 }
 

@@ -6,6 +6,7 @@ package berth
 type QueueKeyPlugin interface {
 	// QueueKey is the pod's place: pods with a lower key come first, of equal
 	// ones those of higher priority. It is asked when the pod is queued, and
-	// stays.
+	// stays. Let keys grow with time: pods that never fit return again and again,
+	// and with their old keys they can keep the scheduler from all others.
 	QueueKey(c *Cycle, pod Pod) int64
 }
