@@ -180,10 +180,8 @@ func (i *wazeroInstance) Func(name string) (Func, bool) {
 		return nil, false
 	}
 	def := fn.Definition()
-	f := &wazeroFunc{inst: i, fn: fn, slots: max(len(def.ParamTypes()), len(def.ResultTypes()))}
-	if engine := reflect.Indirect(reflect.ValueOf(fn)); engine.Kind() == reflect.Struct {
-		f.native = engine.FieldByName("stack")
-	}
+	f := &wazeroFunc{inst: i, slots: max(len(def.ParamTypes()), len(def.ResultTypes()))}
+	f.use(fn)
 	i.funcs[name] = f
 	return f, true
 }
@@ -200,13 +198,28 @@ type wazeroFunc struct {
 // Go's heap, and a module can make its frames far larger than the weaver takes them to be.
 const KeptStacks = 48 << 20
 
-// overflows says whether the stacks have grown beyond that.
-func (f *wazeroFunc) overflows() bool {
+func (f *wazeroFunc) use(fn api.Function) {
+	f.fn, f.native, f.kept = fn, reflect.Value{}, 0
+	if engine := reflect.Indirect(reflect.ValueOf(fn)); engine.Kind() == reflect.Struct {
+		f.native = engine.FieldByName("stack")
+	}
+}
+
+// overflowed says whether the stacks have grown beyond that, and then drops them.
+func (f *wazeroFunc) overflowed() bool {
+	i := f.inst
 	if f.native.Kind() == reflect.Slice {
-		f.inst.stacks += f.native.Len() - f.kept
+		i.stacks += f.native.Len() - f.kept
 		f.kept = f.native.Len()
 	}
-	return f.inst.stacks > KeptStacks
+	if i.stacks <= KeptStacks {
+		return false
+	}
+	for name, other := range i.funcs {
+		other.use(i.mod.ExportedFunction(name))
+	}
+	i.stacks = 0
+	return true
 }
 
 // Call implements Func.
@@ -224,10 +237,11 @@ func (f *wazeroFunc) Call(stack []uint64) (err error) {
 		}
 		f.inst.leave()
 	}()
-	if err := f.fn.CallWithStack(&f.inst.ctx, stack); err != nil {
+	err = f.fn.CallWithStack(&f.inst.ctx, stack)
+	switch overflowed := f.overflowed(); {
+	case err != nil:
 		return newTrap(err)
-	}
-	if f.overflows() {
+	case overflowed:
 		return &Trap{Reason: ReasonStack}
 	}
 	return nil

@@ -13,7 +13,8 @@
 // no code for cost the same as others, so ordinary code takes 0.1 ns a unit;
 // calls cost 4, loads 5 (they may miss every cache), instructions for which the
 // engine leaves compiled code 32, bulk memory one more for each 8 bytes, table
-// instructions one for each entry, memory.grow 16,384 for each page.
+// instructions one for each entry, memory.grow 16,384 for each page. Where ways meet,
+// the code behind costs at least 1 for each 32 locals.
 //
 // The budget is in two exported globals. "berth:fuel" is what is left of the
 // current slice, "berth:budget" the rest. A function keeps the fuel in a local,

@@ -4,6 +4,7 @@ package weave
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,7 +54,8 @@ func TestFramesWeighEnough(t *testing.T) {
 				t.Errorf("%s: %v", what, err)
 				continue
 			}
-			f, meter := runOn(t, e, r.Wasm)
+			i, meter := runOn(t, e, r.Wasm)
+			f, _ := i.Func("run")
 			err = f.Call([]uint64{7})
 			var trap *engine.Trap
 			if !errors.As(err, &trap) || trap.Reason != engine.ReasonUnreachable || !meter.StackExhausted() {
@@ -63,8 +65,8 @@ func TestFramesWeighEnough(t *testing.T) {
 	}
 }
 
-// Where many locals merge, a frame is far larger than its weight. The engine then ends the call, and doesn't keep the stack.
-func TestKeptStacks(t *testing.T) {
+// merging is a function that calls itself n times, and in which many vectors meet at many places.
+func merging() sections {
 	const locals, merges = 64, 100
 	code := "\x20\x00\x04\x40\x20\x00\x41\x01\x6b\x10\x00\x1a\x0b" // if n != 0 { f(n-1) }
 	code += strings.Repeat("\x02\x40", merges)
@@ -76,21 +78,48 @@ func TestKeptStacks(t *testing.T) {
 		code += "\x20\x00\xfd\x00\x00\x00\x21" + string(rune(l+1))
 		stores += "\x20\x00\x20" + string(rune(l+1)) + "\xfd\x0b\x00\x00"
 	}
-	code += strings.Repeat("\x0b", merges) + stores + "\x20\x00"
-	run, _ := instanceOf(t, recursion(vec(string(rune(locals))+"\x7b"), code))
-	if err := run.Call([]uint64{10}); err != nil {
-		t.Fatal(err)
+	return recursion(vec(string(rune(locals))+"\x7b"), code+strings.Repeat("\x0b", merges)+stores+"\x20\x00")
+}
+
+// Such a frame is far larger than its weight. If the stacks of all exports get too large, the engine ends the call
+// and drops them.
+func TestKeptStacks(t *testing.T) {
+	names, exports := []string{"a", "b", "c", "d", "e"}, []string(nil)
+	for _, name := range names {
+		exports = append(exports, str(name)+"\x00\x00")
 	}
-	var trap *engine.Trap
-	if err := run.Call([]uint64{700}); !errors.As(err, &trap) || trap.Reason != engine.ReasonStack {
-		t.Errorf("want the engine's stack exhausted, got %v", err)
+	i, _ := instanceOf(t, merging().with(secExport, vec(exports...)))
+	overflows := func(name string) bool {
+		f, _ := i.Func(name)
+		var trap *engine.Trap
+		return errors.As(f.Call([]uint64{200}), &trap) && trap.Reason == engine.ReasonStack
+	}
+	if first := slices.IndexFunc(names, overflows); first < 1 || overflows(names[first]) {
+		t.Errorf("want one stack taken, several refused, and room for one again; the first refused is %d", first)
+	}
+}
+
+// An engine may copy all locals at each end, so these cost fuel though nothing stands between them.
+func TestMergesCost(t *testing.T) {
+	const merges = 100
+	spent := func(ends int) int64 {
+		i, meter := instanceOf(t, recursion(vec("\x40\x7b"), strings.Repeat("\x02\x40", ends)+strings.Repeat("\x0b", ends)+"\x20\x00"))
+		run, _ := i.Func("run")
+		if err := run.Call([]uint64{0}); err != nil {
+			t.Fatal(err)
+		}
+		return meter.Spent()
+	}
+	if got, want := spent(2*merges)-spent(merges), int64(merges*64*16/mergeBytes); got != want {
+		t.Errorf("want %d units for %d more ends, got %d", want, merges, got)
 	}
 }
 
 // The fuel is looked at while a recursion returns.
 func TestFuelOnTheWayBack(t *testing.T) {
 	code := "\x20\x00\x04\x7f\x20\x00\x41\x01\x6b\x10\x00\x05\x41\x00\x0b" + strings.Repeat("\x28\x02\x00", 400) // f(n-1), then loads
-	run, meter := instanceOf(t, recursion("", code))
+	i, meter := instanceOf(t, recursion("", code))
+	run, _ := i.Func("run")
 	meter.Grant(100_000)
 	if err := run.Call([]uint64{1000}); err == nil || !meter.OutOfFuel() {
 		t.Errorf("want it out of fuel, got %v after %d units", err, meter.Spent())
@@ -103,8 +132,8 @@ func recursion(locals, code string) sections {
 		with(secExport, vec(str("run")+"\x00\x00", str("memory")+"\x02\x00")).with(secCode, vec(fn(locals, code)))
 }
 
-// instanceOf is that function on wazero, with plenty of fuel.
-func instanceOf(t *testing.T, s sections) (engine.Func, *Meter) {
+// instanceOf is an instance on wazero, with plenty of fuel.
+func instanceOf(t *testing.T, s sections) (engine.Instance, *Meter) {
 	r, err := Weave(s.wasm(), DefaultLimits())
 	if err != nil {
 		t.Fatal(err)
@@ -114,7 +143,7 @@ func instanceOf(t *testing.T, s sections) (engine.Func, *Meter) {
 	return runOn(t, e, r.Wasm)
 }
 
-func runOn(t *testing.T, e engine.Engine, woven []byte) (engine.Func, *Meter) {
+func runOn(t *testing.T, e engine.Engine, woven []byte) (engine.Instance, *Meter) {
 	m, err := e.Compile(t.Context(), woven, engine.CompileOptions{MemoryPages: 1024})
 	if err != nil {
 		t.Fatal(err)
@@ -129,6 +158,5 @@ func runOn(t *testing.T, e engine.Engine, woven []byte) (engine.Func, *Meter) {
 	meter.Budget, _ = i.Global(BudgetExport)
 	meter.Stack, _ = i.Global(StackExport)
 	meter.Grant(1 << 40)
-	f, _ := i.Func("run")
-	return f, meter
+	return i, meter
 }

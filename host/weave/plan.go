@@ -68,7 +68,7 @@ func (f *frame) set(local uint32) {
 // planner walks over one function body. It cuts the body into segments, which
 // begin at the function's entry and after loop, if, else and end, and gives
 // each a charge. Between two loop heads code runs forward only, so it is enough
-// to look at the fuel at entry and loop heads, except on long ways: pending
+// to look at the fuel at entry, at loop heads and after all calls, except on long ways: pending
 // holds the most units that may have been charged without a look since, and
 // before it exceeds maxPending a segment gets a look of its own.
 //
@@ -86,6 +86,8 @@ type planner struct {
 	pending int64
 	ahead   []headPays // by level: the function's entry, the loops around
 	seg     charge
+	merge   int64 // bytes that an engine may copy where ways meet
+	copied  int64 // the same since the last segment with a price
 
 	blocks, nesting, loopNesting, branchTargets int
 }
@@ -133,6 +135,7 @@ func (p *planner) declarations(t funcType) {
 	}
 	p.plan.locals = uint32(locals)
 	p.plan.code = r.off
+	p.merge = 8 + slotBytes(p.plan.types)
 }
 
 func (p *planner) instructions() {
@@ -176,6 +179,7 @@ func (p *planner) instruction(in *instruction) {
 			p.cut(in.end, in.op == opLoop)
 		}
 		if in.op == opLoop {
+			p.copied += p.merge
 			p.loops = append(p.loops, len(p.frames))
 			p.plan.loops++
 			p.loopNesting = max(p.loopNesting, len(p.loops))
@@ -194,6 +198,9 @@ func (p *planner) instruction(in *instruction) {
 		if f.op != opIf {
 			p.r.fail("else without if")
 			return
+		}
+		if p.copied > 0 { // the next segment isn't on this way
+			p.copied = max(p.copied, mergeBytes)
 		}
 		p.cut(in.end, false)
 		f.op, f.label = opElse, max(f.label, p.pending)
@@ -214,6 +221,8 @@ func (p *planner) instruction(in *instruction) {
 		}
 		if f.op == opLoop {
 			p.endLoop(f)
+		} else {
+			p.copied += p.merge
 		}
 	case opReturn:
 		p.targets = append(p.targets, 0)
@@ -299,6 +308,9 @@ func (p *planner) branch(label uint32) {
 // says whether that is a loop's.
 func (p *planner) cut(offset int, check bool) {
 	s := p.seg
+	if s.units = max(s.units, p.copied/mergeBytes); s.units > 0 {
+		p.copied = 0
+	}
 	p.seg = charge{offset: offset, check: check}
 	h := &p.ahead[len(p.ahead)-1]
 	switch {
