@@ -47,7 +47,6 @@ type fairShare struct {
 	resources []resource // of capacity
 	weightOf  berth.Table[int64]
 	lines     lines
-	round     berth.Time // when it began
 }
 
 // resource is one of the resources that shares are measured in.
@@ -75,12 +74,11 @@ const keysPerShare = 1e9
 // A pod is at most maxShare clusters' worth ahead or behind.
 const maxShare = 100
 
-// Pods are ordered within rounds, and earlier rounds come first. A round ends when a pod returns to the
-// queue after roundTime. Otherwise pods that never fit could return to the front without end.
+// Pods are ordered within rounds by the clock, and earlier rounds come first. Otherwise pods that
+// never fit could return to the front of the queue without end.
 const (
-	roundTime    = berth.Minute
+	roundTime    = 5 * berth.Minute
 	keysPerRound = 2*maxShare*keysPerShare + 1
-	firstRound   = 29_000_000 // in 2025; keys overflow 87 years later
 )
 
 // Config is the policy's config.
@@ -144,12 +142,8 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 	}
 	t := p.team(pod)
 	line := p.lines.of(t, p.bound(c, t))
-	uid := string([]byte(pod.UID()))
-	if p.round == 0 || p.lines.places[uid] != nil && c.Now().Sub(p.round) >= roundTime {
-		p.round = c.Now()
-	}
 	// One pod is asked about for all of its group, which gets that pod's place.
-	ahead := p.lines.place(line, uid, p.cost(pod), c.Now())
+	ahead := p.lines.place(line, string([]byte(pod.UID())), p.cost(pod), c.Now())
 	share := 0.0
 	held, s := c.Aggregate(p.aggregate, t.String())
 	if s != nil {
@@ -167,7 +161,7 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 		waited = max(c.Now().Sub(created).Seconds(), 0)
 	}
 	within := keysPerShare * max(-maxShare, min(share/float64(weight)-waited/60/float64(p.patience), maxShare))
-	return (int64(p.round)/int64(roundTime)-firstRound)*keysPerRound + int64(within)
+	return int64(c.Now())/int64(roundTime)*keysPerRound + int64(within)
 }
 
 // PostBind notes what was bound of a team.

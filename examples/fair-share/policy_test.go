@@ -70,9 +70,9 @@ func crowd(pods map[string]*berthtest.PodBuilder, team string, n int) (names []s
 	return names
 }
 
-// inRound is a pod's key within the round that began now.
+// inRound is a pod's key within the round of now.
 func inRound(h *berthtest.Host, pod *berthtest.PodBuilder) int64 {
-	return h.QueueKey(pod) - (now.Unix()/60-firstRound)*keysPerRound
+	return h.QueueKey(pod) - now.UnixNano()/int64(roundTime)*keysPerRound
 }
 
 func TestOrder(t *testing.T) {
@@ -141,7 +141,7 @@ func TestKeysHold(t *testing.T) {
 func TestPatience(t *testing.T) {
 	h := newHost(t, config("patienceMinutes", 10))
 	h.SetAggregate(byLabel, "red", 9, map[string]int64{"cpu": 9000})
-	starving := inRound(h, pod("red", "old").Created(now.Add(-10 * time.Minute)))
+	starving := inRound(h, pod("red", "old").Created(now.Add(-10*time.Minute)))
 	if fresh := inRound(h, pod("blue", "new")); starving != 0 || starving >= fresh {
 		t.Errorf("want 0 for a pod that waited that long, before a new one of an idle team, got %d and %d", starving, fresh)
 	}
@@ -167,7 +167,7 @@ func TestUrgent(t *testing.T) {
 // A group has one key, at the end of its team's line, and leaves it when it is bound.
 func TestGroup(t *testing.T) {
 	h := newHost(t, config())
-	inRound(h, pod("red", "single"))
+	h.QueueKey(pod("red", "single"))
 	gang := pod("red", "gang-0").Group("gang")
 	for range 2 {
 		if got := inRound(h, gang); got != keysPerShare*2/10 {
@@ -289,19 +289,15 @@ func TestOverflow(t *testing.T) {
 }
 
 // An old pod that requests nothing and never fits returns ahead of a pod that waits, but only in the same round.
-// New pods end no round.
 func TestRounds(t *testing.T) {
 	h := newHost(t, config())
 	free := berthtest.Pod("default", "free").Label(teamLabel, "red").Created(now.Add(-time.Hour))
 	h.QueueKey(free)
 	waiting := h.QueueKey(pod("blue", "waiting").Request("cpu", 5000))
-	if h.SetNow(now.Add(59 * time.Second)); h.QueueKey(free) >= waiting {
+	if h.QueueKey(free) >= waiting {
 		t.Error("want it ahead in the same round")
 	}
-	if h.SetNow(now.Add(time.Minute)); h.QueueKey(pod("green", "new")) >= waiting {
-		t.Error("want a new pod of a team with less ahead")
-	}
-	if h.QueueKey(free) <= waiting {
+	if h.SetNow(now.Add(time.Duration(roundTime))); h.QueueKey(free) <= waiting {
 		t.Error("want it behind in the next round")
 	}
 }

@@ -55,7 +55,7 @@ var (
 	noVictims  = berth.UnschedulableAndUnresolvable("preemption: no node fits without pods of a lower priority")
 	guarded    = berth.UnschedulableAndUnresolvable("preemption: disruption budgets protect the pods in the way")
 	tolerating = berth.UnschedulableAndUnresolvable("preemption: the pods in the way still tolerate it")
-	noGroups   = berth.UnschedulableAndUnresolvable("preemption: a pod group evicts nobody while pods tolerate preemption")
+	noGroups   = berth.UnschedulableAndUnresolvable("preemption: pod groups can't evict pods")
 )
 
 // Config is the policy's config.
