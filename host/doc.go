@@ -53,7 +53,7 @@
 //  2. The manager puts it in line, one load after the other. fleet: Manager.Set
 //  3. Its rights are cut at once, whatever becomes of its module. fleet: policies.told
 //  4. The module is compiled, by another process. module: Load
-//  5. A first instance runs, and the policy describes itself. fleet: Manager.Build
+//  5. A first instance runs, and the policy describes itself. fleet: Manager.build
 //  6. The new version takes the place of the old one, or the old one stays. fleet: policies.loaded
 //  7. What follows is done: the active set is swapped as one pointer. fleet: Manager.change
 //  8. Pods that the old version turned down are tried again. around.TryAgain

@@ -75,7 +75,7 @@ func (m *Manager) revive(c *store.Copy) (_ *run.Version, why, err error) {
 			return nil, why, nil
 		}
 	}
-	v, err := m.Build(m.Ctx, c.Key, c.Module, c.ModuleDigest, c.Policy)
+	v, err := m.build(m.Ctx, c.Key, c.Module, c.ModuleDigest, c.Policy)
 	return v, nil, err
 }
 

@@ -91,7 +91,7 @@ func (m *Manager) apply(d *source.Document) {
 			return // the newer document is on its way
 		}
 		if err == nil {
-			next, err = m.Build(m.Ctx, d.Key, wasm, d.ModuleDigest, d.Policy)
+			next, err = m.build(m.Ctx, d.Key, wasm, d.ModuleDigest, d.Policy)
 		}
 	}
 	if m.Ctx.Err() != nil {

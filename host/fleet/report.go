@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
@@ -44,7 +43,7 @@ func (s *standing) outcomeOf(err error, suspendAll bool) Report {
 		r.State = store.Active
 	}
 	if err != nil {
-		said = append(said, guest.OwnWords(store.Line(err.Error()))) // pods hear it, too
+		said = append(said, err.Error())
 		if s.current != nil && r.State == store.Failed {
 			r.State = store.Outdated
 			said = append(said, "version "+describeVersion(s.current)+" stays active")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
@@ -40,7 +41,7 @@ type standing struct {
 }
 
 // take notes what the source says. While policy.yaml can't be read the policy
-// keeps the name that it had, and while it can't be used that of the version
+// keeps the name that it had, unless another one has taken it, and while it can't be used that of the version
 // that decides. namesake is the policy that has the name already, "" for none.
 func (s *standing) take(d *source.Document, namesake string) {
 	s.doc = d
@@ -79,7 +80,7 @@ func (s *standing) entry(suspendAll bool) *run.Entry {
 		e.Fail = s.doc.FailurePolicy == policy.Fail
 		e.Selector = s.doc.Match
 	}
-	e.Reason = "no version can run: " + s.outcome.message
+	e.Reason = "no version can run: " + guest.OwnWords(store.Line(s.outcome.message)) // which may quote the module
 	return e
 }
 

@@ -16,9 +16,9 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// Build makes a version: load, describe, and what module.Admit asks. Nothing of it is
-// on the scheduling path. It is a loader's work.
-func (m *Manager) Build(ctx context.Context, key string, wasm []byte, digest string, p *policy.Policy) (*run.Version, error) {
+// build makes a version: load, describe, and what module.Admit asks. Nothing of it is
+// on the scheduling path. It takes place within a loader's turn.
+func (m *Manager) build(ctx context.Context, key string, wasm []byte, digest string, p *policy.Policy) (*run.Version, error) {
 	shared, err := m.Mods.get(ctx, wasm, digest, p)
 	if err != nil {
 		return nil, err

@@ -27,6 +27,7 @@ const (
 	MaxPatternSteps     = 50_000 // of all patterns together, once their repetitions are written out
 	MaxConfigValues     = 16_384 // values in a config
 	MaxSchemaName       = 253    // bytes of a field's name, or of a text in an enum: errors repeat them
+	MaxEnum             = 1024   // values of an enum
 	MaxAlternativeDepth = 3      // levels of allOf, anyOf, oneOf and not: the library merges all errors at each
 	MaxExtraChecks      = 8192   // see checks
 )
@@ -402,6 +403,9 @@ func (c *schemaChecker) required(field string, v any) {
 
 func (c *schemaChecker) enum(field string, v any) {
 	list, ok := v.([]any)
+	if len(list) > MaxEnum {
+		c.fail(field, "want at most %d allowed values, got %d", MaxEnum, len(list))
+	}
 	for _, item := range list {
 		switch item := item.(type) {
 		case string:

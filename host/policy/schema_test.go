@@ -144,6 +144,7 @@ func TestCheckSchema(t *testing.T) {
 		{"repeated types", object{"type": slices.Repeat(list{"object"}, 8)}, "schema.type: want each type once, got 8 types"},
 		{"nested alternatives", object{"type": "object", "not": object{"allOf": list{object{"not": object{"anyOf": list{object{}}}}}}}, "want at most 3 levels of alternatives"},
 		{"long name", object{"type": "object", "properties": object{strings.Repeat("k", 254): object{}}}, "schema.properties: want printable text of at most 253 bytes"},
+		{"long enum", object{"type": "object", "enum": slices.Repeat(list{"a"}, MaxEnum+1)}, "schema.enum: want at most 1024 allowed values"},
 		{"long text", object{"type": "object", "enum": list{strings.Repeat("k", 254)}}, "schema.enum: want printable text of at most 253 bytes"},
 		{"name for a terminal", object{"type": "object", "required": list{"\x1b[2J"}}, `schema.required: want printable text of at most 253 bytes, got "\x1b[2J"`},
 		{"many", object{"type": "object", "anyOf": many}, "schema: want at most 512 schemas within schemas, got more"},

@@ -4,6 +4,7 @@ package queue
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -144,24 +145,28 @@ func TestWakeUpDuringQuestion(t *testing.T) {
 func TestQueueWalksAway(t *testing.T) {
 	for woken, want := range map[bool]standing{false: isKnown, true: notAsked} {
 		synctest.Test(t, func(t *testing.T) {
-			v, pod := runtest.Version(t, "p", "", abi.PreEnqueue), hosttest.Pod("p")
-			h, _ := testHost(runtest.Entry(v))
-			begun := time.Now()
-			_, coming, ok := h.desk.await(v, func(use func(*guest.Result)) *guest.Fault {
-				time.Sleep(time.Minute)
-				use(&guest.Result{Verdict: guest.Verdict{Code: abi.Unschedulable}})
-				return nil
-			})
-			if waited := time.Since(begun); ok || waited != LockWait {
-				t.Fatalf("want no answer after %v, got one: %t, after %v", LockWait, ok, waited)
+			h, _ := testHost()
+			v, started := runningVersion(t, &h.world) // it has no pre_enqueue, which is a fault
+			if err := v.Aside.Warm(); err != nil {
+				t.Fatal(err)
 			}
-			q := Question{V: v, point: abi.PreEnqueue, pod: pod, coming: coming}
-			if h.desk.Questions.add(q); woken {
-				h.desk.Questions.doubt(pod)
+			pod, instances, begun := hosttest.Pod("p"), started.count, time.Now()
+			var looks atomic.Int32
+			h.world.Clock = func() time.Time {
+				if looks.Add(1) == 2 { // the first is before the call
+					if woken {
+						h.desk.Questions.doubt(pod)
+					}
+					time.Sleep(2 * LockWait)
+				}
+				return hosttest.Now
 			}
-			h.desk.answerLate(q.asker())
-			if a, got := h.desk.Questions.find(v, abi.PreEnqueue, pod); got != want || !woken && a.Said.Code != abi.Unschedulable {
-				t.Errorf("woken %t: want standing %d, got %d and %+v", woken, want, got, a)
+			if _, ok := h.desk.AskQueued(v, abi.PreEnqueue, pod); ok || time.Since(begun) != LockWait {
+				t.Fatalf("want no answer after %v, got one: %t, after %v", LockWait, ok, time.Since(begun))
+			}
+			h.world.Closing.Wait()
+			if _, got := h.desk.Questions.find(v, abi.PreEnqueue, pod); got != want || started.count != instances {
+				t.Errorf("woken %t: want standing %d and no second call, got %d and %d more instances", woken, want, got, started.count-instances)
 			}
 		})
 	}

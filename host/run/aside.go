@@ -179,7 +179,7 @@ func (s *asideSession) gcEvery() int {
 	return gcEvery
 }
 
-// pay notes how long a call held up the queue, and whether it failed, which takes longer than
+// pay notes how long a call took that the queue waited for, and whether it failed, which takes longer than
 // an answer.
 func (s *asideSession) pay(now time.Time, took time.Duration, failed bool) {
 	s.budget.Used += took.Seconds()

@@ -121,10 +121,12 @@ func TestLargePodInPreemption(t *testing.T) {
 	}
 	s := of(t, withSpec(t, "./testdata/limit", "", "spec: {failurePolicy: Fail}"), objects...)
 	s.preempts = true
+	refusals := metrics.Limits.WithLabelValues("limit", metrics.LimitView)
+	before, _ := testutil.GetCounterMetricValue(refusals)
 	if _, err := s.Decide(t.Context(), evil.Obj()); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := testutil.GetCounterMetricValue(metrics.Limits.WithLabelValues("limit", metrics.LimitView)); n == 0 {
+	if n, err := testutil.GetCounterMetricValue(refusals); n == before {
 		t.Errorf("want the pod refused when its time is over, got no refusal: %v", err)
 	}
 }
