@@ -27,12 +27,13 @@
 //
 //   - Failures: guest/fault.go has their causes, run/faults.go what they mean for the pod, run/health.go
 //     the quarantine, and run/neighbours.go whose pods are to blame.
-//   - Reasons: guest/reason.go reads them, run/filter.go bounds them, and record/attempt.go sorts them by
-//     policy. A policy that can't run rejects unasked: Entry.AvailableTo in run/policies.go.
-//   - Limits: policy/policy.go, parse.go and check.go have field, default and range. Each has a label in
-//     metrics and a row in limits_test.go. Calls under the queue's lock have a budget in run/aside.go,
-//     and calls about large pods in run/large.go.
-//   - Rates: pace/rates.go. They outlive versions, until Host.forgetRates in host.go.
+//   - Why a node was rejected: the first policy that rejects it wins, in run/filter.go. PreFilter may have
+//     left it out: run/narrowing.go. record/watch.go notes both, and why/text.go prints them. A policy that
+//     can't run rejects unasked: Entry.AvailableTo in run/policies.go.
+//   - Limits: those of policy.yaml have field, default and range in policy/policy.go, parse.go and check.go.
+//     Others are constants beside their use. Each has a row in limits_test.go.
+//   - Time for calls: run/aside.go bounds it under the queue's lock, and run/large.go for large pods. The latter
+//     shows how to refuse a call without blaming the policy. Rates of events and logs: pace/rates.go.
 //
 // The life of a pod, and the function to open for each step:
 //

@@ -41,7 +41,7 @@ var addedTypes = []byte{
 	0x60, 3, typeI32, typeI32, typeI32, 0,
 }
 
-// yieldBody is called with negative fuel and returns the fuel of the next slice:
+// yieldBody is called with the fuel, mostly negative, and returns the fuel of the next slice:
 //
 //	memory.grow(0)
 //	left = fuel + budget

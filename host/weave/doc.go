@@ -20,8 +20,8 @@
 // current slice, "berth:budget" the rest. A function keeps the fuel in a local,
 // spills it before each call and at its exit, and reloads it after each call.
 // It looks whether the fuel is below zero at its entry (but not where a loop's
-// head comes next anyway), at loop heads, after bulk charges, at its exit if it calls,
-// and on long ways in between; entries and loop heads also pay, up to 8 units, for the dearest way
+// head comes next anyway), at loop heads, after bulk charges and on long ways in
+// between; entries and loop heads also pay, up to 8 units, for the dearest way
 // through the short pieces of code behind them. Below zero it calls an added
 // function, which is a safepoint and grants the next slice, or sets the fuel to
 // -1, the budget to 0, and traps as unreachable.
@@ -44,6 +44,8 @@
 // memory.init copies, is longer.
 //
 // # Stack
+//
+// While a deep stack shrinks, each 32 KiB of it begin a new slice.
 //
 // Each function that calls takes its weight from "berth:stack" and gives it
 // back at its exit; below zero it traps as unreachable. Without that an engine's

@@ -126,6 +126,16 @@ func TestFuelOnTheWayBack(t *testing.T) {
 	}
 }
 
+// There are safepoints on the way back, also if all was paid on the way down. Each begins a whole slice.
+func TestSlicesOnTheWayBack(t *testing.T) {
+	code := "\x20\x00\x20\x00\x45\x0d\x00\x41\x01\x6b\x10\x00" + strings.Repeat("\x28\x02\x00", 400) // return if n == 0; f(n-1), then loads
+	i, meter := instanceOf(t, recursion("", code))
+	run, _ := i.Func("run")
+	if err := run.Call([]uint64{1000}); err != nil || meter.Fuel.Get() != SliceUnits {
+		t.Errorf("want a new slice of %d units, got %d, %v", SliceUnits, meter.Fuel.Get(), err)
+	}
+}
+
 // recursion is a module of one function, which it exports as run.
 func recursion(locals, code string) sections {
 	return valid().without(secImport, secElement, secTable).with(secFunction, vec("\x01")).

@@ -45,6 +45,7 @@ const (
 	opI64GtU      byte = 0x56
 	opI32Add      byte = 0x6a
 	opI32Sub      byte = 0x6b
+	opI32And      byte = 0x71
 	opI32Or       byte = 0x72
 	opI64Add      byte = 0x7c
 	opI64Sub      byte = 0x7d

@@ -43,7 +43,8 @@ func (m *Meter) Left() int64 { return int64(m.Fuel.Get()) + int64(m.Budget.Get()
 // that returned. A call that ran out of fuel spent one unit more than it was
 // granted; after another trap the units since the last call, made or returned
 // from, are missing. The end of a call may overdraw by some 2,000 units, as
-// fuel is looked at only at function entries, loops, bulk instructions and the exits of callers.
+// fuel is looked at only at function entries, loops and bulk instructions; by some 80,000
+// while many frames return.
 func (m *Meter) Spent() int64 { return m.granted - m.Left() }
 
 // OutOfFuel reports whether the budget is used up, which is why a call that

@@ -68,7 +68,7 @@ func (f *frame) set(local uint32) {
 // planner walks over one function body. It cuts the body into segments, which
 // begin at the function's entry and after loop, if, else and end, and gives
 // each a charge. Between two loop heads code runs forward only, so it is enough
-// to look at the fuel at entry, at loop heads and after all calls, except on long ways: pending
+// to look at the fuel at entry and loop heads, except on long ways: pending
 // holds the most units that may have been charged without a look since, and
 // before it exceeds maxPending a segment gets a look of its own.
 //

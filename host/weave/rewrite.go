@@ -102,10 +102,6 @@ func (w *rewriter) leave() {
 	c := &w.out
 	if w.p.wrapped() {
 		c.op(opEnd)
-		if w.p.calls { // or thousands of frames could return without a look
-			w.get()
-			w.look(nil)
-		}
 		if w.local {
 			w.spill()
 		}
@@ -116,9 +112,30 @@ func (w *rewriter) leave() {
 			c.i32(w.weight)
 			c.op(opI32Add)
 			c.with(opGlobalSet, w.a.stack)
+			w.unwind()
 		}
 	}
 	c.op(opEnd)
+}
+
+// unwind begins the next slice each time that a deep stack has shrunk by unwindBytes. Thousands of
+// frames could otherwise return without a safepoint: the code behind a call may be paid before it.
+//
+//	if $stack < StackBytes-shallowBytes && $stack%unwindBytes < weight { $fuel = yield($fuel) }
+func (w *rewriter) unwind() {
+	c := &w.out
+	c.with(opGlobalGet, w.a.stack)
+	c.i32(StackBytes - shallowBytes)
+	c.op(opI32LtS, opIf, blockEmpty)
+	c.with(opGlobalGet, w.a.stack)
+	c.i32(unwindBytes - 1)
+	c.op(opI32And)
+	c.i32(w.weight)
+	c.op(opI32LtU, opIf, blockEmpty)
+	c.with(opGlobalGet, w.a.fuel)
+	c.with(opCall, w.a.yield)
+	c.with(opGlobalSet, w.a.fuel)
+	c.op(opEnd, opEnd)
 }
 
 // instructions copies everything but the function's last end.
@@ -243,12 +260,6 @@ func (w *rewriter) check(carry []uint32) {
 		w.set()
 		w.get()
 	}
-	w.look(carry)
-}
-
-// look pops the fuel, and begins the next slice if it is used up.
-func (w *rewriter) look(carry []uint32) {
-	c := &w.out
 	c.i64(0)
 	c.op(opI64LtS, opIf, blockEmpty)
 	for _, l := range carry {

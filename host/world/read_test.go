@@ -302,6 +302,7 @@ func TestHoldResourcesRefuses(t *testing.T) {
 		{abi.Resource{Name: "resource.k8s.io/v1beta1/resourceclaims"}, "want resource.k8s.io/v1/resourceclaims"},
 		{abi.Resource{Name: "storage.k8s.io/v1/csinodes"}, "CSI"},
 		{abi.Resource{Name: "v1/pods", Selector: "a in"}, "selector"},
+		{abi.Resource{Name: "v1/pods", Selector: strings.Repeat("!a,", MaxSelector) + "!a"}, "selector: want at most 512 bytes"},
 		{abi.Resource{Name: "v1/pods", Fields: []string{""}}, "fields"},
 		{abi.Resource{Name: "example.com/v1/quotas"}, "connection to the API server"},
 	} {

@@ -91,6 +91,9 @@ func (o *ownResource) shown(obj runtime.Object) *data.Object {
 	return x
 }
 
+// MaxSelector is how many bytes a declared selector may have. It is compared with each object, and no fuel pays for that.
+const MaxSelector = 512
+
 // CheckResources says what is wrong with the resources that a module declares, as far
 // as that shows without a cluster.
 func CheckResources(d *abi.Description) error {
@@ -99,6 +102,9 @@ func CheckResources(d *abi.Description) error {
 			if near := otherVersion(r.Name); near != "" {
 				return fmt.Errorf("resource %s: want %s, the version that the scheduler uses", r.Name, near)
 			}
+		}
+		if len(r.Selector) > MaxSelector {
+			return fmt.Errorf("resource %s: selector: want at most %d bytes, got %d", r.Name, MaxSelector, len(r.Selector))
 		}
 		if _, err := labels.Parse(r.Selector); err != nil {
 			return fmt.Errorf("resource %s: selector: %w", r.Name, err)
