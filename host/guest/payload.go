@@ -53,11 +53,19 @@ func (out *Result) price() int64 {
 		list, _ := v.Get(key)
 		return int64(list.Len())
 	}
+	text := func(v abi.Value, key string) int64 {
+		s, _ := v.Get(key)
+		return int64(len(s.Text())) * fuel.Clean
+	}
 	units := int64(len(out.Intents)) * fuel.Intent
 	for _, in := range out.Intents {
 		switch in.Kind {
 		case abi.IntentPatch, abi.IntentBind:
 			units += (length(in.Value, "labels") + length(in.Value, "annotations")) * fuel.Change
+		case abi.IntentEvent:
+			units += text(in.Value, "message")
+		case abi.IntentReject:
+			units += text(in.Value, "reason")
 		case abi.IntentEvict, abi.IntentReclaim:
 			units += length(in.Value, "pods") * fuel.Victim
 		}
