@@ -37,7 +37,7 @@ func (r *Results) facts() string {
 	if r.Quick {
 		quick = " Quick: fewer and shorter runs."
 	}
-	return fmt.Sprintf("%s, %d cores, GOMAXPROCS %d, %s; Linux %s; load at the start %s; %s. Measured %s in %s.%s\n",
+	return fmt.Sprintf("%s, %d cores, GOMAXPROCS %d, %s; Linux %s; load at the start %s. Versions: %s. Measured %s in %s.%s\n",
 		r.Machine.CPU, r.Machine.Cores, r.Machine.GOMAXPROCS, r.Machine.Memory, r.Machine.Kernel, r.Machine.Load,
 		strings.Join(versions, ", "), r.Began.UTC().Format(time.DateOnly), (time.Duration(r.Seconds) * time.Second).String(), quick)
 }
