@@ -54,7 +54,7 @@ func (f *Fault) Why() string {
 	return msg
 }
 
-// What is the text of Err, fit for a pod's event. It may quote the guest at any length.
+// What is the text of Err, cut to fit a pod's event: Err may quote the guest at any length.
 func (f *Fault) What() string {
 	text := fmt.Sprint(f.Err)
 	if len(text) > abi.MaxReasonBytes {

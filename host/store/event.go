@@ -88,5 +88,5 @@ func (s *Store) record(e Event) {
 	if e.Warning {
 		kind = v1.EventTypeWarning
 	}
-	s.options.Recorder.Eventf(e.Ref, nil, kind, e.Reason, eventAction, "%s", line(e.Message, maxMessage))
+	s.options.Recorder.Eventf(e.Ref, nil, kind, e.Reason, eventAction, "%s", Line(e.Message))
 }

@@ -45,12 +45,10 @@
 //
 // # Stack
 //
-// While a deep stack shrinks, each 32 KiB of it begin a new slice.
-//
 // Each function that calls takes its weight from "berth:stack" and gives it
 // back at its exit; below zero it traps as unreachable. Without that an engine's
 // own limit would decide, which is a hundred megabytes in one and a few thousand
-// frames in another.
+// frames in another. While a deep stack shrinks, each 32 KiB of it begin a new slice.
 //
 // # What is refused
 //
