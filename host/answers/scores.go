@@ -3,6 +3,7 @@
 package answers
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 )
@@ -52,26 +53,43 @@ type Stale struct {
 	Generation int64
 }
 
-// copy takes what the cells have, however old. Nodes that follow each other mostly share a page.
+// copy takes what the cells have, however old.
 func (s *Scores) copy(a *Table, slots []uint32, missing []bool) {
-	short := s.short[:len(slots)]
 	for i := 0; i < len(slots); {
-		p, first := a.page(slots[i]), slots[i]&^(pageCells-1)
-		if p == nil {
-			short[i], missing[i] = isMissing, true
-			i++
+		p, at := a.page(slots[i]), slots[i]%pageCells
+		if n := p.copySmall(s.short[i:], slots[i:]); n > 0 {
+			i += n
 			continue
 		}
-		for ; i < len(slots) && slots[i]-first < pageCells; i++ {
-			switch short[i] = shortOf(p.cells[slots[i]%pageCells].Load()); {
-			case short[i] >= isSmall:
-			case short[i] == isLarge:
-				s.larges()[i] = p.large.Load()[slots[i]%pageCells].Load()
-			default:
-				missing[i] = true
-			}
+		if p != nil && shortOf(p.cells[at].Load()) == isLarge {
+			s.short[i], s.larges()[i] = isLarge, p.large.Load()[at].Load()
+		} else {
+			s.short[i], missing[i] = isMissing, true
 		}
+		i++
 	}
+}
+
+// copySmall copies scores as long as they are small and on the page of the first slot, as those of nodes
+// that follow each other mostly are. It returns how many these were. Inlined, its loop runs out of registers.
+//
+//go:noinline
+func (p *page) copySmall(short, slots []uint32) int {
+	if p == nil {
+		return 0
+	}
+	short, first := short[:len(slots)], slots[0]&^(pageCells-1)
+	for i, slot := range slots {
+		if slot-first >= pageCells {
+			return i
+		}
+		cell := p.cells[slot-first].Load()
+		if cell&rejected != 0 || cell < isSmall<<flagBits {
+			return i
+		}
+		short[i] = cell >> flagBits
+	}
+	return len(slots)
 }
 
 func (s *Scores) larges() []int64 {
@@ -103,18 +121,13 @@ func (s *Scores) At(i int) (int64, bool) {
 	return int64(max(short, isSmall) - isSmall), short >= isSmall
 }
 
-// All copies the scores of all nodes, and says whether each has one. Nobody may put any meanwhile.
-func (s *Scores) All(to []int64) bool {
+// All copies the scores of all nodes and finds the highest, if each has a small one, as mostly. Nobody
+// may put any meanwhile.
+func (s *Scores) All(to []int64) (highest uint64, ok bool) {
 	to = to[:len(s.short)]
 	for i, short := range s.short {
-		switch {
-		case short >= isSmall:
-			to[i] = int64(short - isSmall)
-		case short == isLarge:
-			to[i] = s.large[i]
-		default:
-			return false
-		}
+		score := uint64(short) - isSmall // wraps if it isn't
+		to[i], highest = int64(score), max(highest, score)
 	}
-	return true
+	return highest, highest <= math.MaxUint32
 }

@@ -48,7 +48,7 @@ func (x *Index) Update(list []fwk.NodeInfo) (gone []uint32) {
 		}
 		x.pos[slot], x.at[i] = int32(i), slot
 	}
-	x.infos = newInfoTable(list, x.at)
+	x.infos = newInfoTable(list, x.at, len(x.names))
 	for name, slot := range x.slots {
 		if x.pos[slot] < 0 {
 			delete(x.slots, name)
@@ -96,12 +96,22 @@ func (x *Index) Places(names sets.Set[string]) []int32 {
 // SlotOf finds the slot of exactly this node info: one from the list of
 // this cycle, not a modified copy of it.
 func (x *Index) SlotOf(ni fwk.NodeInfo) (uint32, bool) {
-	if info, ok := ni.(*framework.NodeInfo); ok && x.infos.entries != nil {
-		block, at := placeOf(info)
-		if n := x.infos.find(block).slots[at]; n != 0 {
-			return n - 1, true
+	slot, _, ok := x.Find(ni)
+	return slot, ok
+}
+
+// Find is SlotOf with the node's generation.
+func (x *Index) Find(ni fwk.NodeInfo) (slot uint32, generation int64, ok bool) {
+	if info, ok := ni.(*framework.NodeInfo); ok && len(x.infos.entries) > 0 {
+		if n := *x.infos.find(info); n != 0 {
+			return n - 1, info.Generation, true
 		}
 	}
+	slot, ok = x.byName(ni)
+	return slot, ni.GetGeneration(), ok
+}
+
+func (x *Index) byName(ni fwk.NodeInfo) (uint32, bool) {
 	slot, ok := x.slots[ni.Node().Name]
 	if !ok {
 		return 0, false

@@ -4,7 +4,6 @@ package nodes
 
 import (
 	"math/bits"
-	"slices"
 	"unsafe"
 
 	fwk "k8s.io/kube-scheduler/framework"
@@ -12,52 +11,28 @@ import (
 )
 
 // infoTable finds slots by the addresses of node infos, which don't move: each look-up at Filter and
-// Score begins here. Neighbours in memory share an entry, so that the table stays in the processor's
-// cache. [measured: with an entry per node a cycle takes a tenth longer, and Go's map is slower still]
+// Score begins here. Addresses aren't hashed, so that neighbours in memory share a line of the
+// processor's cache. [measured: cycle_warm_us_5000]
 type infoTable struct {
-	shift   uint
-	entries []infoEntry    // a power of two of them, at least twice as many as are used
-	alive   []fwk.NodeInfo // so that no other gets one of their addresses
+	entries []uint32              // 1 + slot. A power of two of them, of which few are used.
+	infos   []*framework.NodeInfo // by slot. They stay alive, so no other gets one of their addresses.
 }
 
-// infoEntry is a block of memory with room for blockInfos infos. It fills a cache line.
-type infoEntry struct {
-	block uintptr
-	slots [blockInfos]uint32 // 1 + slot
-}
-
-const blockInfos = 14
-
-// placeOf is where an info is in memory. No two have the same place, since they don't overlap.
-func placeOf(info *framework.NodeInfo) (block, at uintptr) {
-	n := uintptr(unsafe.Pointer(info)) / unsafe.Sizeof(*info)
-	return n / blockInfos, n % blockInfos
-}
-
-func newInfoTable(list []fwk.NodeInfo, slots []uint32) infoTable {
-	blocks := map[uintptr]bool{}
-	for _, ni := range list {
-		info, _ := ni.(*framework.NodeInfo)
-		block, _ := placeOf(info)
-		blocks[block] = true
-	}
-	size := bits.Len(uint(2*len(blocks) + 1))
-	t := infoTable{64 - uint(size), make([]infoEntry, 1<<size), slices.Clone(list)}
+func newInfoTable(list []fwk.NodeInfo, at []uint32, slots int) infoTable {
+	t := infoTable{make([]uint32, 1<<bits.Len(uint(8*len(list)))), make([]*framework.NodeInfo, slots)}
 	for i, ni := range list {
 		if info, ok := ni.(*framework.NodeInfo); ok {
-			block, at := placeOf(info)
-			e := t.find(block)
-			e.block, e.slots[at] = block, slots[i]+1
+			*t.find(info), t.infos[at[i]] = at[i]+1, info
 		}
 	}
 	return t
 }
 
-// find is where a block is, or where there is room for it.
-func (t *infoTable) find(block uintptr) *infoEntry {
-	const golden = 0x9e3779b97f4a7c15
-	for at := uint64(block) * golden >> (t.shift & 63); ; at++ {
-		if e := &t.entries[at&uint64(len(t.entries)-1)]; e.block == block || e.block == 0 {
+// find is the entry of an info, or else an empty one for it.
+func (t *infoTable) find(info *framework.NodeInfo) *uint32 {
+	const farAndOdd = 0x9e3779b1
+	for at := uintptr(unsafe.Pointer(info)) / unsafe.Sizeof(*info); ; at += farAndOdd {
+		if e := &t.entries[at&uintptr(len(t.entries)-1)]; *e == 0 || t.infos[*e-1] == info {
 			return e
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -218,9 +219,13 @@ func (v *Version) compare(in *guest.Instance, cycle uint64, s *sample) error {
 	return nil
 }
 
-// sampled says whether a node that is looked up in this cycle is one of those by
-// which memos are audited.
-func sampled(c *world.Scene, slot uint32) bool {
+// sampling picks the look-ups of a cycle by which memos are audited: those of each number that ends
+// in certain bits, which differ from cycle to cycle.
+type sampling struct{ mask, bits uint64 }
+
+func samplingOf(c *world.Scene) sampling {
 	const golden = 0x9e3779b97f4a7c15
-	return (uint64(slot)<<20^c.ID)*golden>>c.World.Sampling == 0
+	return sampling{math.MaxUint64 >> c.World.Sampling, c.ID * golden >> c.World.Sampling}
 }
+
+func (s sampling) has(n uint32) bool { return uint64(n)&s.mask == s.bits }

@@ -46,6 +46,7 @@ type Cycle struct {
 	shunning []*CyclePolicy // see CyclePolicy.shuns
 	without  []LeftOut      // policies that match, but can't run and are ignored
 	sets     []*scoreSet    // one a PreScore
+	sampling sampling       // of slots at Filter
 	apart    int            // the first policy that filters and isn't in the joint
 
 	Fits     atomic.Bool // some node has passed the filters of all plugins
@@ -60,6 +61,7 @@ type Cycle struct {
 type CycleState struct {
 	*Cycle
 	origin *CycleState // nil in begin's; keeps that one from being cleaned up before its clones
+	whole  *joint      // the cycle's, if it speaks for all policies in this state
 
 	mu      sync.Mutex
 	changed bool     // by AddPod or RemovePod
@@ -195,6 +197,7 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Pod: pod, Now: x.world.Clock(), Nodes: len(nodes), Group: group.number(), Listed: x.world.GroupFuel(pod)},
 		Cycles: x, Set: set, group: group, Policies: policies, without: without,
 	}
+	c.sampling = samplingOf(&c.Scene)
 	s.noteNodes(set, nodes)
 	if group != nil {
 		joinPolicies(policies, state.GetPodGroupSchedulingCycle())
@@ -389,8 +392,8 @@ func (c *Cycle) lookedUp(cp *CyclePolicy, filtered *uint64) (known uint64) {
 	}
 	var scored uint64
 	for _, set := range c.sets {
-		for _, ps := range set.policies {
-			if ps.cp == cp {
+		for k := range set.policies {
+			if set.policies[k].cp == cp {
 				scored += set.scored.Sum()
 			}
 		}

@@ -24,16 +24,23 @@ const MaxChunk = 64
 // Filter answers for one node. Most answers are known, which takes one look-up and no lock
 // and, where the node is accepted, allocates nothing.
 func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
+	slot, generation, resident := cs.World.Index.Find(ni)
+	if resident && cs.whole.accepts(slot, generation) && !cs.sampling.has(slot) {
+		cs.filtered.Add(slot)
+		return nil
+	}
+	return cs.filterByEach(ni, slot, generation, resident && !cs.Simulated() && !cs.changed)
+}
+
+// filterByEach goes through the policies, from the first that isn't known to accept the node.
+func (cs *CycleState) filterByEach(ni fwk.NodeInfo, slot uint32, generation int64, resident bool) *fwk.Status {
 	for _, cp := range cs.shunning {
 		if cp.avoids.on(abi.Filter, ni) {
 			return cs.Refuse(cp, fwk.NewStatus(fwk.Unschedulable, cp.aboutUnseen(cs.Pod, ni.Node().Name, avoidedReason)))
 		}
 	}
-	slot, resident := cs.SlotOf(ni)
-	resident = resident && !cs.changed
-	generation := ni.GetGeneration()
 	cs.filtered.Add(slot)
-	audited := resident && sampled(&cs.Scene, slot)
+	audited := resident && cs.sampling.has(slot)
 	from, known := cs.joint.from(slot, generation)
 	if !resident || audited {
 		from = 0
@@ -68,11 +75,10 @@ func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
 
 // Rejects says whether Filter is known to reject a node, for which it would ask no policy.
 func (cs *CycleState) Rejects(ni fwk.NodeInfo) bool {
-	slot, resident := cs.World.Index.SlotOf(ni)
+	slot, generation, resident := cs.World.Index.Find(ni)
 	if !resident || cs.changed {
 		return false
 	}
-	generation := ni.GetGeneration()
 	from, _ := cs.joint.from(slot, generation)
 	for _, cp := range cs.Policies[min(from, cs.apart):] {
 		if cp.skip || !cp.filters {

@@ -57,6 +57,11 @@ func (j *joint) from(slot uint32, generation int64) (_ int, known bool) {
 	return max(n, 1) - 1, n != 0
 }
 
+// accepts says whether all policies that aren't apart are known to accept a node.
+func (j *joint) accepts(slot uint32, generation int64) bool {
+	return j != nil && int(j.known(slot, generation)&askFrom) > len(j.parts)
+}
+
 // scored says whether the rows' scores are about this generation of a node.
 func (j *joint) scored(slot uint32, generation int64) bool {
 	return j.known(slot, generation)&allScored != 0
@@ -149,8 +154,8 @@ func (set *scoreSet) join(pos int) {
 		return
 	}
 	generation := set.nodes[pos].GetGeneration()
-	for _, ps := range set.policies {
-		if _, ok := ps.row.Score(slot, generation); !ok {
+	for k := range set.policies {
+		if _, ok := set.policies[k].row.Score(slot, generation); !ok {
 			return
 		}
 	}

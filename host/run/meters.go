@@ -18,6 +18,7 @@ import (
 // takes longer than filtering a node. It is safe for concurrent use.
 type meters struct {
 	name    string
+	made    time.Time
 	encoded basemetrics.CounterMetric
 	bytes   basemetrics.CounterMetric
 	points  [64]pointMeters
@@ -50,7 +51,7 @@ func (m *lazyCounter) add(n uint64, find func() basemetrics.CounterMetric) {
 }
 
 func newMeters(policy string) *meters {
-	return &meters{name: policy, encoded: metrics.ViewsEncoded.WithLabelValues(policy), bytes: metrics.ViewBytes.WithLabelValues(policy)}
+	return &meters{name: policy, made: time.Now(), encoded: metrics.ViewsEncoded.WithLabelValues(policy), bytes: metrics.ViewBytes.WithLabelValues(policy)}
 }
 
 func (m *meters) at(p abi.Point) *pointMeters {
@@ -65,10 +66,10 @@ func (m *meters) at(p abi.Point) *pointMeters {
 }
 
 // called counts a call.
-func (m *meters) called(p abi.Point, start time.Time, fuel uint64) {
+func (m *meters) called(p abi.Point, took time.Duration, fuel uint64) {
 	x := m.at(p)
 	x.calls.Inc()
-	x.seconds.Observe(time.Since(start).Seconds())
+	x.seconds.Observe(took.Seconds())
 	x.fuel.Add(float64(fuel))
 }
 

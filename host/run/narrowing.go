@@ -57,7 +57,9 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 	if rejected != nil {
 		return nil, rejected
 	}
-	cs.joint = x.joints.of(cs.Cycle)
+	if cs.joint = x.joints.of(cs.Cycle); cs.apart == len(cs.Policies) && len(cs.shunning) == 0 {
+		cs.whole = cs.joint
+	}
 	if allowed == nil && !filters {
 		return nil, fwk.NewStatus(fwk.Skip)
 	}
@@ -160,7 +162,7 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.changed = true
+	cs.changed, cs.whole = true, nil
 	cs.note(pod, ni, by)
 	for i, cp := range cs.Policies {
 		if cp.skip || cp.rejected != nil || cp.avoids.hide(p, pod) { // there is no state to change; Filter says so

@@ -28,6 +28,21 @@ func scoreList(scores ...int64) fwk.NodeScoreList {
 	return list
 }
 
+// normalizeMax maps raw in place as for a policy that scales by the highest. It is the place of a score that
+// is refused, else -1.
+func normalizeMax(raw []int64, reversed bool) int {
+	highest := highestOf(raw)
+	if highest > math.MaxInt64 {
+		return slices.Index(raw, int64(highest))
+	}
+	c := byHighest(raw, highest)
+	if reversed {
+		c = c.reversed()
+	}
+	c.add(make([]int64, len(raw)), raw, 1)
+	return -1
+}
+
 func TestNormalizeMax(t *testing.T) {
 	for name, c := range map[string]struct {
 		raw, max, reversed []int64 // nil is an error
@@ -104,7 +119,8 @@ func scored(t *testing.T, b *plugin, nodes []fwk.NodeInfo, scorers []Scorer) (fw
 	b.host.cycles.Scores.add(set)
 	set.recall(false)
 	scorers = slices.DeleteFunc(slices.Clone(scorers), func(s Scorer) bool { return s.Raw == nil })
-	for i, ps := range set.policies {
+	for i := range set.policies {
+		ps := &set.policies[i]
 		for j, raw := range scorers[i].Raw {
 			if ps.raw.Put(j, raw); raw == notShown {
 				ps.unseen(j, nodes[j])

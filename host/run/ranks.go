@@ -127,7 +127,7 @@ func (cs *CycleState) mixPlacements(by Scale, scores []fwk.PlacementScore) *Mixe
 			}
 			continue
 		}
-		addWeighted(sum, raw, cp.Policy.Weight)
+		asGiven.add(sum, raw, cp.Policy.Weight)
 	}
 	return by.mixed(sum, weights, nil)
 }

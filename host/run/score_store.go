@@ -8,6 +8,7 @@ import (
 
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/nodes"
 )
 
@@ -24,7 +25,7 @@ type scoreStore struct {
 	place []int64
 }
 
-// add gives a set its id, finds its nodes' slots, and drops sets past their life.
+// add gives a set its id, finds its nodes, and drops sets past their life.
 func (s *scoreStore) add(set *scoreSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,15 +44,25 @@ func (s *scoreStore) add(set *scoreSet) {
 	if slots := s.index.Slots(); len(s.place) < slots {
 		s.place = make([]int64, slots+slots/8)
 	}
+	set.locate(s.index, s.place)
+}
+
+// locate finds the slots of the set's nodes and the stale ones, and notes their tokens in place.
+func (set *scoreSet) locate(index *nodes.Index, place []int64) {
+	slots, first, joint := set.slots[:len(set.nodes)], set.id<<tokenBits, set.joint
+	simulated := set.scene.Simulated()
 	for i, ni := range set.nodes {
-		slot, ok := set.scene.SlotOf(ni)
-		if set.slots[i] = slot; !ok {
-			set.slots[i] = noSlot
-			if slot, ok = s.index.Slot(ni.Node().Name); !ok {
-				continue
-			}
+		slot, generation, ok := index.Find(ni)
+		if slots[i] = slot; !ok || simulated {
+			slots[i] = noSlot
+			slot, ok = index.Slot(ni.Node().Name)
 		}
-		s.place[slot] = set.id<<tokenBits | int64(i)
+		if ok {
+			place[slot] = first | int64(i)
+		}
+		if !joint.scored(slots[i], generation) {
+			set.stale = append(set.stale, answers.Stale{Place: i, Generation: generation})
+		}
 	}
 }
 

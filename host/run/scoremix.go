@@ -30,36 +30,31 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 		now.store.dropBefore(now)
 	}
 	var weights int64
-	for k, ps := range now.policies {
+	for k := range now.policies {
+		ps := &now.policies[k]
 		weights += ps.cp.Policy.Weight
-		use, unseen, err := now.gather(k, scores, whole, raw)
+		got, err := now.gather(k, scores, whole, raw)
 		if err != nil {
 			return &Mixed{Status: fwk.AsStatus(err)}
 		}
-		if !use {
+		if !got.use {
 			continue
 		}
 		why.given(raw)
-		if f := ps.normalize(now.scene, raw, scores); f != nil {
+		curve, f := ps.normalize(now.scene, raw, got.highest, scores)
+		if f != nil {
 			if s := ps.cp.OnFault(abi.NormalizeScore, f); s != nil {
 				return &Mixed{Status: s}
 			}
 			continue
 		}
-		for _, i := range unseen {
-			raw[i] = abi.MinScore
+		curve.add(sum, raw, ps.cp.Policy.Weight)
+		for _, i := range got.unseen {
+			sum[i], raw[i] = sum[i]-ps.cp.Policy.Weight*raw[i], abi.MinScore
 		}
-		addWeighted(sum, raw, ps.cp.Policy.Weight)
 		why.normalized(ps.cp, raw)
 	}
 	return by.mixed(sum, weights, why)
-}
-
-func addWeighted(sum, scores []int64, weight int64) {
-	sum = sum[:len(scores)]
-	for i, score := range scores {
-		sum[i] += weight * score
-	}
 }
 
 // vectors have room for a number per node.
@@ -74,22 +69,29 @@ func vectorOf(n int) *[]int64 {
 // whole says whether tokens are those of this set, in its order. In a batch most are of earlier sets.
 func (now *scoreSet) whole(tokens fwk.NodeScoreList) bool {
 	for i := range tokens {
-		if tokens[i].Score != now.id<<tokenBits|int64(i) {
+		if tokens[i].Score != now.token(i) {
 			return false
 		}
 	}
 	return len(tokens) == len(now.nodes)
 }
 
-// gather collects one policy's raw scores. use is false if the policy dropped
-// out for any of the nodes: then it has no say about the others either. Nodes that it
-// couldn't be shown get a stand-in, and in the end the least.
-func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, whole bool, raw []int64) (use bool, unseen []int, _ error) {
+// gathered is what there is to say of one policy's raw scores.
+type gathered struct {
+	use     bool   // not if the policy dropped out for any of the nodes: then it has no say about the others either
+	highest uint64 // see highestOf
+	unseen  []int  // nodes that it couldn't be shown get a stand-in, and in the end the least
+}
+
+// gather collects one policy's raw scores.
+func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, whole bool, raw []int64) (got gathered, _ error) {
 	if now.policies[k].failed.Load() {
-		return false, nil, nil
+		return got, nil
 	}
-	if whole && now.policies[k].raw.All(raw) {
-		return true, nil, nil
+	if whole {
+		if got.highest, got.use = now.policies[k].raw.All(raw); got.use {
+			return got, nil
+		}
 	}
 	set := now
 	for i := range scores {
@@ -98,20 +100,20 @@ func (now *scoreSet) gather(k int, scores fwk.NodeScoreList, whole bool, raw []i
 			set, pos, ok = now.store.get(scores[i].Score)
 		}
 		if !ok {
-			return false, nil, fmt.Errorf("node %q: the raw scores are too old", scores[i].Name)
+			return got, fmt.Errorf("node %q: the raw scores are too old", scores[i].Name)
 		}
 		if k >= len(set.policies) || len(set.policies) != len(now.policies) || set.policies[k].cp.Version != now.policies[k].cp.Version {
-			return false, nil, fmt.Errorf("node %q: the raw scores are of other policies", scores[i].Name)
+			return got, fmt.Errorf("node %q: the raw scores are of other policies", scores[i].Name)
 		}
 		if !set.policies[k].said(pos) {
-			return false, nil, nil
+			return got, nil
 		}
 		if raw[i], ok = set.policies[k].raw.At(pos); !ok {
-			unseen = append(unseen, i)
+			got.unseen = append(got.unseen, i)
 		}
 	}
-	standIn(raw, unseen)
-	return true, unseen, nil
+	standIn(raw, got.unseen)
+	return gathered{true, highestOf(raw), got.unseen}, nil
 }
 
 // standIn gives the unseen places, which ascend, the first score that was seen. That changes no scale.
@@ -130,25 +132,30 @@ func standIn(raw []int64, unseen []int) {
 // said says whether the policy has a say about a node.
 func (ps *policyScores) said(pos int) bool { return !ps.failed.Load() && ps.raw.Has(pos) }
 
-// normalize maps raw to 0..100 in place.
-func (ps *policyScores) normalize(c *world.Scene, raw []int64, scores fwk.NodeScoreList) *guest.Fault {
+// normalize is the curve that maps raw to 0..100. A policy that does that itself changes raw.
+func (ps *policyScores) normalize(c *world.Scene, raw []int64, highest uint64, scores fwk.NodeScoreList) (curve, *guest.Fault) {
 	x, how := Part{Cp: ps.cp, scene: c, state: &ps.state}, cmp.Or(ps.cp.Desc.Normalize, abi.NormalizeNone)
 	switch how {
 	case abi.NormalizeMax, abi.NormalizeReversed:
-		if i := normalizeMax(raw, how == abi.NormalizeReversed); i >= 0 {
-			return x.blameScore(scores[i].Name, fmt.Errorf("raw score: want at least 0 to scale by the highest, got %d", raw[i]))
+		if highest > math.MaxInt64 {
+			i := slices.IndexFunc(raw, func(s int64) bool { return s < 0 })
+			return asGiven, x.blameScore(scores[i].Name, fmt.Errorf("raw score: want at least 0 to scale by the highest, got %d", raw[i]))
 		}
-		return nil
+		if how == abi.NormalizeReversed {
+			return byHighest(raw, highest).reversed(), nil
+		}
+		return byHighest(raw, highest), nil
 	case abi.NormalizeCustom:
 		if f := x.normalize(raw); f != nil {
-			return f
+			return asGiven, f
 		}
+		highest = highestOf(raw)
 	}
-	if highestOf(raw) <= abi.MaxScore {
-		return nil
+	if highest <= abi.MaxScore {
+		return asGiven, nil
 	}
 	i := slices.IndexFunc(raw, func(s int64) bool { return guest.ScoreInRange(s) != nil })
-	return x.blameScore(scores[i].Name, fmt.Errorf("%w (normalize: %s)", guest.ScoreInRange(raw[i]), how))
+	return asGiven, x.blameScore(scores[i].Name, fmt.Errorf("%w (normalize: %s)", guest.ScoreInRange(raw[i]), how))
 }
 
 // normalizable says whether normalize takes a raw score.
@@ -179,44 +186,46 @@ func (x Part) normalize(raw []int64) *guest.Fault {
 	return nil
 }
 
-// normalizeMax scales so that the highest becomes 100, as the in-tree plugins
-// do; reversed takes that from 100. All zero stays 0, reversed 100. With a negative score it
-// does nothing and returns its place, else -1.
-func normalizeMax(raw []int64, reversed bool) (negative int) {
-	switch highest := highestOf(raw); {
-	case highest > math.MaxInt64:
-		return slices.IndexFunc(raw, func(s int64) bool { return s < 0 })
-	case highest == abi.MaxScore || highest == 0:
-	case highest < 1<<(fractionBits/2):
-		factor := abi.MaxScore<<fractionBits/highest + 1
-		for i, s := range raw {
-			raw[i] = int64(uint64(s) * factor >> fractionBits)
-		}
-	default:
-		for i, s := range raw {
-			hi, lo := bits.Mul64(uint64(s), abi.MaxScore)
-			q, _ := bits.Div64(hi, lo, highest)
-			raw[i] = int64(q)
-		}
+// curve maps raw scores to 0..100 by a straight line. Its numbers are fractions: see fractionBits.
+type curve struct{ factor, offset uint64 }
+
+var asGiven = curve{factor: 1 << fractionBits}
+
+// byHighest scales so that the highest becomes 100, as the in-tree plugins do. All zero stays 0. Scores
+// that are too large for a factor are divided in place.
+func byHighest(raw []int64, highest uint64) curve {
+	if highest < 1<<(fractionBits/2) {
+		return curve{factor: abi.MaxScore<<fractionBits/max(highest, 1) + 1}
 	}
-	if reversed {
-		for i, s := range raw {
-			raw[i] = abi.MaxScore - s
-		}
+	for i, s := range raw {
+		hi, lo := bits.Mul64(uint64(s), abi.MaxScore)
+		q, _ := bits.Div64(hi, lo, highest)
+		raw[i] = int64(q)
 	}
-	return -1
+	return asGiven
 }
 
-// highestOf takes negative scores for the highest. Its four comparisons don't wait for each other.
-func highestOf(raw []int64) uint64 {
-	var a, b, c, d uint64
-	for ; len(raw) >= 4; raw = raw[4:] {
-		a, b, c, d = max(a, uint64(raw[0])), max(b, uint64(raw[1])), max(c, uint64(raw[2])), max(d, uint64(raw[3]))
+// reversed takes what c gives, rounded down, from 100.
+func (c curve) reversed() curve { return curve{-c.factor, (abi.MaxScore+1)<<fractionBits - 1} }
+
+// add maps scores in place, and adds them to sum with a weight. Inlined, its loop runs out of registers.
+//
+//go:noinline
+func (c curve) add(sum, scores []int64, weight int64) {
+	sum = sum[:len(scores)]
+	for i, s := range scores {
+		s = int64((uint64(s)*c.factor + c.offset) >> fractionBits)
+		scores[i] = s
+		sum[i] += weight * s
 	}
+}
+
+// highestOf takes negative scores for the highest.
+func highestOf(raw []int64) (highest uint64) {
 	for _, s := range raw {
-		a = max(a, uint64(s))
+		highest = max(highest, uint64(s))
 	}
-	return max(a, b, c, d)
+	return highest
 }
 
 // fractionBits is how exact a factor is that stands for a division, which is slower. Its

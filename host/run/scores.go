@@ -30,13 +30,14 @@ type scoreSet struct {
 	scene    *world.Scene
 	store    *scoreStore
 	nodes    []fwk.NodeInfo
-	room     []uint32 // a word per node for slots, and for each policy
-	slots    []uint32 // of nodes; noSlot for one that isn't the snapshot's
-	lacks    []bool   // nodes for which a policy had no score in its memo
-	lacking  []int    // their places, ascending
+	room     []uint32        // a word per node for slots, and for each policy
+	slots    []uint32        // of nodes; noSlot for one that isn't the snapshot's
+	stale    []answers.Stale // nodes of which the joint doesn't know that all scores hold, until recall
+	lacks    []bool          // nodes for which a policy had no score in its memo
+	lacking  []int           // their places, ascending
 	joint    *joint
 	made     time.Time
-	policies []*policyScores
+	policies []policyScores
 	scored   answers.Tally // calls of Score
 }
 
@@ -56,19 +57,16 @@ type policyScores struct {
 
 // add has the set keep the scores of one more policy, with what it keeps for the cycle.
 func (set *scoreSet) add(cp *CyclePolicy, state uint32) {
-	set.policies = append(set.policies, &policyScores{cp: cp, state: state})
+	set.policies = append(set.policies, policyScores{cp: cp, state: state})
 }
 
 // recall takes the scores that the memos have: those of the cycle's pod, if it is as
 // PreFilter saw it.
 func (set *scoreSet) recall(known bool) {
-	n, stale := len(set.nodes), make([]answers.Stale, 0, MaxChunk)
-	for i, slot := range set.slots {
-		if generation := set.nodes[i].GetGeneration(); !set.joint.scored(slot, generation) {
-			stale = append(stale, answers.Stale{Place: i, Generation: generation})
-		}
-	}
-	for k, ps := range set.policies {
+	n, stale := len(set.nodes), set.stale
+	set.stale = nil
+	for k := range set.policies {
+		ps := &set.policies[k]
 		var table *answers.Table
 		if known && ps.cp.known.row != nil {
 			ps.row, table = ps.cp.known.row, &ps.cp.known.row.Table
@@ -81,16 +79,15 @@ func (set *scoreSet) recall(known bool) {
 			set.join(node.Place)
 		}
 	}
-	for i, slot := range set.slots {
-		if set.lacks[i] {
+	for i, lacks := range set.lacks {
+		if lacks {
 			set.lacking = append(set.lacking, i)
 		}
-		if !sampled(set.scene, slot) {
-			continue
-		}
-		for _, ps := range set.policies {
-			if ps.raw.Has(i) {
-				ps.cp.sample(set.scene, slot, set.nodes[i])
+	}
+	for s := samplingOf(set.scene); s.bits < uint64(n); s.bits += s.mask + 1 {
+		for k := range set.policies {
+			if i, ps := int(s.bits), &set.policies[k]; ps.raw.Has(i) {
+				ps.cp.sample(set.scene, set.slots[i], set.nodes[i])
 			}
 		}
 	}
@@ -191,7 +188,7 @@ func (x *Cycles) PreScore(state fwk.CycleState, nodes []fwk.NodeInfo) *fwk.Statu
 	if cs == nil || len(nodes) >= 1<<tokenBits {
 		return fwk.NewStatus(fwk.Skip)
 	}
-	set, joined := &scoreSet{scene: &cs.Scene, nodes: nodes, made: x.world.Clock()}, !cs.changed
+	set, joined := &scoreSet{scene: &cs.Scene, nodes: nodes, made: x.world.Clock(), policies: make([]policyScores, 0, len(cs.Policies))}, !cs.changed
 	for i, cp := range cs.Policies {
 		if cp.Version == nil || !cp.Points[abi.Score] {
 			continue
@@ -207,10 +204,10 @@ func (x *Cycles) PreScore(state fwk.CycleState, nodes []fwk.NodeInfo) *fwk.Statu
 	if len(set.policies) == 0 {
 		return fwk.NewStatus(fwk.Skip)
 	}
-	x.Scores.add(set)
 	if joined {
 		set.joint = cs.joint
 	}
+	x.Scores.add(set)
 	set.recall(!cs.changed)
 	cs.mu.Lock()
 	cs.scores = set
@@ -244,39 +241,53 @@ func (cs *CycleState) preScore(i int, nodes []fwk.NodeInfo) (skip bool, _ *fwk.S
 
 // Score evaluates a node for every scoring policy and returns a token for the raw scores.
 func (x *Cycles) Score(state fwk.CycleState, ni fwk.NodeInfo) (int64, *fwk.Status) {
-	set, pos, token, status := x.tokenOf(state, ni)
-	if status != nil {
-		return 0, status
+	set, pos := x.placeOf(state, ni)
+	if pos < 0 {
+		return 0, notScored(set, ni)
 	}
 	set.scored.Add(uint32(pos))
 	if set.lacks[pos] {
-		for _, ps := range set.policies {
-			if s := ps.score(set, pos); s != nil {
+		for k := range set.policies {
+			if s := set.policies[k].score(set, pos); s != nil {
 				return 0, s
 			}
 		}
 		set.join(pos)
 	}
-	return token, nil
+	return set.token(pos), nil
 }
 
 // Token is what the framework gets in place of a node's score.
 func (x *Cycles) Token(state fwk.CycleState, ni fwk.NodeInfo) (int64, *fwk.Status) {
-	_, _, token, status := x.tokenOf(state, ni)
-	return token, status
+	set, pos := x.placeOf(state, ni)
+	if pos < 0 {
+		return 0, notScored(set, ni)
+	}
+	return set.token(pos), nil
 }
 
-// tokenOf has the set of this cycle's scores and the node's place in it, too.
-func (x *Cycles) tokenOf(state fwk.CycleState, ni fwk.NodeInfo) (set *scoreSet, pos int, token int64, _ *fwk.Status) {
-	cs := x.StateOf(state)
+func (set *scoreSet) token(pos int) int64 { return set.id<<tokenBits | int64(pos) }
+
+// placeOf is the set of this cycle's scores, if there is one, and the node's place in it, or -1.
+func (x *Cycles) placeOf(state fwk.CycleState, ni fwk.NodeInfo) (*scoreSet, int) {
+	cs := x.Current(state)
+	if cs == nil {
+		cs = StateOf(state)
+	}
 	if cs == nil || cs.scores == nil {
-		return nil, 0, 0, fwk.NewStatus(fwk.Error, "score without pre_score in this cycle")
+		return nil, -1
 	}
-	pos, ok := x.Scores.pos(cs.scores, ni)
-	if !ok {
-		return nil, 0, 0, fwk.NewStatus(fwk.Error, fmt.Sprintf("node %q is not among the nodes of pre_score", ni.Node().Name))
+	if pos, ok := x.Scores.pos(cs.scores, ni); ok {
+		return cs.scores, pos
 	}
-	return cs.scores, pos, cs.scores.id<<tokenBits | int64(pos), nil
+	return cs.scores, -1
+}
+
+func notScored(set *scoreSet, ni fwk.NodeInfo) *fwk.Status {
+	if set == nil {
+		return fwk.NewStatus(fwk.Error, "score without pre_score in this cycle")
+	}
+	return fwk.NewStatus(fwk.Error, fmt.Sprintf("node %q is not among the nodes of pre_score", ni.Node().Name))
 }
 
 // Raw are the scores of each policy as it gave them, by its name, for a token; nil once its set
@@ -287,8 +298,8 @@ func (s *scoreStore) Raw(token int64) map[string]int64 {
 		return nil
 	}
 	scores := map[string]int64{}
-	for _, ps := range set.policies {
-		if ps.said(pos) {
+	for k := range set.policies {
+		if ps := &set.policies[k]; ps.said(pos) {
 			scores[ps.cp.Name], _ = ps.raw.At(pos)
 		}
 	}

@@ -28,6 +28,7 @@ type session struct {
 	age      int    // cycles of inst
 	podCycle uint64 // cycle whose pod is in inst
 	Result   guest.Result
+	talking  Talk          // that is under way
 	reading  world.Reading // of the call that is under way
 	refBuf   []guest.NodeRef
 	pending  []pendingNode

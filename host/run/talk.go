@@ -44,7 +44,8 @@ func (x Part) talk(p abi.Point) *Talk { return x.with(x.Cp.lock(), p) }
 func (x Part) with(s *session, p abi.Point) *Talk {
 	s = x.session(s, p)
 	turn := x.Cp.turn(s)
-	return &Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
+	s.talking = Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
+	return &s.talking
 }
 
 // end gives the instance back.
@@ -55,7 +56,9 @@ func (t *Talk) end() {
 	clear(t.nodes)
 	t.nodes = t.nodes[:0]
 	t.dismiss(false)
-	t.unlock()
+	s := t.session
+	s.talking = Talk{}
+	s.unlock()
 }
 
 // ask asks the policy if it has the point, as say does, and is what the pod gets for it. An
@@ -194,14 +197,14 @@ func (t *Talk) call(call *guest.Call) error {
 	} else {
 		call.State = *t.state
 	}
-	if !t.Desc.Pure {
+	if !t.Desc.Pure { // else it has no clock, and can't read
 		call.Now, call.Total = c.Now.UnixNano(), c.Nodes
+		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Trial: t.trial}
+		if !Rules[t.point].Outside {
+			next.Scene = c
+		}
+		t.reading.Begin(next)
 	}
-	next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Trial: t.trial}
-	if !Rules[t.point].Outside {
-		next.Scene = c
-	}
-	t.reading.Begin(next)
 	if err := t.invokeInTime(call); err != nil {
 		return err
 	}
@@ -225,9 +228,9 @@ func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, ca
 	if call.Owner = namespace; call.Point == abi.QueueingHint {
 		call.Owner = ofHints
 	}
-	start := time.Now()
+	start := time.Since(v.meters.made) // which reads one clock; Now reads two
 	err := inst.Call(call, r)
-	v.meters.called(call.Point, start, inst.LastFuel())
+	v.meters.called(call.Point, time.Since(v.meters.made)-start, inst.LastFuel())
 	if err != nil || len(r.Intents) == 0 {
 		return err
 	}
