@@ -44,7 +44,7 @@
 //  5. What isn't is asked for a chunk of nodes in one call. run: CycleState.filterBy; run: Talk.filterChunk
 //  6. Score keeps each policy's scores; NormalizeScore mixes them. run: Cycles.Mix
 //  7. Reserve, Permit, PreBind and PostBind ask each policy once. run: CycleState.Ask
-//  8. If no node fits, a policy may make room. Berth.PostFilter
+//  8. If no node fits, a policy may make room. Berth.PostFilter; room.make
 //  9. Who rejected each node is recorded. record: watched.RunFilterPluginsWithNominatedPods
 //  10. The queue learns who rejected the pod, and what may help it. queue: Desk.TurnedDown; queue: Desk.Hear
 //

@@ -89,7 +89,7 @@ func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
 		if err := ctx.Err(); err != nil {
 			return fwk.AsStatus(err)
 		}
-		if pod := p.Pod.GetPod(); q.spared.Has(pod.Namespace) && pod.DeletionTimestamp == nil {
+		if q.spares(p.Pod.GetPod()) {
 			continue
 		}
 		name := p.Node.Node().Name

@@ -76,7 +76,7 @@ func TestDryRunsBounded(t *testing.T) {
 	}
 	statuses := framework.NewDefaultNodeToStatus()
 	statuses.Set("n1", fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "told"))
-	q := &postFilter{Berth: &Berth{handle: parallelHandle{}}, ctx: t.Context(), nodes: oneNode{}, cs: &run.CycleState{Cycle: &run.Cycle{Scene: world.Scene{Statuses: statuses}}}}
+	q := &postFilter{room: room{Berth: &Berth{handle: parallelHandle{}}, ctx: t.Context(), cs: &run.CycleState{Cycle: &run.Cycle{Scene: world.Scene{Statuses: statuses}}}}, nodes: oneNode{}}
 	later, before := time.Now().Add(time.Minute), time.Now().Add(-time.Second)
 	if answers, err := q.dryRuns(questions(abi.MaxDryRuns), later); err != nil || len(answers) != abi.MaxDryRuns {
 		t.Errorf("want %d questions answered, got %d, %v", abi.MaxDryRuns, len(answers), err)

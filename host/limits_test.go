@@ -253,5 +253,6 @@ func shapeTable(t *testing.T, tests string) string {
 		}
 		fmt.Fprintf(&b, "| %s | %v |\n", name, v.Field(i))
 	}
+	fmt.Fprintf(&b, "| places that count fuel | %d |\n", weave.DefaultLimits().Charges())
 	return b.String()
 }

@@ -60,7 +60,7 @@ func (p *BerthPlacement) GeneratePlacements(ctx context.Context, state fwk.PodGr
 		for i, cp := range cs.Policies {
 			result, status := generate(cs, i, parent)
 			if status.Code() == fwk.Unschedulable || result != nil && len(result.Placements) == 0 {
-				p.host.desk.TurnedDownGroup(cs.Cycle, cp)
+				p.host.desk.TurnedDown(cs.Cycle, cp)
 			}
 			if result != nil || status != nil {
 				return result, status

@@ -22,10 +22,7 @@ import (
 	"github.com/berth-scheduler/berth/host/world"
 )
 
-// PodGroupPostFilter asks the policies that implement pod_group_post_filter, in
-// order. The first that makes room, or says that nobody can, ends it; the
-// reasons of the others are put together. With nothing to say it is
-// Unschedulable without reasons, which leaves the group to the next plugin.
+// PodGroupPostFilter asks the policies to make room for a pod group: see room.make.
 func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleState, info fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
 	cs, err := b.host.cycles.BeginGroup(state, b.profile, b.handle, info)
 	if err != nil {
@@ -38,71 +35,23 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 	if n := b.remainingOf(cs.Pods, b.handle.SnapshotSharedLister().NodeInfos()); n > 0 && cs.Implements(abi.PodGroupPostFilter) {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}
-	var reasons []string
-	first := true
-	for i, cp := range cs.Policies {
-		if !cp.Points[abi.PodGroupPostFilter] {
-			continue
-		}
-		t := &groupTalk{b: b, cs: cs, cp: cp, schedule: schedule}
-		if first {
-			if wait := b.host.makesRoomLater(cp, cs.Pods...); wait != nil {
-				b.host.desk.TurnedDownGroup(cs.Cycle, cp)
-				return nil, wait
-			}
-			first = false
-		}
-		verdict, reply, intents, f := t.run(ctx, i)
-		if f != nil {
-			if s := cp.OnFault(abi.PodGroupPostFilter, f); s != nil {
-				return nil, s
-			}
-			continue
-		}
-		switch verdict.Code {
-		case abi.Success:
-			nominated, err := t.nominated(reply)
-			why := ""
-			if err == nil {
-				why, err = t.evict(ctx, nominated, intents)
-			}
-			if err != nil {
-				if s := cp.OnFault(abi.PodGroupPostFilter, cs.Part(i).Blame(abi.PodGroupPostFilter, guest.Wrong("%w", err))); s != nil {
-					return nil, s
-				}
-				continue
-			}
-			if why != "" {
-				reasons = append(reasons, cp.Name+": "+why)
-				if final(intents) {
-					return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, reasons...)
-				}
-				continue
-			}
-			return &fwk.PodGroupPostFilterResult{NominatingInfos: nominated}, nil
-		case abi.Unschedulable:
-			b.host.desk.TurnedDownGroup(cs.Cycle, cp)
-			reasons = append(reasons, verdict.Reasons...)
-		case abi.UnschedulableAndUnresolvable:
-			b.host.desk.TurnedDownGroup(cs.Cycle, cp)
-			return nil, run.Status(verdict)
-		default:
-			if !cp.ForgivesError(abi.PodGroupPostFilter, verdict) {
-				return nil, run.Status(verdict)
-			}
-		}
+	t := &groupTalk{room: room{Berth: b, ctx: ctx, cs: cs, point: abi.PodGroupPostFilter}, schedule: schedule}
+	end := t.make(t)
+	if end.plan != nil {
+		return &fwk.PodGroupPostFilterResult{NominatingInfos: t.nominated}, nil
 	}
-	b.host.cycles.LeaveGroup(cs.Cycle)
-	return nil, fwk.NewStatus(fwk.Unschedulable, reasons...)
+	if end.passed {
+		b.host.cycles.LeaveGroup(cs.Cycle)
+	}
+	return nil, end.status
 }
 
-// groupTalk is what one policy and the host say to each other about a group.
+// groupTalk is what the policies and the host say to each other about a group.
 type groupTalk struct {
-	b         *Berth
-	cs        *run.CycleState
-	cp        *run.CyclePolicy
+	room
 	schedule  fwk.PodGroupSchedulingFunc
-	simulated time.Duration // what the host's dry runs took
+	simulated time.Duration                                // what the host's dry runs took for one policy
+	nominated map[types.NamespacedName]*fwk.NominatingInfo // by the last plan
 }
 
 // podOnNode names a pod by the node that it is on.
@@ -110,21 +59,17 @@ type podOnNode struct{ node, uid string }
 
 var podOnNodeKeys = []abi.KeyInfo{{Key: "node", Type: "string", Required: true}, {Key: "uid", Type: "string", Required: true}}
 
-// run asks one policy.
-func (t *groupTalk) run(ctx context.Context, i int) (guest.Verdict, abi.Value, []guest.Intent, *guest.Fault) {
+func (t *groupTalk) conversation(cp *run.CyclePolicy) (run.Conversation, error) {
+	t.simulated = 0
 	arg, err := t.cs.GroupArg(nil)
-	if err != nil {
-		return guest.Verdict{}, abi.Value{}, nil, t.cs.Part(i).Blame(abi.PodGroupPostFilter, err)
-	}
-	fuel := t.cp.Policy.Limits.Fuel
-	talk := run.Conversation{Part: t.cs.Part(i), Point: abi.PodGroupPostFilter, Fuel: int64(max(fuel.Base, fuel.PerNode*int64(len(t.cs.Pods)))), Arg: arg, Begun: time.Now(), Answer: t.answer}
-	return talk.Run(ctx)
+	fuel := cp.Policy.Limits.Fuel
+	return run.Conversation{Fuel: max(fuel.Base, fuel.PerNode*int64(len(t.cs.Pods))), Arg: arg, Answer: t.answer}, err
 }
 
 // answer is what a question asks for: nodes, or where the group would go without some pods.
 func (t *groupTalk) answer(ctx context.Context, question abi.Value, until time.Time) (nodes []fwk.NodeInfo, arg []byte, err error) {
 	if names, ok := question.Get("nodes"); ok {
-		nodes, err = namedNodes(t.b.handle.SnapshotSharedLister().NodeInfos(), names)
+		nodes, err = namedNodes(t.handle.SnapshotSharedLister().NodeInfos(), names)
 		return nodes, nil, err
 	}
 	list, _ := question.Get("dry_run")
@@ -138,6 +83,7 @@ func (t *groupTalk) answer(ctx context.Context, question abi.Value, until time.T
 		uid, _ := item.Get("uid")
 		without[i] = podOnNode{node.Text(), uid.Text()}
 	}
+	t.tried = true
 	answer, err := t.dryRun(ctx, without)
 	if err != nil {
 		return nil, nil, err
@@ -149,13 +95,18 @@ func (t *groupTalk) answer(ctx context.Context, question abi.Value, until time.T
 	return nil, arg, err
 }
 
-// nominated are the nodes that the policy wants for pods of the group.
-func (t *groupTalk) nominated(reply abi.Value) (map[types.NamespacedName]*fwk.NominatingInfo, error) {
+func (t *groupTalk) plan(reply abi.Value) (*evictor.Preemption, error) {
+	plan := &evictor.Preemption{Kind: "pod group", UID: types.UID(t.cs.Info.GetKey()), Object: t.cs.Pods[0], Priority: corev1.PodPriority(t.cs.Pods[0])}
+	if g := t.cs.Info.GetPodGroup(); g != nil {
+		plan.UID, plan.Object, plan.Priority = g.UID, g, util.PodGroupPriority(g)
+	} else if g := t.cs.Info.GetCompositePodGroup(); g != nil {
+		plan.UID, plan.Object, plan.Priority = g.UID, g, util.CompositePodGroupPriority(g)
+	}
 	pods := make(map[string]*v1.Pod, len(t.cs.Pods))
 	for _, p := range t.cs.Pods {
 		pods[string(p.UID)] = p
 	}
-	nominated := map[types.NamespacedName]*fwk.NominatingInfo{}
+	t.nominated = map[types.NamespacedName]*fwk.NominatingInfo{}
 	nodes, _ := reply.Get("nodes")
 	for i := range nodes.Len() {
 		uid, name := nodes.Key(i), nodes.At(i)
@@ -166,29 +117,30 @@ func (t *groupTalk) nominated(reply abi.Value) (map[types.NamespacedName]*fwk.No
 		if name.Kind() != abi.String {
 			return nil, fmt.Errorf("nodes: pod %q: want the name of a node, got %s", uid, name.Kind())
 		}
-		if _, ok := t.b.host.world.Index.Slot(name.Text()); !ok {
+		if _, ok := t.host.world.Index.Slot(name.Text()); !ok {
 			return nil, fmt.Errorf("nodes: pod %q: want a node of the cluster, got %q", uid, name.Text())
 		}
-		nominated[types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}] = &fwk.NominatingInfo{
+		plan.Nodes = append(plan.Nodes, name.Text())
+		t.nominated[types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}] = &fwk.NominatingInfo{
 			NominatingMode: fwk.ModeOverride, NominatedNodeName: name.Text(),
 		}
 	}
-	return nominated, nil
+	return plan, nil
 }
 
 // dryRun simulates the group in a cluster without some pods. The answer is the
 // group's status, and which pod would go where.
 func (t *groupTalk) dryRun(ctx context.Context, without []podOnNode) (answer map[string]any, err error) {
-	lister := t.b.handle.MutableSnapshotSharedLister()
+	lister := t.handle.MutableSnapshotSharedLister()
 	if err := lister.StartMutations(); err != nil {
 		return nil, err
 	}
-	h := t.b.host
+	h := t.host
 	defer func() {
-		err = errors.Join(err, lister.EndMutations(), h.cycles.EndSimulation(t.cs.Set, t.b.handle))
+		err = errors.Join(err, lister.EndMutations(), h.cycles.EndSimulation(t.cs.Set, t.handle))
 	}()
 	for _, p := range without {
-		if reason := removePod(ctx, lister, p); reason != "" {
+		if reason := t.removePod(ctx, lister, p); reason != "" {
 			return map[string]any{"code": int64(abi.UnschedulableAndUnresolvable), "reasons": []string{reason}, "nodes": map[string]any{}}, nil
 		}
 	}
@@ -208,7 +160,7 @@ func (t *groupTalk) dryRun(ctx context.Context, without []podOnNode) (answer map
 }
 
 // removePod takes a pod out of the snapshot. It says why it can't.
-func removePod(ctx context.Context, lister fwk.MutableSnapshotSharedLister, p podOnNode) string {
+func (t *groupTalk) removePod(ctx context.Context, lister fwk.MutableSnapshotSharedLister, p podOnNode) string {
 	ni, err := lister.NodeInfos().Get(p.node)
 	if err != nil {
 		return fmt.Sprintf("there is no node %q", p.node)
@@ -217,34 +169,13 @@ func removePod(ctx context.Context, lister fwk.MutableSnapshotSharedLister, p po
 		if string(pi.GetPod().UID) != p.uid {
 			continue
 		}
+		if t.spares(pi.GetPod()) {
+			return ""
+		}
 		if err := lister.RemovePod(klog.FromContext(ctx), pi.GetPod(), p.node); err != nil {
 			return err.Error()
 		}
 		return ""
 	}
 	return fmt.Sprintf("there is no pod %q on node %q", p.uid, p.node)
-}
-
-// evict starts what the guest asked for. why says why the host doesn't.
-func (t *groupTalk) evict(ctx context.Context, nominated map[types.NamespacedName]*fwk.NominatingInfo, intents []guest.Intent) (why string, err error) {
-	p := &evictor.Preemption{
-		Policy: t.cp.Name, Handle: t.b.handle, Pods: t.cs.Pods, Kind: "pod group", UID: types.UID(t.cs.Info.GetKey()), Object: t.cs.Pods[0],
-		Priority: corev1.PodPriority(t.cs.Pods[0]), Logger: klog.FromContext(ctx),
-	}
-	if g := t.cs.Info.GetPodGroup(); g != nil {
-		p.UID, p.Object, p.Priority = g.UID, g, util.PodGroupPriority(g)
-	} else if g := t.cs.Info.GetCompositePodGroup(); g != nil {
-		p.UID, p.Object, p.Priority = g.UID, g, util.CompositePodGroupPriority(g)
-	}
-	for _, n := range nominated {
-		p.Nodes = append(p.Nodes, n.NominatedNodeName)
-	}
-	var r refusal
-	if p.Victims, r, err = victimsOf(t.b.host.evictor, t.b.handle, t.b.handle.SnapshotSharedLister().NodeInfos(), intents, p); err != nil {
-		return "", err
-	}
-	if len(p.Victims) > 0 {
-		t.b.host.evict(p)
-	}
-	return r.why, nil
 }

@@ -161,7 +161,7 @@ func (c *PodGroupCycle) Node(name string) (Node, bool) {
 }
 
 // DryRun says whether the whole group would fit without some pods: which of its
-// pods, by UID, would get which node, or why it would not.
+// pods, by UID, would get which node, or why it would not. Protected pods may stay, as in [PostFilterCycle.DryRun].
 func (c *PodGroupCycle) DryRun(victims []Victim) (nodes map[string]string, s *Status) {
 	c.talk.ask("dry_run", func(w *abi.ValueWriter, cell int) { writeVictims(w, cell, victims) })
 	answers := c.talk.frame.argument().Get("answers")

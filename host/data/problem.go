@@ -6,10 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // Unready says that a declared resource can't be read now. It may become
@@ -54,9 +55,5 @@ func said(err error) string {
 	if s := (apierrors.APIStatus)(nil); errors.As(err, &s) && s.Status().Message != "" {
 		err = errors.New(s.Status().Message)
 	}
-	text := strings.Join(strings.Fields(err.Error()), " ")
-	if len(text) > maxSaid {
-		text = strings.ToValidUTF8(text[:maxSaid], "") + "..."
-	}
-	return text
+	return clip.Dotted(clip.OneLine(err.Error()), maxSaid)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // Cause says what kind of fault ended a call. Causes are label values of
@@ -55,13 +56,7 @@ func (f *Fault) Why() string {
 }
 
 // What is the text of Err, cut to fit a pod's event: Err may quote the guest at any length.
-func (f *Fault) What() string {
-	text := fmt.Sprint(f.Err)
-	if len(text) > abi.MaxReasonBytes {
-		text = strings.ToValidUTF8(text[:abi.MaxReasonBytes], "") + "..."
-	}
-	return OwnWords(text)
-}
+func (f *Fault) What() string { return OwnWords(clip.Dotted(fmt.Sprint(f.Err), abi.MaxReasonBytes)) }
 
 // panics says whether a line is the one in which a Go guest says why it ends.
 // What follows is its stack, which may push the line out of the tail.

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // Bounds of a policy's table.
@@ -217,17 +218,7 @@ func (t *Table) Since(n uint32) []string {
 }
 
 // internable is s as the table holds it.
-func internable(s string) string {
-	s = UTF8(s)
-	if len(s) <= abi.MaxInternBytes {
-		return s
-	}
-	n := abi.MaxInternBytes
-	for !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
+func internable(s string) string { return clip.Head(UTF8(s), abi.MaxInternBytes) }
 
 // UTF8 is s with U+FFFD for what isn't UTF-8. The API server doesn't check
 // every field of what clients send as protobuf.

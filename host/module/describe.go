@@ -32,7 +32,7 @@ func CheckDescription(section, live []byte) error {
 		w, _ := want.Get(k.Key)
 		g, _ := got.Get(k.Key)
 		if a, b := fmt.Sprint(w.Tree()), fmt.Sprint(g.Tree()); a != b {
-			return fmt.Errorf("describe: %s: want %s as in section %s, got %s", k.Key, clip(a), abi.DescribeSection, clip(b))
+			return fmt.Errorf("describe: %s: want %s as in section %s, got %s", k.Key, repeated(a), abi.DescribeSection, repeated(b))
 		}
 	}
 	return fmt.Errorf("describe: want the %d bytes of section %s, got %d other bytes", len(section), abi.DescribeSection, len(live))

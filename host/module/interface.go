@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/engine/wasi"
 	"github.com/berth-scheduler/berth/host/weave"
 )
@@ -53,7 +53,7 @@ func checkInterface(i *weave.Interface) Problems {
 	for _, im := range i.Imports {
 		want, ok := importNamed(im.Module, im.Name)
 		if !ok {
-			ps.add("import %q %q: the host has no such function", clip(im.Module), clip(im.Name))
+			ps.add("import %q %q: the host has no such function", repeated(im.Module), repeated(im.Name))
 			continue
 		}
 		if got := weave.Signature(im.Params, im.Results); got != want {
@@ -115,16 +115,5 @@ func pointsOf(i *weave.Interface) []abi.Point {
 	return points
 }
 
-// clip is what a message repeats of a module's text.
-func clip(s string) string {
-	const most = 64
-	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most], "") + "..."
-	}
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, s)
-}
+// repeated is what a message repeats of a module's text.
+func repeated(s string) string { return clip.Printable(clip.Dotted(s, 64)) }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // Problem is one thing that is wrong with a policy.yaml.
@@ -59,7 +61,7 @@ const maxQuoted = 64
 // quoted is s in quotes, cut to a readable length.
 func quoted(s string) string {
 	if len(s) > maxQuoted {
-		return fmt.Sprintf("%q...", strings.ToValidUTF8(s[:maxQuoted], ""))
+		return fmt.Sprintf("%q...", clip.Head(s, maxQuoted))
 	}
 	return fmt.Sprintf("%q", s)
 }

@@ -18,6 +18,8 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 	"k8s.io/kube-openapi/pkg/validation/strfmt"
 	"k8s.io/kube-openapi/pkg/validation/validate"
+
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // Bounds of a schema and of a config that is checked against one.
@@ -115,7 +117,7 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 	// meant to let none through; here one would take the scheduler with it.
 	defer func() {
 		if r := recover(); r != nil {
-			err = Problems{{Field: "schema", Message: oneLine(fmt.Sprint(r))}}
+			err = Problems{{Field: "schema", Message: clip.OneLine(fmt.Sprint(r))}}
 		}
 	}()
 	result := validate.NewSchemaValidator(compiled, nil, "config", strfmt.Default).Validate(config)
@@ -138,7 +140,7 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 func configProblem(err error, schema *spec.Schema) Problem {
 	var v *openapierrors.Validation
 	if !errors.As(err, &v) {
-		return Problem{Field: "config", Message: oneLine(err.Error())}
+		return Problem{Field: "config", Message: clip.OneLine(err.Error())}
 	}
 	p := Problem{Field: v.Name}
 	rest := strings.TrimPrefix(v.Error(), v.Name+" in body ")
@@ -172,7 +174,7 @@ func configProblem(err error, schema *spec.Schema) Problem {
 		openapierrors.TooFewPropertiesCode, openapierrors.TooManyPropertiesCode:
 		p.Message = fmt.Sprintf("want %s, got %v", after("should have "), v.Value)
 	default:
-		p.Message = oneLine(rest)
+		p.Message = clip.OneLine(rest)
 	}
 	return p
 }
@@ -205,13 +207,8 @@ func quotedValue(v any) string {
 	if err != nil {
 		return fmt.Sprintf("%T", v)
 	}
-	if len(text) > maxQuoted {
-		return strings.ToValidUTF8(string(text[:maxQuoted]), "") + "..."
-	}
-	return string(text)
+	return clip.Dotted(string(text), maxQuoted)
 }
-
-func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 func countValues(v any) int {
 	n := 1
@@ -283,11 +280,11 @@ func compileSchema(tree any) (*spec.Schema, error) {
 	}
 	text, err := json.Marshal(tree)
 	if err != nil {
-		return nil, Problems{{Field: "schema", Message: oneLine(err.Error())}}
+		return nil, Problems{{Field: "schema", Message: clip.OneLine(err.Error())}}
 	}
 	schema := &spec.Schema{}
 	if err := json.Unmarshal(text, schema); err != nil {
-		return nil, Problems{{Field: "schema", Message: oneLine(err.Error())}}
+		return nil, Problems{{Field: "schema", Message: clip.OneLine(err.Error())}}
 	}
 	return schema, nil
 }
@@ -444,7 +441,7 @@ func (c *schemaChecker) pattern(field string, v any) {
 	}
 	parsed, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
-		c.fail(field, "%s", oneLine(err.Error()))
+		c.fail(field, "%s", clip.OneLine(err.Error()))
 		return
 	}
 	if c.steps += patternSteps(parsed); c.steps > MaxPatternSteps {

@@ -98,13 +98,19 @@ func (d *Desk) Pending(wanted func(*v1.Pod) bool) []*v1.Pod {
 	return pods
 }
 
-// TurnedDown notes which policy turned the pod down, so that only what concerns it
+// TurnedDown notes which policy turned a cycle's pod down, or each of its group, so that only what concerns it
 // requeues the pod. If the policy is another one by now, whoever swapped it has
 // looked for its pods before this one was noted: the pod, which is in flight, is
 // marked to be queued again at once.
 func (d *Desk) TurnedDown(c *run.Cycle, cp *run.CyclePolicy) {
-	if d.Rejections.Add(c.Pod, cp.Entry) && d.outdated(c, cp) {
-		d.Activate([]*v1.Pod{c.Pod})
+	var again []*v1.Pod
+	for _, pod := range c.Subjects() {
+		if d.Rejections.Add(pod, cp.Entry) && d.outdated(c, cp) {
+			again = append(again, pod)
+		}
+	}
+	if len(again) > 0 {
+		d.Activate(again)
 	}
 }
 
@@ -116,16 +122,4 @@ func (d *Desk) outdated(c *run.Cycle, cp *run.CyclePolicy) bool {
 	}
 	quarantined := cp.Blocked != nil && !cp.Unfit && cp.Entry.Version != nil
 	return quarantined && !cp.Entry.Version.OutFor(c.Pod, d.world.Clock())
-}
-
-// TurnedDownGroup notes for each pod of a group which policy turned the group down,
-// as TurnedDown does for one pod.
-func (d *Desk) TurnedDownGroup(c *run.Cycle, cp *run.CyclePolicy) {
-	var again []*v1.Pod
-	for _, pod := range c.Pods {
-		if d.Rejections.Add(pod, cp.Entry) && d.outdated(c, cp) {
-			again = append(again, pod)
-		}
-	}
-	d.Activate(again)
 }

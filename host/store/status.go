@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	v1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
@@ -22,6 +21,7 @@ import (
 	basecompatibility "k8s.io/component-base/compatibility"
 	"k8s.io/klog/v2"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/policy"
 )
 
@@ -107,15 +107,8 @@ func Line(text string) string { return line(text, maxMessage) }
 
 // line makes one line of at most limit bytes of such a text.
 func line(text string, limit int) string {
-	text = strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) && !unicode.IsSpace(r) {
-			return '?'
-		}
-		return r
-	}, strings.ToValidUTF8(text, "?"))
-	text = strings.Join(strings.Fields(text), " ")
-	if len(text) > limit {
-		text = strings.ToValidUTF8(text[:limit-3], "") + "..."
+	if text = clip.Printable(clip.OneLine(text)); len(text) > limit {
+		return clip.Dotted(text, limit-len("..."))
 	}
 	return text
 }

@@ -281,6 +281,7 @@ func TestLimits(t *testing.T) {
 		"all br_tables": {twice(table), func(l *Limits) { l.TotalBranchTargets = 7 }, LimitError{"all bodies", "branch targets", 7, 8}},
 		"all loops":     {twice("\x03\x40\x0b\x20\x00"), func(l *Limits) { l.TotalLoops = 1 }, LimitError{"all bodies", "loops", 1, 2}},
 		"all locals":    {twice("\x20\x00"), func(l *Limits) { l.TotalLocals = 1 }, LimitError{"all bodies", "locals", 1, 2}},
+		"charges":       {twice(strings.Repeat("\x03\x40\x0b", 100) + "\x20\x00"), func(l *Limits) { l.ModuleBytes = 1000 }, LimitError{"module", "places that count fuel", 166, 201}},
 		"memory":        {v.with(secMemory, vec("\x00\x05")), func(l *Limits) { l.MemoryPages = 4 }, LimitError{"module", "memory pages", 4, 5}},
 		"passive data":  {v.with(secData, vec("\x01"+str(strings.Repeat("x", 1<<20+1)))), func(*Limits) {}, LimitError{"module", "bytes of a passive data segment", 1 << 20, 1<<20 + 1}},
 		"table entries": {v, func(l *Limits) { l.TableEntries = 1 }, LimitError{"module", "table entries", 1, 2}},

@@ -6,9 +6,8 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
+
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 func appendCustom(dst []byte, name string, data []byte) []byte {
@@ -104,7 +103,7 @@ func (m *module) functionNames(names []byte) []byte {
 		out := appendU32(nil, n)
 		for range n {
 			index, name := content.u32(), content.bytes(content.u32())
-			out = appendName(appendU32(out, index), strings.Map(printable, string(name[:min(len(name), maxFunctionName)])))
+			out = appendName(appendU32(out, index), clip.Printable(string(name[:min(len(name), maxFunctionName)])))
 		}
 		if content.err != nil {
 			break
@@ -112,11 +111,4 @@ func (m *module) functionNames(names []byte) []byte {
 		return appendSection(nil, functions, out)
 	}
 	return nil
-}
-
-func printable(r rune) rune {
-	if r == utf8.RuneError || !unicode.IsPrint(r) {
-		return '?'
-	}
-	return r
 }

@@ -144,3 +144,6 @@ type Shape struct {
 
 	TotalBlockLocals, TotalBranchTargets, TotalLoops, TotalLocals int
 }
+
+// Charges is the most places in a module that count fuel.
+func (l Limits) Charges() int { return l.ModuleBytes / bytesPerCharge }

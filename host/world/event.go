@@ -5,11 +5,11 @@ package world
 import (
 	"fmt"
 	"regexp"
-	"unicode/utf8"
 
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
 )
@@ -69,15 +69,4 @@ func writeEvent(a *Asking, v abi.Value) {
 }
 
 // CutNote is a text as the note of an Event.
-func CutNote(text string) string { return cutText(text, MaxNote) }
-
-// cutText is the beginning of a text, without a broken letter at the end.
-func cutText(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	for most > 0 && !utf8.RuneStart(text[most]) {
-		most--
-	}
-	return text[:most]
-}
+func CutNote(text string) string { return clip.Head(text, MaxNote) }

@@ -12,6 +12,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/fuel"
 )
 
@@ -93,7 +94,7 @@ func StatusTree(s *fwk.Status) map[string]any {
 	reasons := []string{}
 	if s != nil {
 		for _, r := range s.Reasons()[:min(len(s.Reasons()), ShownReasons)] {
-			reasons = append(reasons, strings.ToValidUTF8(cutText(r, ShownReason), "?"))
+			reasons = append(reasons, strings.ToValidUTF8(clip.Head(r, ShownReason), "?"))
 		}
 	}
 	return map[string]any{"code": int(s.Code()), "reasons": reasons}

@@ -47,6 +47,14 @@ func (s *Scene) About() *v1.Pod {
 	return s.Pod
 }
 
+// Subjects are the pods that the cycle decides about: its own, or those of its group.
+func (s *Scene) Subjects() []*v1.Pod {
+	if s.Pod == nil {
+		return s.Pods
+	}
+	return []*v1.Pod{s.Pod}
+}
+
 // Simulated says that generations of nodes don't tell what changed: the scheduler tries a group's
 // pods on them, and takes that back.
 func (s *Scene) Simulated() bool { return s.Group != 0 }

@@ -22,6 +22,7 @@ import (
 func testGroupPreemption(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload, features.TopologyAwareWorkloadScheduling)
 	t.Run("running", func(t *testing.T) { groupPreemptionRunning(t, e) })
+	t.Run("decoy", func(t *testing.T) { testGroupDecoy(t, e) })
 	t.Run("results", func(t *testing.T) { groupPreemptionResults(t, e) })
 }
 
@@ -57,6 +58,27 @@ func groupPreemptionRunning(t *testing.T, e Engine) {
 		}
 		return fmt.Sprint("victims: ", sets.List(w.evicted()), ", pods by node: ", in)
 	})
+}
+
+// testGroupDecoy has a protected pod that the policy likes best as a victim. It is asked again, and takes another.
+func testGroupDecoy(t *testing.T, e Engine) {
+	pg := st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(1).Priority(10).Obj()
+	pg.Labels = map[string]string{"do": "preempt"}
+	budget := keep("1", 0)
+	budget.Namespace = "evil"
+	decoy := pod("decoy").Namespace("evil").Label("app", "db").Node("a1").Priority(1).Req(cpus(1)).Obj()
+	w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Generator: host.PlacementName, Objects: append(objects(node("a1", "a", 1), node("a2", "a", 1)),
+		pg, budget, decoy, pod("other").Node("a2").Priority(2).Req(cpus(1)).Obj())})
+	name := w.Load(placerTwin(t, true).policy)
+	member := members("high", 1)[0]
+	member.Spec.Containers, member.Spec.Priority = pod("").Req(cpus(1)).Obj().Spec.Containers, pg.Spec.Priority
+	w.Create(member)
+	if got := w.Bound(member); got != "a2" {
+		t.Errorf("want the group on a2, got %s", got)
+	}
+	if n := counter(w, bm.Evictions.WithLabelValues(name, "evicted")); n != 1 {
+		t.Errorf("want one pod evicted by the policy, got %v", n)
+	}
 }
 
 // groupPreemptionResults has what pod_group_post_filter may answer, good or bad,

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package clip makes texts of modules, tenants and servers fit for a message.
+package clip
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Head is the beginning of a text, of at most so many bytes and without a broken letter at the end.
+func Head(text string, most int) string {
+	if len(text) <= most {
+		return text
+	}
+	for most > 0 && !utf8.RuneStart(text[most]) {
+		most--
+	}
+	return text[:most]
+}
+
+// Dotted is Head, followed by "..." if anything is missing.
+func Dotted(text string, most int) string {
+	if len(text) <= most {
+		return text
+	}
+	return Head(text, most) + "..."
+}
+
+// Printable has "?" for each character that a terminal might obey, and for each byte that isn't UTF-8.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == utf8.RuneError || !unicode.IsPrint(r) {
+			return '?'
+		}
+		return r
+	}, text)
+}
+
+// OneLine has one space for each run of white space, and none at the ends.
+func OneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

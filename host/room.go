@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// room is what PostFilter and PodGroupPostFilter share: policies are asked to make room for a cycle's pods.
+type room struct {
+	*Berth
+	ctx   context.Context
+	cs    *run.CycleState
+	point abi.Point
+
+	spared sets.Set[string] // namespaces whose pods stay where they are in dry runs; see decide
+	tried  bool             // the policy has asked for one
+}
+
+// roomTalk is what differs between a pod and a pod group.
+type roomTalk interface {
+	// conversation is how a policy is asked.
+	conversation(cp *run.CyclePolicy) (run.Conversation, error)
+	// plan checks the nodes that a policy wants. It has no victims yet.
+	plan(reply abi.Value) (*evictor.Preemption, error)
+}
+
+// roomEnd is how asking the policies ended.
+type roomEnd struct {
+	plan   *evictor.Preemption // under way; nil if no policy made room
+	status *fwk.Status
+	passed bool // all left it to the next plugin, for the reasons of status
+	final  bool // a policy says that nobody can make room
+}
+
+// make asks the policies in order. The first that nominates a node or evicts pods ends the chain.
+// Unschedulable goes on to the next, and UnschedulableAndUnresolvable ends it with nothing done.
+func (r *room) make(t roomTalk) roomEnd {
+	var reasons []string
+	first := true
+	for i, cp := range r.cs.Policies {
+		if cp.Version == nil || !cp.Points[r.point] {
+			continue
+		}
+		if first {
+			if wait := r.host.makesRoomLater(cp, r.cs.Subjects()...); wait != nil {
+				return roomEnd{status: r.cs.Refuse(cp, wait)}
+			}
+			first = false
+		}
+		plan, verdict, f := r.decide(t, i)
+		switch {
+		case r.ctx.Err() != nil:
+			return roomEnd{status: fwk.AsStatus(r.ctx.Err())}
+		case f != nil:
+			if s := cp.OnFault(r.point, f); s != nil {
+				return roomEnd{status: s}
+			}
+		case verdict.Code == abi.Success:
+			return roomEnd{plan: plan, status: r.begin(plan, verdict)}
+		case verdict.Code == abi.UnschedulableAndUnresolvable:
+			return roomEnd{status: r.cs.Refuse(cp, run.Status(verdict)), final: true}
+		case verdict.Code != abi.Error:
+			r.cs.Cycles.Refused(r.cs.Cycle, cp)
+			reasons = append(reasons, verdict.Reasons...)
+		case !cp.ForgivesError(r.point, verdict):
+			return roomEnd{status: run.Status(verdict)}
+		}
+	}
+	return roomEnd{status: fwk.NewStatus(fwk.Unschedulable, reasons...), passed: true}
+}
+
+// maxRounds is how often a policy is asked in one attempt at most.
+const maxRounds = 4
+
+// decide asks one policy and checks its victims. If disruption budgets protect some, it is asked again, and its
+// dry runs then keep the pods of these namespaces. Else one protected pod that a policy likes best as a
+// victim would stop all preemption. If that leads to nothing, the verdict is the first refusal.
+func (r *room) decide(t roomTalk, i int) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
+	cp, part := r.cs.Policies[i], r.cs.Part(i)
+	talk, err := t.conversation(cp)
+	if err != nil {
+		return nil, guest.Verdict{}, part.Blame(r.point, err)
+	}
+	talk.Part, talk.Point, talk.Begun = part, r.point, time.Now()
+	r.spared, r.tried = sets.New[string](), false
+	var refused guest.Verdict
+	for round := 1; ; round++ {
+		verdict, reply, intents, f := talk.Run(r.ctx)
+		var plan *evictor.Preemption
+		var no refusal
+		if f == nil && verdict.Code == abi.Success && r.ctx.Err() == nil {
+			if plan, err = t.plan(reply); err == nil {
+				plan.Policy, plan.Handle, plan.Pods, plan.Logger = cp.Name, r.handle, r.cs.Subjects(), klog.FromContext(r.ctx)
+				plan.Victims, no, err = victimsOf(r.host.evictor, r.handle, r.handle.SnapshotSharedLister().NodeInfos(), intents, plan)
+			}
+			if err != nil {
+				plan, f = nil, part.Blame(r.point, guest.Wrong("%w", err))
+			}
+		}
+		switch {
+		case plan == nil && round > 1: // also after a fault: with Ignore, it would undo a final refusal
+			return nil, refused, nil
+		case no.why == "":
+			return plan, verdict, f
+		case round == 1:
+			refused = guest.Verdict{Code: abi.Unschedulable, Reasons: []string{cp.Name + ": " + no.why}}
+			if final(intents) {
+				refused.Code = abi.UnschedulableAndUnresolvable
+			}
+		}
+		before := len(r.spared)
+		r.spared.Insert(no.protected...)
+		if !r.tried || len(r.spared) == before || round == maxRounds || time.Since(talk.Begun) > run.StepTime/2 {
+			return nil, refused, nil
+		}
+	}
+}
+
+// spares says whether a pod stays where it is in a dry run that is to be without it.
+func (r *room) spares(pod *v1.Pod) bool {
+	return r.spared.Has(pod.Namespace) && pod.DeletionTimestamp == nil
+}
+
+// begin starts the evictions of a plan, and says so.
+func (r *room) begin(plan *evictor.Preemption, verdict guest.Verdict) *fwk.Status {
+	status := fwk.NewStatus(fwk.Success, slices.Clone(verdict.Reasons)...)
+	if n := len(plan.Victims); n > 0 {
+		r.host.evict(plan)
+		status.AppendReason(fmt.Sprintf("%s: evicting %d pods", plan.Policy, n))
+	}
+	return status
+}
+
+// makesRoomLater is why a policy isn't asked now to make room for pods of a namespace, nil if
+// it is. They are tried again when it may be asked. Only an attempt's first policy waits: else
+// it could use up the time in each attempt, and the later ones would never be asked.
+//
+// The wait ends the chain with failurePolicy Ignore, too. Otherwise tenants could use up the time
+// to have DefaultPreemption evict the pods that a policy protects.
+func (h *Host) makesRoomLater(cp *run.CyclePolicy, pods ...*v1.Pod) *fwk.Status {
+	wait := h.making.Wait(pods[0].Namespace, time.Now())
+	if wait == 0 {
+		return nil
+	}
+	for _, p := range pods {
+		h.desk.WakeAfter(wait, p)
+	}
+	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
+}
+
+// evict starts evictions.
+func (h *Host) evict(plan *evictor.Preemption) {
+	if h.options.Evict == nil {
+		h.evictor.Start(plan)
+		return
+	}
+	pods := make([]*v1.Pod, len(plan.Victims))
+	for i, v := range plan.Victims {
+		pods[i] = v.Pod
+	}
+	h.options.Evict(pods)
+}
