@@ -273,6 +273,9 @@ func (d *Description) check() error {
 			return err
 		}
 	}
+	if n := len(d.Aggregates) + len(ParseReads(d.Reads).Counts); n > MaxCounted {
+		return DescribeError("aggregates and pod.counts: want at most " + itoa(MaxCounted) + " together, got " + itoa(uint64(n)))
+	}
 	if len(d.Events) > 0 && !contains(d.Points, "queueing_hint") {
 		return DescribeError("events: they go with the point queueing_hint, and only with it")
 	}

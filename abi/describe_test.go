@@ -80,6 +80,7 @@ func TestParseDescriptionErrors(t *testing.T) {
 		"key for a terminal":      {with("\x1b[2J\n"+strings.Repeat("x", 100), "red"), `unknown key "?[2J?` + strings.Repeat("x", 59) + `..."`},
 		"long version":            {with("version", strings.Repeat("v", MaxNameBytes+1)), "version: want at most 253 bytes, got 254"},
 		"many aggregates":         {with("aggregates", make([]string, MaxNamed+1)), "aggregates: want at most 64, got 65"},
+		"many counted":            {with("aggregates", strings.Fields("label/a label/b label/c label/d label/e label/f label/g label/h namespace")), "aggregates and pod.counts: want at most 8 together, got 9"},
 		"empty name":              {with("name", ""), "name: want 1 to 253 bytes, got 0"},
 		"long name":               {with("name", strings.Repeat("n", MaxNameBytes+1)), "name: want 1 to 253 bytes, got 254"},
 		"minor too new":           {with("minor", Minor+1), "minor: want 0 to 0, got 1"},

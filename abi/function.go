@@ -74,8 +74,9 @@ func Exports() []Function {
 		{Name: "abi_version", Results: []ValueType{I32}, Required: true, Doc: "returns major<<16 | minor"},
 		{Name: "alloc", Params: []ValueType{I32}, Results: []ValueType{I32}, Required: true, Doc: "returns size bytes, 8-aligned, that stay where they are until free"},
 		{Name: "free", Params: []ValueType{I32}, Required: true, Doc: "gives back what alloc returned"},
-		{Name: "gc", Doc: "collects garbage, between cycles"},
+		{Name: "gc", Doc: "collects garbage, between cycles and in long simulations"},
 		{Name: "state_clone", Params: []ValueType{I32}, Results: []ValueType{I32}, Doc: "copies the cycle state behind a handle; returns the copy's handle, 0 if there is none"},
+		{Name: "state_free", Params: []ValueType{I32}, Doc: "frees a copy that state_clone made, before its cycle ends"},
 		{Name: "cycle_end", Params: []ValueType{I64}, Doc: "frees every cycle state of a cycle"},
 	}
 	for i := range Points {

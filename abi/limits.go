@@ -19,8 +19,10 @@ const (
 	MaxIntents       = 256       // intents of one call
 	MaxVictims       = 4096      // pods that one call evicts: a gang goes as a whole
 	MaxSteps         = 4096      // steps of one post_filter
+	MaxAskedNodes    = 64        // names of one question nodes
 	MaxDryRuns       = 256       // questions of one dry_run
 	MaxNamed         = 64        // entries of each list of a describe document
+	MaxCounted       = 8         // aggregates and counts of pods of a describe document together: the host keeps each for all pods
 	MaxStateKeyBytes = 253       // bytes of a key of an intent state
 	MaxStateBytes    = 1 << 20   // bytes of a policy's state, keys included
 	MaxMetrics       = 32        // metrics of a policy's own

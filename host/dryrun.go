@@ -84,6 +84,7 @@ func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
 	}
 	logger := klog.FromContext(q.ctx)
 	state := q.state.Clone()
+	defer run.StateOf(state).Try().End()
 	copies := map[string]fwk.NodeInfo{t.node.Node().Name: t.node.Snapshot()}
 	for _, p := range t.remove {
 		if err := ctx.Err(); err != nil {

@@ -128,8 +128,8 @@ func (q *postFilter) answer(_ context.Context, question abi.Value, until time.Ti
 
 // namedNodes are the nodes that a question names; those of no node are left out.
 func namedNodes(all fwk.NodeInfoLister, names abi.Value) (nodes []fwk.NodeInfo, _ error) {
-	if names.Len() > run.MaxChunk {
-		return nil, guest.Wrong("nodes: want at most %d, got %d", run.MaxChunk, names.Len())
+	if names.Len() > abi.MaxAskedNodes {
+		return nil, guest.Wrong("nodes: want at most %d, got %d", abi.MaxAskedNodes, names.Len())
 	}
 	for i := range names.Len() {
 		if ni, err := all.Get(names.At(i).Text()); err == nil {

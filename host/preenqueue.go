@@ -73,7 +73,7 @@ func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 		if !gates(e) {
 			continue
 		}
-		v, blocked := e.AvailableTo(pod.Namespace, now)
+		v, blocked := e.AvailableAt(abi.PreEnqueue, pod.Namespace, now)
 		switch {
 		case blocked != nil:
 			return gating{e, true, blocked}, true

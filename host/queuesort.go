@@ -82,7 +82,7 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 			return q.pass(pod)
 		}
 		h.desk.Served(pod, 1)
-		v, blocked := e.AvailableTo(pod.Namespace, h.world.Clock())
+		v, blocked := e.AvailableAt(abi.QueueKey, pod.Namespace, h.world.Clock())
 		if blocked != nil {
 			h.noteGate(set, gating{e, true, blocked}, pod)
 			return blocked

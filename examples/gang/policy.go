@@ -88,7 +88,7 @@ func (p *gang) identity(pod berth.Pod) string {
 // many pods must be placed together, 0 if that can't be read, and of a PodGroup how
 // many have a node. Of others the nodes tell.
 func (p *gang) begin(c *berth.Cycle, pod berth.Pod, name string) (*attempt, *berth.Status) {
-	a := &attempt{name: name, jobs: map[string][]berth.Victim{}}
+	a := &attempt{name: name}
 	text, sized := pod.Label(p.sizeLabel)
 	if n, err := strconv.ParseInt(text.String(), 10, 32); err == nil {
 		a.size = n
@@ -142,10 +142,10 @@ func (p *gang) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 type attempt struct {
 	name   string
 	size   int64
-	placed int64                     // pods of the gang on nodes, assumed ones included
-	room   int64                     // how many pods like this one fit at most
-	most   int64                     // the same without pods of lower priority
-	jobs   map[string][]berth.Victim // by gang: its pods of lower priority
+	placed int64    // pods of the gang on nodes, assumed ones included
+	room   int64    // how many pods like this one fit at most
+	most   int64    // the same without pods of lower priority
+	hosts  []string // nodes with pods of other gangs that have a lower priority
 }
 
 // Clone copies what AddPod and RemovePod could change, were there any.
@@ -175,13 +175,16 @@ func (p *gang) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 // PreFilterNode counts the gang's pods on a node, and how many more fit.
 func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	a, _ := berth.StateOf[*attempt](c)
+	hosts := false
 	for other := range node.Pods().All() {
-		name := p.gangOf(other)
-		if name == a.name {
+		if other.Namespace() == pod.Namespace() && p.gangOf(other) == a.name {
 			a.placed++
-		} else if name != "" && other.Priority() < pod.Priority() {
-			a.jobs[name] = append(a.jobs[name], berth.Victim{Node: clone(node.Name()), UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
+		} else if !hosts && other.Priority() < pod.Priority() {
+			hosts = other.HasLabel(p.nameLabel)
 		}
+	}
+	if hosts {
+		a.hosts = append(a.hosts, clone(node.Name()))
 	}
 	if _, tainted := pod.UntoleratedTaint(node); tainted || !pod.Selects(node) {
 		return nil
@@ -262,7 +265,7 @@ func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomin
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
-	if best := p.choose(c, a); best.Node != "" {
+	if best := p.choose(c, p.jobsOf(c, pod.Priority(), a)); best.Node != "" {
 		return &best, nil
 	}
 	if held, s := c.Held(a.name); s != nil {
@@ -295,8 +298,25 @@ func (p *gang) keepsNodes(c *berth.Cycle, name string) (bool, *berth.Status) {
 	return true, nil
 }
 
+// jobs are the pods of lower priority in other gangs, by gang.
+type jobs map[string][]berth.Victim
+
+// jobsOf finds them. Tenants may have very many, so that is done for preemption only.
+func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs {
+	all := jobs{}
+	for node := range c.Nodes(a.hosts...) {
+		host := clone(node.Name())
+		for other := range node.Pods().All() {
+			if name := p.gangOf(other); name != "" && name != a.name && other.Priority() < priority {
+				all[name] = append(all[name], berth.Victim{Node: host, UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
+			}
+		}
+	}
+	return all
+}
+
 // choose finds the node where the victims and their gangs hurt least.
-func (p *gang) choose(c *berth.PostFilterCycle, a *attempt) (best berth.Nomination) {
+func (p *gang) choose(c *berth.PostFilterCycle, others jobs) (best berth.Nomination) {
 	var all []berth.Victim
 	for node := range c.Candidates() {
 		name := clone(node.Name())
@@ -310,7 +330,7 @@ func (p *gang) choose(c *berth.PostFilterCycle, a *attempt) (best berth.Nominati
 		if s != nil {
 			continue
 		}
-		all = a.whole(append(all[:0], victims...), gangs)
+		all = others.whole(append(all[:0], victims...), gangs)
 		if len(all) <= berth.MaxVictims && (best.Node == "" || berth.PickNode([][]berth.Victim{best.Victims, all}) == 1) {
 			best.Node, best.Victims = name, append(best.Victims[:0], all...)
 		}
@@ -319,7 +339,7 @@ func (p *gang) choose(c *berth.PostFilterCycle, a *attempt) (best berth.Nominati
 }
 
 // whole adds the rest of the gangs of victims, until they are too many.
-func (a *attempt) whole(victims []berth.Victim, gangs map[string]string) []berth.Victim {
+func (j jobs) whole(victims []berth.Victim, gangs map[string]string) []berth.Victim {
 	added, taken := map[string]bool{}, map[string]bool{}
 	for _, v := range victims {
 		taken[v.UID] = true
@@ -330,7 +350,7 @@ func (a *attempt) whole(victims []berth.Victim, gangs map[string]string) []berth
 			continue
 		}
 		added[name] = true
-		for _, m := range a.jobs[name] {
+		for _, m := range j[name] {
 			if len(victims) > berth.MaxVictims {
 				return victims
 			}
@@ -342,8 +362,14 @@ func (a *attempt) whole(victims []berth.Victim, gangs map[string]string) []berth
 	return victims
 }
 
-// Reserve has nothing to note: the scheduler counts the pod as placed.
-func (p *gang) Reserve(*berth.Cycle, berth.Pod, berth.Node) *berth.Status { return nil }
+// Reserve lets go of the list of nodes, which each pod would else keep while it waits. It has nothing
+// to note: the scheduler counts the pod as placed.
+func (p *gang) Reserve(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status {
+	if a, ok := berth.StateOf[*attempt](c); ok {
+		a.hosts = nil
+	}
+	return nil
+}
 
 // Unreserve follows when a pod of the gang could not keep its node: its time was
 // over, or it was rejected. Then none keeps one.

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"testing"
@@ -276,10 +277,25 @@ func TestTooManyVictims(t *testing.T) {
 	}
 }
 
+// A gang goes as a whole, on however many nodes it is.
+func TestWideVictim(t *testing.T) {
+	h, pod := newHost(t), worker("g", "a", "1").Priority(10)
+	var nodes []*berthtest.NodeBuilder
+	for i := range 150 {
+		nodes = append(nodes, node(fmt.Sprint("n", i), 1, worker("x", fmt.Sprint("x", i), "150").Priority(1)))
+	}
+	h.SetNodes(nodes...)
+	c := h.Cycle(pod)
+	c.PreFilter(nodes...)
+	if got := c.PostFilter(berthtest.Fits(pod), nodes[0]); len(got.Victims) != len(nodes) {
+		t.Errorf("want %d victims, got %d", len(nodes), len(got.Victims))
+	}
+}
+
 // The work for one node doesn't grow with the size of a victim's gang.
 func TestWholeEnds(t *testing.T) {
-	a := &attempt{jobs: map[string][]berth.Victim{"huge": make([]berth.Victim, 2*berth.MaxVictims)}}
-	if got := len(a.whole([]berth.Victim{{UID: "a"}}, map[string]string{"a": "huge"})); got != berth.MaxVictims+1 {
+	others := jobs{"huge": make([]berth.Victim, 2*berth.MaxVictims)}
+	if got := len(others.whole([]berth.Victim{{UID: "a"}}, map[string]string{"a": "huge"})); got != berth.MaxVictims+1 {
 		t.Errorf("want %d victims, got %d", berth.MaxVictims+1, got)
 	}
 }

@@ -69,9 +69,9 @@ type claim struct {
 }
 
 const (
-	evictionTime = 5 * berth.Second // until victims are seen terminating
-	claimTime    = 2 * berth.Minute // until a pod that isn't placed is taken to be gone
-	maxClaims    = 64               // of one namespace: all others pay for looking at them
+	evictionTime = 30 * berth.Second // until victims are seen terminating
+	claimTime    = 2 * berth.Minute  // until a pod that isn't placed is taken to be gone
+	maxClaims    = 64                // of one namespace: all others pay for looking at them
 )
 
 func (p *elastic) remember(pod berth.Pod, own quota, node string, victims []berth.Victim, now berth.Time) {

@@ -154,12 +154,19 @@ func (st *states) clone(handle uint32) uint32 {
 	return st.add(stateEntry{cycle: e.cycle, value: e.value.Clone()})
 }
 
+// free drops a copy.
+func (st *states) free(handle uint32) {
+	st.drop(func(e *stateEntry) bool { return e.handle == handle })
+}
+
 // end frees the states of a cycle.
-func (st *states) end(cycle uint64) {
+func (st *states) end(cycle uint64) { st.drop(func(e *stateEntry) bool { return e.cycle == cycle }) }
+
+func (st *states) drop(gone func(*stateEntry) bool) {
 	kept := st.entries[:0]
-	for _, e := range st.entries {
-		if e.cycle != cycle {
-			kept = append(kept, e)
+	for i := range st.entries {
+		if e := &st.entries[i]; !gone(e) {
+			kept = append(kept, *e)
 		}
 	}
 	clear(st.entries[len(kept):])

@@ -22,6 +22,9 @@ func exportGC() { collectGarbage() }
 //go:wasmexport state_clone
 func exportStateClone(handle uint32) uint32 { return current.states.clone(handle) }
 
+//go:wasmexport state_free
+func exportStateFree(handle uint32) { current.states.free(handle) }
+
 //go:wasmexport cycle_end
 func exportCycleEnd(cycle uint64) { current.endCycle(cycle) }
 

@@ -115,18 +115,19 @@ func (t *talk) nodes(names []string) iter.Seq[Node] {
 		for i, name := range names {
 			rest[i] = string([]byte(name)) // it may be in a view, which a question ends
 		}
-		for {
-			t.ask("nodes", func(w *abi.ValueWriter, cell int) { w.Strings(cell, rest) })
+		for len(rest) > 0 {
+			some := rest[:min(len(rest), abi.MaxAskedNodes)]
+			t.ask("nodes", func(w *abi.ValueWriter, cell int) { w.Strings(cell, some) })
 			f := t.frame
+			if f.nodes() == 0 {
+				rest = rest[len(some):]
+			}
 			for i := range f.nodes() {
 				node := f.node(i)
 				rest = rest[slices.Index(rest, node.Name())+1:]
 				if !yield(node) {
 					return
 				}
-			}
-			if f.nodes() == 0 || len(rest) == 0 {
-				return
 			}
 		}
 	}

@@ -98,7 +98,7 @@ func (h *Host) PodGroupPostFilter(group *GroupBuilder, fits func(without []strin
 		answers := []any{}
 		switch q, v := r.reply.Key(0), r.reply.At(0); q {
 		case "nodes":
-			views = named(nodes, v)
+			views = h.named(nodes, v)
 		case "dry_run":
 			without := []string{}
 			for i := range v.Len() {

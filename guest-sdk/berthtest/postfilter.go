@@ -28,7 +28,7 @@ const maxViews = 4
 // With nil the policy's own Filter does, after its RemovePod.
 func (c *Cycle) PostFilter(fits func(node *NodeBuilder) Verdict, candidates ...*NodeBuilder) PostFilterResult {
 	c.h.t.Helper()
-	nodes := append(slices.Clone(candidates), c.h.world.nodes...)
+	nodes := slices.Concat(candidates, c.h.world.nodes, c.around)
 	c.know(candidates)
 	r := c.call(abi.PostFilter, abi.Begin, nil, map[string]any{"candidates": len(candidates)})
 	for steps := 1; r.next; steps++ {
@@ -42,7 +42,7 @@ func (c *Cycle) PostFilter(fits func(node *NodeBuilder) Verdict, candidates ...*
 			from := int(min(max(v.Int(), 0), int64(len(candidates))))
 			views = candidates[from:min(from+maxViews, len(candidates))]
 		case "nodes":
-			views = named(nodes, v)
+			views = c.h.named(nodes, v)
 		case "dry_run":
 			for i := range v.Len() {
 				answers = append(answers, statusTree(c.trial(nodes, v.At(i), fits)))
@@ -58,7 +58,10 @@ func (c *Cycle) PostFilter(fits func(node *NodeBuilder) Verdict, candidates ...*
 }
 
 // named are the nodes of a list of names.
-func named(nodes []*NodeBuilder, names abi.Value) (list []*NodeBuilder) {
+func (h *Host) named(nodes []*NodeBuilder, names abi.Value) (list []*NodeBuilder) {
+	if names.Len() > abi.MaxAskedNodes {
+		h.t.Fatalf("nodes: want at most %d, got %d", abi.MaxAskedNodes, names.Len())
+	}
 	for i := range names.Len() {
 		if n := (&world{nodes: nodes}).node(names.At(i).Text()); n != nil {
 			list = append(list, n)

@@ -12,8 +12,11 @@ import (
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// maxFields bounds the paths of one declared resource.
-const maxFields = 64
+// The paths of one declared resource are bounded. Their keys are hashed for each map of each object.
+const (
+	maxFields = 64
+	maxPath   = 512 // bytes
+)
 
 // kept are the keys of metadata that a trimmed object always has.
 var kept = []string{"name", "namespace", "uid", "labels"}
@@ -35,8 +38,8 @@ func ParseFields(paths []string) (Fields, error) {
 	}
 	for _, p := range paths {
 		keys := strings.Split(p, ".")
-		if slices.Contains(keys, "") || len(keys) > abi.MaxValueDepth {
-			return Fields{}, fmt.Errorf("fields: want paths like spec.min, got %.100q", p)
+		if slices.Contains(keys, "") || len(keys) > abi.MaxValueDepth || len(p) > maxPath {
+			return Fields{}, fmt.Errorf("fields: want paths like spec.min of at most %d bytes, got %.100q", maxPath, p)
 		}
 		f.add(keys)
 	}

@@ -355,6 +355,9 @@ func TestFields(t *testing.T) {
 	if _, err := ParseFields([]string{strings.Repeat("a.", abi.MaxValueDepth) + "a"}); err == nil {
 		t.Error("want a path refused that is deeper than any object")
 	}
+	if _, err := ParseFields([]string{strings.Repeat("a", maxPath+1)}); err == nil {
+		t.Error("want a long path refused")
+	}
 	f, _ := ParseFields([]string{"spec.min"})
 	g := f.and("metadata", "resourceVersion")
 	if _, ok := g.trim(tree)["metadata"].(map[string]any)["resourceVersion"]; !ok {

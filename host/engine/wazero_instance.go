@@ -195,7 +195,7 @@ type wazeroFunc struct {
 }
 
 // KeptStacks is how many bytes all call stacks of an instance may take on wazero. It keeps one for each export, on
-// Go's heap, and a module can make its frames far larger than the weaver takes them to be.
+// Go's heap, and a module can make its frames twice as large as the weaver takes them to be.
 const KeptStacks = 48 << 20
 
 func (f *wazeroFunc) use(fn api.Function) {

@@ -28,18 +28,20 @@ const (
 	spentTime = time.Hour
 )
 
-// budgets remembers what evictions have taken from disruption budgets since
-// these were last seen to change: the controller that counts them lags behind.
+// budgets remembers what evictions take from disruption budgets and these don't show yet: evictions
+// wait in line, and the controller that counts them lags behind.
 type budgets struct {
 	mu    sync.Mutex
 	spent map[string]spending // by namespace
 }
 
-// spending is what evictions have taken in one namespace.
+// spending is what evictions take in one namespace.
 type spending struct {
-	pods      map[budgetVersion]int32
-	last      time.Time // of any eviction
-	unchecked time.Time // of the last one that took from unknown budgets
+	promised  map[string]int32        // by budget: victims that aren't deleted yet
+	unknown   int                     // such victims that take from unknown budgets
+	pods      map[budgetVersion]int32 // deleted since the budget last changed
+	last      time.Time               // of any eviction
+	unchecked time.Time               // of the last one that took from unknown budgets
 }
 
 type budgetVersion struct{ name, resourceVersion string }
@@ -74,14 +76,14 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 	defer e.budgets.mu.Unlock()
 	for namespace, n := range byNamespace(list, victims) {
 		spent := e.budgets.spent[namespace]
-		if !n.fits() || len(n.budgets) > 0 && time.Since(spent.unchecked) < uncountedTime {
+		if !n.fits() || len(n.budgets) > 0 && (spent.unknown > 0 || time.Since(spent.unchecked) < uncountedTime) {
 			for _, v := range n.victims {
 				v.Unchecked = true
 			}
 			continue
 		}
 		for _, b := range n.budgets {
-			allowed := b.Status.DisruptionsAllowed - spent.pods[versionOf(b)]
+			allowed := b.Status.DisruptionsAllowed - spent.promised[b.Name] - spent.pods[versionOf(b)]
 			for _, v := range n.victims {
 				if !covers(b, v.Pod) {
 					continue
@@ -110,16 +112,38 @@ func (b *budgets) spend(p *Preemption) {
 		b.spent = map[string]spending{}
 	}
 	now := time.Now()
-	maps.DeleteFunc(b.spent, func(_ string, s spending) bool { return now.Sub(s.last) > spentTime })
+	maps.DeleteFunc(b.spent, func(_ string, s spending) bool { return now.Sub(s.last) > spentTime && len(s.promised)+s.unknown == 0 })
 	for namespace, n := range byNamespace(list, p.Victims) {
 		s := b.spent[namespace]
-		if s.last = now; n.fits() {
-			s.pods = n.take(s.pods)
-		} else {
-			s.unchecked = now
+		if s.last = now; s.pods == nil {
+			s.promised, s.pods = map[string]int32{}, map[budgetVersion]int32{}
 		}
+		n.promise(&s)
 		b.spent[namespace] = s
 	}
+}
+
+// settle notes that the eviction of a victim has ended.
+func (b *budgets) settle(p *Preemption, v Victim, gone bool) {
+	if len(v.takes) == 0 && !v.unknown {
+		return
+	}
+	lister := p.Handle.SharedInformerFactory().Policy().V1().PodDisruptionBudgets().Lister().PodDisruptionBudgets(v.Pod.Namespace)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.spent[v.Pod.Namespace]
+	if s.last = time.Now(); v.unknown {
+		s.unknown, s.unchecked = s.unknown-1, s.last
+	}
+	for _, name := range v.takes {
+		if s.promised[name]--; s.promised[name] == 0 {
+			delete(s.promised, name)
+		}
+		if budget, err := lister.Get(name); err == nil && gone {
+			s.pods[versionOf(budget)]++
+		}
+	}
+	b.spent[v.Pod.Namespace] = s
 }
 
 // tenant is the victims of one namespace and its budgets. There may be thousands, with long selectors.
@@ -172,21 +196,28 @@ func (n *tenant) fits() bool {
 	return left >= 0
 }
 
-// take adds the victims to what was taken before, without the budgets that have changed or are gone.
-func (n *tenant) take(before map[budgetVersion]int32) map[budgetVersion]int32 {
-	after := map[budgetVersion]int32{}
+// promise adds the victims to a spending, and drops from it the budgets that have changed or are gone.
+func (n *tenant) promise(s *spending) {
+	if !n.fits() {
+		for _, v := range n.victims {
+			v.unknown = true
+		}
+		s.unknown += len(n.victims)
+		return
+	}
+	before := s.pods
+	s.pods = map[budgetVersion]int32{}
 	for _, b := range n.budgets {
-		pods := before[versionOf(b)]
+		if pods := before[versionOf(b)]; pods > 0 {
+			s.pods[versionOf(b)] = pods
+		}
 		for _, v := range n.victims {
 			if covers(b, v.Pod) {
-				pods++
+				v.takes = append(v.takes, b.Name)
+				s.promised[b.Name]++
 			}
 		}
-		if pods > 0 {
-			after[versionOf(b)] = pods
-		}
 	}
-	return after
 }
 
 // selects reads a selector as it is written. Parsing would validate it again, which takes

@@ -3,6 +3,7 @@
 package evictor
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -119,6 +122,7 @@ func TestBudgetSpent(t *testing.T) {
 	s := newStage(t, a, b, budget)
 	list := []*policyv1.PodDisruptionBudget{budget}
 	s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
 	second := []Victim{{Pod: b, Node: "n1"}}
 	if s.evictor.Budget(list, second); second[0].Violates != "b" {
 		t.Errorf("want the budget spent, got %q", second[0].Violates)
@@ -179,6 +183,30 @@ func TestBudgetOfOthers(t *testing.T) {
 	}
 }
 
+// An eviction that waits in line takes from each version of a budget, and one that failed from none.
+func TestBudgetPromised(t *testing.T) {
+	a, budget := testPod("a", "n1", 1), testBudget("b", 1, nil)
+	s, turn := newStage(t, a, budget), make(chan struct{})
+	s.client.PrependReactor("patch", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+		<-turn
+		return true, nil, errors.New("refused")
+	})
+	violates := func(version string) bool {
+		changed, one := budget.DeepCopy(), []Victim{{Pod: testPod("c", "n1", 1)}}
+		changed.ResourceVersion = version
+		s.evictor.Budget([]*policyv1.PodDisruptionBudget{changed}, one)
+		return one[0].Violates != ""
+	}
+	s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	if !violates("1") || !violates("2") {
+		t.Error("want the budget spent while the eviction waits")
+	}
+	close(turn)
+	if <-s.recorder.Events; violates("1") {
+		t.Error("want nothing spent by an eviction that failed")
+	}
+}
+
 // An eviction without a check is no secret, and a smaller one after it can't trust the budgets
 // before their controller has counted.
 func TestUncheckedEviction(t *testing.T) {
@@ -202,6 +230,7 @@ func TestUncheckedEviction(t *testing.T) {
 	if event := <-s.recorder.Events; !strings.Contains(event, "possibly in violation of a PodDisruptionBudget") {
 		t.Errorf("want the event to say so, got %q", event)
 	}
+	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
 	if !unchecked() {
 		t.Error("want the budget unknown after the evictions")
 	}

@@ -42,3 +42,15 @@ func TestEvictionsOfOthers(t *testing.T) {
 		t.Errorf("want %d evictions at once for the tenant, got %d", calls, n)
 	}
 }
+
+// A tenant can't delay the eviction of another's pod by evicting its own.
+func TestEvictionsInTwoLines(t *testing.T) {
+	a, pod, own := testPod("a", "n1", 1), testPod("p", "", 10), testPod("own", "n2", 1)
+	pod.Namespace, own.Namespace = "tenant", "tenant"
+	s := newStage(t, a)
+	slow := &stalling{stage: s}
+	s.evictor.Start(&Preemption{Handle: slow, Pods: []*v1.Pod{pod}, Victims: slices.Repeat([]Victim{{Pod: own, Node: "n2"}}, 2*calls)})
+	s.until("the tenant's evictions", func() bool { return slow.begun.Load() >= calls })
+	s.evictor.Start(&Preemption{Handle: s, Pods: []*v1.Pod{pod}, Victims: []Victim{{Pod: a, Node: "n1"}}})
+	s.until("the other's pod", func() bool { return len(s.deleted()) == 1 })
+}

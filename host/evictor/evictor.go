@@ -54,6 +54,9 @@ type Victim struct {
 	Violates string
 	// Unchecked says that it may violate one: its namespace has too many to check.
 	Unchecked bool
+
+	takes   []string // from these budgets, from Start until its eviction has ended
+	unknown bool     // from which it takes
 }
 
 // Preemption is what a policy asked for.
@@ -155,7 +158,8 @@ func (e *Evictor) run(r *record) {
 	if err := clearNominations(e.ctx, r.Preemption); err != nil {
 		r.Logger.Error(err, "Clear nominations", "policy", r.Policy)
 	}
-	slots, leave := e.enter(r.Pods[0].Namespace)
+	namespace := r.Pods[0].Namespace
+	lane, leave := e.enter(namespace)
 	defer leave()
 	var (
 		wg      sync.WaitGroup
@@ -163,6 +167,10 @@ func (e *Evictor) run(r *record) {
 	)
 	for _, v := range r.Victims {
 		longest = max(longest, grace(v.Pod))
+		slots := lane.others
+		if v.Pod.Namespace == namespace {
+			slots = lane.own
+		}
 		wg.Go(func() {
 			select {
 			case slots <- struct{}{}:
@@ -202,6 +210,7 @@ func (e *Evictor) run(r *record) {
 
 // done notes how an eviction ended.
 func (e *Evictor) done(r *record, v Victim, result outcome) {
+	e.budgets.settle(r.Preemption, v, result.how != failed)
 	metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -70,10 +70,11 @@ type Instance struct {
 	mem  engine.Memory
 	wasi *wasi.State
 
-	meter         weave.Meter
-	points        [64]engine.Func
-	alloc, gc     engine.Func
-	clone, endCyc engine.Func
+	meter       weave.Meter
+	points      [64]engine.Func
+	alloc, gc   engine.Func
+	clone, free engine.Func // of states
+	endCyc      engine.Func
 
 	heap    heap
 	started uint64 // bytes of memory when it was ready for calls
@@ -153,6 +154,7 @@ func New(ctx context.Context, m engine.Module, opts Options) (_ *Instance, err e
 	}
 	in.gc, _ = in.inst.Func("gc")
 	in.clone, _ = in.inst.Func("state_clone")
+	in.free, _ = in.inst.Func("state_free")
 	in.endCyc, _ = in.inst.Func("cycle_end")
 	if in.alloc, ok = in.inst.Func("alloc"); !ok {
 		return nil, errors.New(`export "alloc": want a function, got none`)
@@ -383,6 +385,15 @@ func (in *Instance) CloneState(handle uint32) (uint32, error) {
 	stack := [1]uint64{uint64(handle)}
 	err := in.run(in.clone, stack[:], in.opts.Budgets.Call, abi.AddPod)
 	return uint32(stack[0]), err
+}
+
+// FreeState frees a copy that CloneState made, if the guest can.
+func (in *Instance) FreeState(handle uint32) error {
+	if in.free == nil {
+		return nil
+	}
+	stack := [1]uint64{uint64(handle)}
+	return in.run(in.free, stack[:], in.opts.Budgets.Call, abi.RemovePod)
 }
 
 // EndCycle frees the cycle's states in the guest.

@@ -6,6 +6,8 @@
 package queue
 
 import (
+	"time"
+
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -38,7 +40,7 @@ type Desk struct {
 func (d *Desk) Open(w *world.World, c *run.Cycles) {
 	d.world, d.cycles = w, c
 	d.Early = pace.Rates{PerSecond: EarlySecond, Burst: EarlyBurst}
-	d.Hearings.ask = d.helps
+	d.Hearings.ask, d.Hearings.docket = d.helps, locked.New(docket{changed: map[string]time.Time{}})
 	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[fwk.EntityKey]int{}
 	d.Rejections.entity = d.entity
 	d.Waker = newWaker(d)
@@ -48,6 +50,8 @@ func (d *Desk) Open(w *world.World, c *run.Cycles) {
 func (d *Desk) Forget(policy string) {
 	d.floors.forget(policy)
 	d.suspects.forget(policy)
+	delete(d.Hearings.docket.Lock().changed, policy)
+	d.Hearings.docket.Unlock()
 }
 
 // Gone forgets a deleted pod for good. If it was the last one to gate its group, the others are tried.
@@ -105,8 +109,12 @@ func (d *Desk) Pending(wanted func(*v1.Pod) bool) []*v1.Pod {
 func (d *Desk) TurnedDown(c *run.Cycle, cp *run.CyclePolicy) {
 	var again []*v1.Pod
 	for _, pod := range c.Subjects() {
-		if d.Rejections.Add(pod, cp.Entry) && d.outdated(c, cp) {
+		switch {
+		case !d.Rejections.Add(pod, cp.Entry):
+		case d.outdated(c, cp):
 			again = append(again, pod)
+		case d.Hearings.changedSince(cp.Entry.Name, c.Now): // its hearing may be over
+			d.Waker.wakeInTurn([]*v1.Pod{pod})
 		}
 	}
 	if len(again) > 0 {

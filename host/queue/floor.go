@@ -14,7 +14,8 @@ import (
 // Hearings and late questions need the same instance of a policy, so one of them has the floor at
 // a time. Their cost is events times pods, and either may be a tenant's doing. The time therefore
 // counts for two parties, and the floor goes to the speaker whose parties have used least of late.
-// Whatever a tenant adds to another party's time, it adds to its own, too, and so it comes last.
+// Whatever a tenant adds to another party's time, it adds to its own, too. But as both sender and
+// receiver it could always be ahead of an honest pair, so every second turn goes by time of waiting.
 const (
 	// floorSlice is how long a speaker keeps the floor, and then to the end of a call.
 	floorSlice = 2 * time.Millisecond
@@ -46,6 +47,7 @@ const (
 // floor is that of one policy.
 type floor struct {
 	taken    bool
+	inTurn   bool // the next speaker is the one that has waited longest
 	waiting  []*speaker
 	used     map[party]time.Duration
 	halved   time.Time
@@ -193,7 +195,7 @@ func (f *floor) callNext() {
 		if spent && s.hears() {
 			continue
 		}
-		if used := f.used[s.parties[0]] + f.used[s.parties[1]]; next == nil || used < least {
+		if used := f.used[s.parties[0]] + f.used[s.parties[1]]; next == nil || used < least && !f.inTurn {
 			next, least = s, used
 		}
 	}
@@ -209,5 +211,6 @@ func (f *floor) callNext() {
 		return
 	}
 	f.remove(next)
+	f.inTurn = !f.inTurn
 	next.called <- struct{}{}
 }

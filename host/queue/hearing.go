@@ -76,8 +76,9 @@ type hearings struct {
 
 // docket is what the hearings have.
 type docket struct {
-	by    map[sender]*hearing
-	event event // that came last, once for each pod
+	by      map[sender]*hearing
+	event   event                // that came last, once for each pod
+	changed map[string]time.Time // by policy: when an object that it declared last did
 }
 
 // event is one of which the queue asks.
@@ -175,6 +176,14 @@ func (d *Desk) ResourceChanged(policyName string, before, after any) {
 	x := d.Hearings.docket.Lock()
 	defer d.Hearings.docket.Unlock()
 	x.summon(d, policyName, abi.EventResource, before, after).all = true
+	x.changed[policyName] = d.world.Clock()
+}
+
+// changedSince says whether an object that a policy declared has changed since a time.
+func (h *hearings) changedSince(policy string, since time.Time) bool {
+	x := h.docket.RLock()
+	defer h.docket.RUnlock()
+	return x.changed[policy].After(since)
 }
 
 // summon is the hearing in which a policy hears of an event.

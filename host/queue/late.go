@@ -35,6 +35,9 @@ const (
 	lateWait  = 5 * time.Millisecond
 )
 
+// longestParked is how long a group with an answer waits for those about other pods of its namespace.
+const longestParked = 2 * time.Second
+
 // Answer is what a policy says about a pod at pre_enqueue, queue_key or sign_pod.
 type Answer struct {
 	Said      guest.Verdict
@@ -179,11 +182,15 @@ func (d *Desk) AskLate(q Question) {
 
 // answerLate answers the questions of an asker until there are none. As long as that is
 // quick, ever more pods come back to the queue together. Groups come back with the last answer,
-// since all of their pods pass the gate each time.
+// since all of their pods pass the gate each time; or after longestParked, since there may be no last one.
 func (d *Desk) answerLate(of asker) {
 	s := d.floors.speaker(of.v.Name, party{sends, of.namespace}, party{waits, of.namespace}, time.Time{})
 	defer s.leave()
-	n := 1
+	unpark := func() {
+		s.leave() // many groups take long
+		d.bringBack(of.v.Name, d.Questions.unpark(of))
+	}
+	n, unparked := 1, time.Now()
 	for list := d.Questions.next(of, n); len(list) > 0; list = d.Questions.next(of, n) {
 		begun := s.spoke()
 		replies := make([]*lateAnswer, len(list))
@@ -199,9 +206,12 @@ func (d *Desk) answerLate(of asker) {
 		if n = min(2*n, lateBatch); s.spoke()-begun > lateWait/2 {
 			n = max(len(list)/2, 1)
 		}
+		if time.Since(unparked) > longestParked {
+			unpark()
+			unparked = time.Now()
+		}
 	}
-	s.leave() // many groups take long
-	d.bringBack(of.v.Name, d.Questions.unpark(of))
+	unpark()
 }
 
 // answerQuestion asks the policy, unless it is out: the queue itself sees to that.

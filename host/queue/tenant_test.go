@@ -5,6 +5,7 @@ package queue
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // A pod of which nobody knows whether an event helps it doesn't wait for such pods of another tenant.
@@ -194,4 +196,86 @@ func TestHearingGivesUp(t *testing.T) {
 			other.leave()
 		}
 	})
+}
+
+// A tenant with pods that wait and with events has two hearings, each with one party of an honest third.
+func TestHearingBetweenTwo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint))
+		h, handle := testHost(e)
+		h.desk.Hearings.ask = func(_ *run.Version, pod *v1.Pod, x *happening) help {
+			if time.Sleep(50 * time.Microsecond); pod.Namespace == "evil" || namespaceOf(x.before, x.after) == "evil" {
+				time.Sleep(450 * time.Microsecond)
+			}
+			if metaOf(x.after).GetName() == pod.Namespace {
+				return helps
+			}
+			return helpsNot
+		}
+		pods := append(podsOf("victim", 1000), podsOf("evil", 2000)...)
+		for _, p := range pods {
+			h.desk.Rejections.Gate(p, e)
+		}
+		go h.desk.Waker.Run(t.Context())
+		event := func(o any, then time.Duration) {
+			for _, p := range pods {
+				h.hear(p, "add", nil, o)
+			}
+			time.Sleep(then)
+		}
+		for i := range 23 {
+			if i%2 == 0 {
+				event(hosttest.Nodes(fmt.Sprint("n", i))[0].Node(), 0)
+			}
+			if time.Sleep(300 * time.Millisecond); i == 20 {
+				handle.Activated()
+				event(hosttest.Nodes("victim")[0].Node(), 0)
+			}
+			event(hosttest.PodOn("n", "evil", fmt.Sprint(i), nil), 700*time.Millisecond)
+		}
+		woken := slices.DeleteFunc(handle.Activated(), func(name string) bool { return !strings.HasPrefix(name, "victim/") })
+		if slices.Sort(woken); len(slices.Compact(woken)) != 1000 {
+			t.Errorf("want the 1000 pods that were helped tried within 3 s, got %d", len(slices.Compact(woken)))
+		}
+		h.world.Closed.Store(true)
+		time.Sleep(time.Minute)
+	})
+}
+
+// Events of others may keep questions of a namespace open for ever. Its groups come back all the same.
+func TestParkedGroupReturns(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	synctest.Test(t, func(t *testing.T) {
+		v := runtest.Version(t, "p", "", abi.PreEnqueue)
+		h, handle := testHost(runtest.Entry(v))
+		pods := podsOf("victim", 100)
+		pods[0].Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
+		for i, p := range pods {
+			answer := make(chan Answer, 1)
+			time.AfterFunc(time.Duration(i)*longestParked/10, func() { answer <- Answer{} })
+			h.desk.AskLate(Question{V: v, point: abi.PreEnqueue, pod: p, coming: answer})
+		}
+		if time.Sleep(2 * longestParked); !slices.Contains(handle.Activated(), "victim/"+pods[0].Name) {
+			t.Error("want the group back before the last answer")
+		}
+		time.Sleep(time.Minute)
+	})
+}
+
+// An object changes after a policy has read it, and the hearing is over before the pod is rejected.
+func TestChangeDuringAttempt(t *testing.T) {
+	for changed, want := range map[time.Duration]int{-time.Millisecond: 0, time.Millisecond: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			e := runtest.Entry(runtest.Version(t, "p", "", abi.PreFilter))
+			h, handle := testHost(e)
+			go h.desk.Waker.Run(t.Context())
+			h.desk.ResourceChanged("p", nil, nil)
+			time.Sleep(2 * hearingDelay)
+			c := &run.Cycle{Scene: world.Scene{Pod: hosttest.Pod("p"), Now: hosttest.Now.Add(-changed)}, Set: h.cycles.Active.Load()}
+			h.desk.TurnedDown(c, &run.CyclePolicy{Entry: e})
+			if time.Sleep(time.Minute); len(handle.Activated()) != want {
+				t.Errorf("changed %v after the attempt began: want it tried %d times, got %v", changed, want, handle.Activated())
+			}
+		})
+	}
 }

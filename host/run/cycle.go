@@ -61,6 +61,7 @@ type Cycle struct {
 type CycleState struct {
 	*Cycle
 	origin *CycleState // nil in begin's; keeps that one from being cleaned up before its clones
+	trial  *Trial      // that it is a copy for, if any
 	whole  *joint      // the cycle's, if it speaks for all policies in this state
 
 	mu      sync.Mutex
@@ -91,7 +92,7 @@ func (cs *CycleState) Ask(i int, p abi.Point, say func(t *Talk) (*fwk.Status, er
 func (cs *CycleState) Clone() fwk.StateData {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	return &CycleState{
+	return cs.trial.add(&CycleState{
 		Cycle:   cs.Cycle,
 		origin:  cmp.Or(cs.origin, cs),
 		changed: cs.changed,
@@ -99,7 +100,7 @@ func (cs *CycleState) Clone() fwk.StateData {
 		owned:   make([]bool, len(cs.owned)),
 		scores:  cs.scores,
 		moves:   cs.moves,
-	}
+	})
 }
 
 // Cycles are the scheduling cycles of one scheduler, and the policies that decide in them.

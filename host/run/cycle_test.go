@@ -247,9 +247,17 @@ func TestCycleCleanup(t *testing.T) {
 
 func TestAvailable(t *testing.T) {
 	healthy, sick, ignored := testVersion(t, "p", ""), testVersion(t, "p", ""), testVersion(t, "p", "failurePolicy: Ignore")
-	for range QuarantineAfter {
-		sick.Health.FaultAt(InCycles, hosttest.Now)
-		ignored.Health.FaultAt(InCycles, hosttest.Now)
+	filter := testVersion(t, "p", "failurePolicy: Ignore\nfailurePolicies: {filter: Fail}", abi.Filter, abi.QueueKey)
+	key := testVersion(t, "p", "failurePolicy: Ignore\nfailurePolicies: {queueKey: Fail}", abi.Filter, abi.QueueKey)
+	for _, v := range []*Version{sick, ignored, filter, key} {
+		for range QuarantineAfter {
+			v.Health.FaultAt(InCycles, hosttest.Now)
+		}
+	}
+	for v, want := range map[*Version]bool{filter: false, key: true} {
+		if _, s := entryOf(v).AvailableAt(abi.QueueKey, "", hosttest.Now); (s != nil) != want {
+			t.Errorf("%v: got %v at queue_key", v.Policy.FailurePolicies, s)
+		}
 	}
 	for name, c := range map[string]struct {
 		entry *Entry
@@ -261,6 +269,8 @@ func TestAvailable(t *testing.T) {
 		"none, Ignore":           {&Entry{Name: "p"}, nil, ""},
 		"quarantined":            {entryOf(sick), nil, "p: quarantined after repeated faults"},
 		"quarantined and Ignore": {entryOf(ignored), nil, ""},
+		"but Fail at filter":     {entryOf(filter), nil, "p: quarantined after repeated faults"},
+		"but Fail in the queue":  {entryOf(key), nil, ""},
 	} {
 		v, s := c.entry.AvailableTo("", hosttest.Now)
 		if v != c.want || s.Message() != c.why {

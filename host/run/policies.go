@@ -125,6 +125,11 @@ func (e *Entry) matches(profile string, pod *v1.Pod, namespace labels.Set) bool 
 // and the policy must not be ignored, the answer for the pod, which belongs to others, too.
 // Both nil means to ignore it.
 func (e *Entry) AvailableTo(namespace string, now time.Time) (*Version, *fwk.Status) {
+	return e.AvailableAt(InCycles, namespace, now)
+}
+
+// AvailableAt is AvailableTo for a point of the queue.
+func (e *Entry) AvailableAt(p abi.Point, namespace string, now time.Time) (*Version, *fwk.Status) {
 	if e.Version == nil {
 		if e.Fail {
 			return nil, fwk.NewStatus(fwk.Unschedulable, e.Name+": "+e.Reason)
@@ -135,12 +140,23 @@ func (e *Entry) AvailableTo(namespace string, now time.Time) (*Version, *fwk.Sta
 	switch {
 	case !out:
 		return e.Version, nil
-	case e.Policy.FailurePolicy != policy.Fail:
+	case e.Policy.FailurePolicy != policy.Fail && !e.Version.needed(p):
 		return nil, nil
 	case alone:
 		return nil, e.Version.outAlone
 	}
 	return nil, e.Version.out
+}
+
+// needed says whether failurePolicies has Fail for a point, or with InCycles for any that the version has
+// there. Else a tenant could get around that point by a quarantine.
+func (v *Version) needed(at abi.Point) bool {
+	for p := range abi.Point(len(abi.Points)) {
+		if v.Points[p] && (p == at || at == InCycles && !Rules[p].queue) && v.Policy.OnFailure(p) == policy.Fail {
+			return true
+		}
+	}
+	return false
 }
 
 // Has says whether the set has the policy of an entry as it was: what decides

@@ -309,7 +309,7 @@ func (t *Talk) setMoved() error {
 // change tells a policy of a pod that is taken to be on a node, or to have left it. What
 // it keeps for the cycle is copied before the first change.
 func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
-	if err := t.setMoved(); err != nil {
+	if err := t.simulate(); err != nil {
 		return nil, err
 	}
 	if *t.state != 0 && !*t.owned {

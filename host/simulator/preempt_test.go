@@ -130,3 +130,24 @@ func TestLargePodInPreemption(t *testing.T) {
 		t.Errorf("want the pod refused when its time is over, got no refusal: %v", err)
 	}
 }
+
+// Each dry run copies the state of every policy, whoever asks for it. Together the copies are larger than a memory.
+func TestManyDryRuns(t *testing.T) {
+	cfg, err := ParseConfig([]byte(withPolicy(t, "./testdata/asker", "")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	client := clientset.NewClientset(node("n", "1").Obj(), pod("there", "1").Node("n").Obj())
+	s, err := New(t.Context(), Options{Config: cfg, Client: client, Host: host.Options{CompileInProcess: true}, Now: began, Preempt: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	d, err := s.Decide(t.Context(), pod("p", "1").Obj())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(d.Preemption); !strings.Contains(got, "all trials fit") {
+		t.Errorf("want all dry runs answered, got %s", got)
+	}
+}

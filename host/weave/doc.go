@@ -12,7 +12,7 @@
 // One unit is about one instruction. Blocks and constants that an engine makes
 // no code for cost the same as others, so ordinary code takes 0.1 ns a unit;
 // calls cost 4, loads 5 (they may miss every cache), instructions for which the
-// engine leaves compiled code 32, bulk memory one more for each 8 bytes, table
+// engine leaves compiled code 512, bulk memory one more for each 8 bytes, table
 // instructions one for each entry, memory.grow 16,384 for each page. Where ways meet,
 // the code behind costs at least 1 for each 32 locals.
 //

@@ -81,7 +81,31 @@ func merging() sections {
 	return recursion(vec(string(rune(locals))+"\x7b"), code+strings.Repeat("\x0b", merges)+stores+"\x20\x00")
 }
 
-// Such a frame is far larger than its weight. If the stacks of all exports get too large, the engine ends the call
+// Such a frame weighs at least half of what it takes: an engine can't be stopped while it copies a stack.
+func TestMergesWeigh(t *testing.T) {
+	i, meter := instanceOf(t, merging())
+	run, _ := i.Func("run")
+	if err := run.Call([]uint64{2 * StackBytes / (64 * 16 * 100)}); err == nil || !meter.StackExhausted() {
+		t.Errorf("want the counted stack exhausted, got %v", err)
+	}
+}
+
+// A safepoint on the way back costs fuel. Instructions that do nothing make a function heavy for free.
+func TestUnwindCosts(t *testing.T) {
+	spent := func(depth uint64) int64 {
+		i, meter := instanceOf(t, recursion("", strings.Repeat("\x01", unwindBytes)+"\x20\x00\x04\x40\x20\x00\x41\x01\x6b\x10\x00\x1a\x0b\x20\x00"))
+		run, _ := i.Func("run")
+		if err := run.Call([]uint64{depth}); err != nil {
+			t.Fatal(err)
+		}
+		return meter.Spent()
+	}
+	if got := spent(20) - spent(10); got < 10*leaveUnits {
+		t.Errorf("want at least %d units for ten safepoints, got %d", 10*leaveUnits, got)
+	}
+}
+
+// Such a frame is larger than its weight. If the stacks of all exports get too large, the engine ends the call
 // and drops them.
 func TestKeptStacks(t *testing.T) {
 	names, exports := []string{"a", "b", "c", "d", "e"}, []string(nil)
@@ -92,7 +116,7 @@ func TestKeptStacks(t *testing.T) {
 	overflows := func(name string) bool {
 		f, _ := i.Func(name)
 		var trap *engine.Trap
-		return errors.As(f.Call([]uint64{200}), &trap) && trap.Reason == engine.ReasonStack
+		return errors.As(f.Call([]uint64{150}), &trap) && trap.Reason == engine.ReasonStack
 	}
 	if first := slices.IndexFunc(names, overflows); first < 1 || overflows(names[first]) {
 		t.Errorf("want one stack taken, several refused, and room for one again; the first refused is %d", first)

@@ -41,7 +41,7 @@ func (m *module) rewrite(i uint32, p *plan, a *added) code {
 		out:    make(code, 0, len(body)+len(body)/4+64),
 		local:  p.keepsLocal(),
 		stack:  p.calls,
-		weight: frameBytes + slotBytes(p.types) + 2*int64(len(body)) + p.wide,
+		weight: frameBytes + slotBytes(p.types) + max(2*int64(len(body)), int64(p.shape.Blocks)*slotBytes(p.types)/2) + p.wide,
 		fuel:   p.locals,
 		length: p.locals,
 	}
@@ -121,7 +121,7 @@ func (w *rewriter) leave() {
 // unwind begins the next slice each time that a deep stack has shrunk by unwindBytes. Thousands of
 // frames could otherwise return without a safepoint: the code behind a call may be paid before it.
 //
-//	if $stack < StackBytes-shallowBytes && $stack%unwindBytes < weight { $fuel = yield($fuel) }
+//	if $stack < StackBytes-shallowBytes && $stack%unwindBytes < weight { $fuel = yield($fuel - leaveUnits) }
 func (w *rewriter) unwind() {
 	c := &w.out
 	c.with(opGlobalGet, w.a.stack)
@@ -133,6 +133,8 @@ func (w *rewriter) unwind() {
 	c.i32(w.weight)
 	c.op(opI32LtU, opIf, blockEmpty)
 	c.with(opGlobalGet, w.a.fuel)
+	c.i64(leaveUnits)
+	c.op(opI64Sub)
 	c.with(opCall, w.a.yield)
 	c.with(opGlobalSet, w.a.fuel)
 	c.op(opEnd, opEnd)

@@ -212,8 +212,8 @@ func TestSpent(t *testing.T) {
 		{"fill", []uint64{7}, 13},
 		{"fill", []uint64{8}, 14},
 		{"fill", []uint64{65536}, 13 + 8192},
-		{"grow", []uint64{0}, 33},
-		{"grow", []uint64{2}, 33 + 2*16384},
+		{"grow", []uint64{0}, 513},
+		{"grow", []uint64{2}, 513 + 2*16384},
 		{"table_grow", []uint64{9}, 34 + 9},
 		{"size", nil, 1},
 	} {
@@ -388,7 +388,7 @@ func TestVersion(t *testing.T) {
 	for seed := range uint64(20) {
 		hash.Write(wovenOf(t, generate(seed), weave.DefaultLimits()))
 	}
-	const version, sum = "berth-weave-6", "eb727c46bade3946"
+	const version, sum = "berth-weave-7", "bb7c9f483e585f85"
 	if got := hex.EncodeToString(hash.Sum(nil))[:16]; weave.Version != version || got != sum {
 		t.Errorf("the output changed: raise Version and record it here: %q, %q", weave.Version, got)
 	}

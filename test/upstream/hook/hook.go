@@ -90,6 +90,7 @@ func New(ctx context.Context, client clientset.Interface, informerFactory inform
 	}
 	h.SetProfiles(profiles)
 	host.Wrap(h, s.Profiles)
+	s.SchedulingQueue = host.WrapQueue(h, s.SchedulingQueue)
 	h.SetLeading(true)
 	context.AfterFunc(ctx, func() { time.AfterFunc(ending, h.Close) })
 	return s, ready(ctx, plugin)

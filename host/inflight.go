@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/backend/queue"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/hold"
+	"github.com/berth-scheduler/berth/host/locked"
+)
+
+// keptEvents is how many events the queue keeps for pods that wait in Permit. It keeps them with their
+// objects, and goes through all under its lock for each pod that is rejected. One pod that waits for a
+// minute would let a tenant fill the scheduler's memory with old versions of another.
+const keptEvents = 32
+
+// WrapQueue is a scheduler's queue with that limit. Beyond it, a pod that is rejected after its wait is
+// tried again after its back-off, whatever happened. It is called before the scheduler runs.
+func WrapQueue(h *Host, q queue.SchedulingQueue) queue.SchedulingQueue {
+	return &boundedQueue{SchedulingQueue: q, holds: &h.holds, flight: locked.New(flight{ended: sets.New[types.UID]()})}
+}
+
+type boundedQueue struct {
+	queue.SchedulingQueue
+	holds  *hold.Holds
+	flight locked.Value[flight]
+}
+
+// flight is what there is to know of pods that the queue takes to be in flight.
+type flight struct {
+	events int                 // since it was last ended for those that wait
+	ended  sets.Set[types.UID] // until they return to the queue, or leave it for good
+}
+
+func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check queue.PreEnqueueCheck) {
+	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
+	f := q.flight.Lock()
+	defer q.flight.Unlock()
+	if f.events++; !q.holds.Any() {
+		f.events = 0
+	}
+	if f.events < keptEvents {
+		return
+	}
+	f.events = 0
+	for _, uid := range q.holds.Pods() {
+		if !f.ended.Has(uid) {
+			f.ended.Insert(uid)
+			q.Done(uid)
+		}
+	}
+}
+
+// AddUnschedulablePodIfNotPresent has the queue look for no events that it hasn't kept: a pod that no plugin
+// rejected is tried again anyway. For the pods of a group it never looks.
+func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
+	if q.forget(pod.Pod.UID) && pod.Pod.Spec.SchedulingGroup == nil {
+		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
+	}
+	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, pod, cycle)
+}
+
+func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
+	q.forget(pod.UID)
+	q.SchedulingQueue.Delete(logger, pod)
+}
+
+func (q *boundedQueue) forget(uid types.UID) (ended bool) {
+	f := q.flight.Lock()
+	defer q.flight.Unlock()
+	ended = f.ended.Has(uid)
+	f.ended.Delete(uid)
+	return ended
+}

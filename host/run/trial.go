@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/locked"
+)
+
+// Trial is a copy of a cycle's state that is needed for a moment, with the copies that are made of it. One
+// policy may ask for thousands in a cycle, and each is in the memory of all policies that have a state.
+// A nil one does nothing.
+type Trial struct{ copies locked.Value[[]*CycleState] }
+
+// Try begins a trial with a new copy.
+func (cs *CycleState) Try() *Trial {
+	if cs == nil {
+		return nil
+	}
+	new(Trial).add(cs)
+	return cs.trial
+}
+
+func (t *Trial) add(cs *CycleState) *CycleState {
+	if cs.trial = t; t != nil {
+		copies := t.copies.Lock()
+		defer t.copies.Unlock()
+		*copies = append(*copies, cs)
+	}
+	return cs
+}
+
+// End has the policies free what they copied.
+func (t *Trial) End() {
+	if t == nil {
+		return
+	}
+	copies := *t.copies.RLock()
+	t.copies.RUnlock()
+	for _, cs := range copies {
+		for i, owned := range cs.owned {
+			if owned {
+				cs.Part(i).free()
+			}
+		}
+	}
+}
+
+func (x Part) free() {
+	t := x.talk(abi.RemovePod)
+	defer t.end()
+	if t.lives(t.turn.gen) {
+		if err := t.inst.FreeState(*x.state); err != nil {
+			t.fail(err)
+		}
+	}
+}
+
+// simulate makes ready for a call about a state that AddPod or RemovePod changes. There may be any
+// number of these in a cycle, so a guest that litters may collect its garbage in between.
+func (t *Talk) simulate() error {
+	if t.simulated++; t.simulated%gcEvery == 0 && t.inst.Litters() {
+		if err := t.inst.GC(); err != nil {
+			return err
+		}
+	}
+	return t.setMoved()
+}
