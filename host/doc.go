@@ -34,6 +34,7 @@
 //     Others are constants beside their use. Each has a row in limits_test.go.
 //   - Time for calls: run/aside.go bounds it under the queue's lock, and run/large.go for large pods. The latter
 //     shows how to refuse a call without blaming the policy. Rates of events and logs: pace/rates.go.
+//   - What no plugin can do: framework.go wraps the profiles, and inflight.go the queue.
 //
 // The life of a pod, and the function to open for each step:
 //

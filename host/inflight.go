@@ -3,31 +3,34 @@
 package host
 
 import (
+	"context"
+
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/backend/queue"
+	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/hold"
 	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/queue"
 )
 
-// keptEvents is how many events the queue keeps for pods that wait in Permit. It keeps them with their
+// keptEvents is how many events the queue keeps at most for pods that wait in Permit. It keeps them with their
 // objects, and goes through all under its lock for each pod that is rejected. One pod that waits for a
 // minute would let a tenant fill the scheduler's memory with old versions of another.
 const keptEvents = 32
 
 // WrapQueue is a scheduler's queue with that limit. Beyond it, a pod that is rejected after its wait is
 // tried again after its back-off, whatever happened. It is called before the scheduler runs.
-func WrapQueue(h *Host, q queue.SchedulingQueue) queue.SchedulingQueue {
+func WrapQueue(h *Host, q upstream.SchedulingQueue) upstream.SchedulingQueue {
 	return &boundedQueue{SchedulingQueue: q, holds: &h.holds, flight: locked.New(flight{ended: sets.New[types.UID]()})}
 }
 
 type boundedQueue struct {
-	queue.SchedulingQueue
+	upstream.SchedulingQueue
 	holds  *hold.Holds
 	flight locked.Value[flight]
 }
@@ -35,10 +38,10 @@ type boundedQueue struct {
 // flight is what there is to know of pods that the queue takes to be in flight.
 type flight struct {
 	events int                 // since it was last ended for those that wait
-	ended  sets.Set[types.UID] // until they return to the queue, or leave it for good
+	ended  sets.Set[types.UID] // until their attempts end
 }
 
-func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check queue.PreEnqueueCheck) {
+func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
@@ -52,7 +55,7 @@ func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event f
 	for _, uid := range q.holds.Pods() {
 		if !f.ended.Has(uid) {
 			f.ended.Insert(uid)
-			q.Done(uid)
+			q.SchedulingQueue.Done(uid)
 		}
 	}
 }
@@ -60,15 +63,25 @@ func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event f
 // AddUnschedulablePodIfNotPresent has the queue look for no events that it hasn't kept: a pod that no plugin
 // rejected is tried again anyway. For the pods of a group it never looks.
 func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
-	if q.forget(pod.Pod.UID) && pod.Pod.Spec.SchedulingGroup == nil {
+	if q.forget(pod.Pod.UID) && !queue.InGroup(pod.Pod) {
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
 	}
 	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, pod, cycle)
 }
 
-func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
-	q.forget(pod.UID)
-	q.SchedulingQueue.Delete(logger, pod)
+// Update leaves such a pod alone, which the queue would take for a new one. The scheduler reads it
+// again before it hands it back.
+func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
+	ended := q.flight.RLock().ended.Has(after.UID)
+	if q.flight.RUnlock(); !ended {
+		q.SchedulingQueue.Update(ctx, before, after)
+	}
+}
+
+// Done is called for each pod that isn't handed back.
+func (q *boundedQueue) Done(uid types.UID) {
+	q.forget(uid)
+	q.SchedulingQueue.Done(uid)
 }
 
 func (q *boundedQueue) forget(uid types.UID) (ended bool) {

@@ -50,6 +50,9 @@ func TestKeptEvents(t *testing.T) {
 		if got := len(q.InFlightPods()) == 1; got != c.inFlight {
 			t.Errorf("%+v: got in flight %t", c, got)
 		}
+		changed := pod.DeepCopy()
+		changed.Labels = map[string]string{"changed": ""}
+		q.Update(t.Context(), pod, changed)
 		info := popped.(*framework.QueuedPodInfo)
 		info.UnschedulablePlugins = sets.New(Name)
 		if err := q.AddUnschedulablePodIfNotPresent(logger, info, q.SchedulingCycle()); err != nil {

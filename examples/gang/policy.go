@@ -4,6 +4,7 @@
 package main
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
@@ -304,11 +305,16 @@ type jobs map[string][]berth.Victim
 // jobsOf finds them. Tenants may have very many, so that is done for preemption only.
 func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs {
 	all := jobs{}
-	for node := range c.Nodes(a.hosts...) {
-		host := clone(node.Name())
-		for other := range node.Pods().All() {
-			if name := p.gangOf(other); name != "" && name != a.name && other.Priority() < priority {
-				all[name] = append(all[name], berth.Victim{Node: host, UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
+	if c.CandidateCount() == 0 {
+		return all
+	}
+	for some := range slices.Chunk(a.hosts, berth.MaxNodes) {
+		for node := range c.Nodes(some...) {
+			host := clone(node.Name())
+			for other := range node.Pods().All() {
+				if name := p.gangOf(other); name != "" && name != a.name && other.Priority() < priority {
+					all[name] = append(all[name], berth.Victim{Node: host, UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
+				}
 			}
 		}
 	}

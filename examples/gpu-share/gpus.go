@@ -127,6 +127,7 @@ type claim struct {
 	gpus      set
 	namespace berth.ID
 	bound     bool
+	among     []string // UIDs of the pods that may be its own
 }
 
 // Clone shares the claim with the node's record.
@@ -136,6 +137,7 @@ func (c *claim) Clone() berth.State { return c }
 type reserved struct {
 	last *claim            // of the latest pod, whose UID isn't known yet
 	pods map[string]*claim // of those before, by UID
+	open []*claim          // of those before that may be one of several pods
 }
 
 // look works out what is free on a node. Reserve knows the GPUs that it gave to pods being bound.
@@ -167,25 +169,33 @@ func (p *gpuShare) look(node berth.Node, known *reserved) {
 
 // identify finds the pod of the last claim, since reading its UID in Reserve would turn the answer
 // cache off. Another instance may place pods of the namespace, too. So the pod must still be on
-// its way, and the only new one.
+// its way, and the only new one, or the only one of these that is left.
 func (p *gpuShare) identify(node berth.Node, known *reserved) {
 	pods, last := map[string]*claim{}, known.last
 	var fresh []string
+	unstarted := map[string]bool{}
 	for pod := range node.Pods().All() {
 		if share := pod.Requests().Get(p.resource); share <= 0 || p.annotated(pod, share) != 0 {
 			continue
 		}
 		uid := strings.Clone(pod.UID())
 		c, seen := known.pods[uid]
-		pods[uid] = c
+		pods[uid], unstarted[uid] = c, pod.Started() == 0
 		if !seen && last != nil && pod.Namespace() == last.namespace && pod.Started() == 0 {
 			fresh = append(fresh, uid)
 		}
 	}
-	if len(fresh) == 1 && !last.bound {
-		pods[fresh[0]] = last
+	if last != nil {
+		last.among, known.open = fresh, append(known.open, last)
 	}
-	*known = reserved{pods: pods}
+	open := slices.DeleteFunc(known.open, func(c *claim) bool {
+		c.among = slices.DeleteFunc(c.among, func(uid string) bool { return !unstarted[uid] })
+		if len(c.among) == 1 && !c.bound {
+			pods[c.among[0]] = c
+		}
+		return len(c.among) <= 1 || c.bound
+	})
+	*known = reserved{pods: pods, open: open}
 }
 
 // lookAtBinding takes what pods have that are being bound, or have no valid annotation.

@@ -255,6 +255,17 @@ func TestTwoNewPods(t *testing.T) {
 	}
 }
 
+// If one of them goes, the other is. Else its part would be missing on every GPU as long as it waits.
+func TestOneOfTwoLeft(t *testing.T) {
+	h := berthtest.New(t, &policy, &gpuShare{}, nil)
+	waits := pod("waits", 0, 1)
+	given(t, h, waits, node("n", 2))
+	given(t, h, pod("next", 0, 1), node("n", 2, waits, pod("decoy", 0, 1)))
+	if got := given(t, h, pod("whole", 0, 1000), node("n", 2, waits)); got != "1" {
+		t.Errorf("want GPU 1, got %q", got)
+	}
+}
+
 // A namespace's pods can move to another instance. None of them is taken for the last pod of this one.
 func TestNamespaceMoves(t *testing.T) {
 	a, b, n := pod("a", 0, 1000), pod("b", 0, 1000), node("n", 4)

@@ -33,7 +33,8 @@ type budget struct {
 type namespaceBudgets struct {
 	all, unfiled []*budget
 	files        []budgetFile
-	hidden       bool // there are others
+	hidden       bool // there are others, or these have taken too long
+	spent        int  // fuel to match them
 }
 
 type budgetFile struct {
@@ -136,6 +137,7 @@ func (n *namespaceBudgets) byValue(key string) map[string][]*budget {
 // What isn't known of budgets, or of the pod's labels, may be what protects it.
 func (b *Budgets) of(pod NodePod) (list []*budget) {
 	n, m := b.namespaces[pod.Namespace().String()], &b.matcher
+	fuel := m.fuel
 	switch {
 	case n == nil || pod.Terminating():
 		return nil
@@ -151,6 +153,9 @@ func (b *Budgets) of(pod NodePod) (list []*budget) {
 				list = b.protecting(list, f.byValue[value], pod)
 			}
 		}
+	}
+	if n.spent += fuel - max(m.fuel, 0); n.spent > searchFuel/8 { // no tenant's budgets end the search
+		n.hidden = true
 	}
 	if m.fuel < 0 {
 		return b.unknown

@@ -2,7 +2,11 @@
 
 package berth
 
-import "github.com/berth-scheduler/berth/abi"
+import (
+	"slices"
+
+	"github.com/berth-scheduler/berth/abi"
+)
 
 // Cycle is one attempt to schedule a pod. It is valid during the call.
 type Cycle struct {
@@ -154,19 +158,22 @@ func (st *states) clone(handle uint32) uint32 {
 	return st.add(stateEntry{cycle: e.cycle, value: e.value.Clone()})
 }
 
-// free drops a copy.
+// free drops a copy. It is among the last entries.
 func (st *states) free(handle uint32) {
-	st.drop(func(e *stateEntry) bool { return e.handle == handle })
+	for i := len(st.entries) - 1; i >= 0; i-- {
+		if st.entries[i].handle == handle {
+			st.entries = slices.Delete(st.entries, i, i+1)
+			return
+		}
+	}
 }
 
 // end frees the states of a cycle.
-func (st *states) end(cycle uint64) { st.drop(func(e *stateEntry) bool { return e.cycle == cycle }) }
-
-func (st *states) drop(gone func(*stateEntry) bool) {
+func (st *states) end(cycle uint64) {
 	kept := st.entries[:0]
-	for i := range st.entries {
-		if e := &st.entries[i]; !gone(e) {
-			kept = append(kept, *e)
+	for _, e := range st.entries {
+		if e.cycle != cycle {
+			kept = append(kept, e)
 		}
 	}
 	clear(st.entries[len(kept):])

@@ -43,7 +43,7 @@ func hostRead(what uint32, key string, buffer unsafe.Pointer, room uint32) int64
 func setGCPercent(percent int32) int32
 
 // A collection in the middle of a call would take 40 ms from a scheduling
-// cycle; the host calls the export gc between cycles instead.
+// cycle; the host calls the export gc instead, mostly between cycles.
 func init() { setGCPercent(-1) }
 
 // blocks are what the host allocated, and are reachable through it. What the

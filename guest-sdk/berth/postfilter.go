@@ -119,7 +119,10 @@ func (c *PostFilterCycle) Node(name string) (Node, bool) {
 	return Node{}, false
 }
 
-// Nodes ranges over nodes by their names; names of no node are left out. The
+// MaxNodes is how many names Nodes takes at once.
+const MaxNodes = abi.MaxAskedNodes
+
+// Nodes ranges over at most [MaxNodes] nodes by their names; names of no node are left out. The
 // body must not ask questions, and its node is gone after it.
 func (c *PostFilterCycle) Nodes(names ...string) iter.Seq[Node] { return c.talk.nodes(names) }
 

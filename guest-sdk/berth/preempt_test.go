@@ -100,3 +100,32 @@ func TestManyBudgets(t *testing.T) {
 		t.Errorf("want (-), got (+):\n%s", diff)
 	}
 }
+
+// Budgets that are slow to match, with a pod on each node, don't end the search before the node that helps.
+func TestSlowBudgets(t *testing.T) {
+	type m = map[string]any
+	policy := evictorPolicy
+	policy.Resources = []berth.Resource{berth.BudgetResource}
+	seen := 0
+	h := berthtest.New(t, &policy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+		budgets, _ := c.Budgets()
+		for node := range c.Candidates() {
+			c.SelectVictimsWithin(budgets, node, nil)
+			seen++
+		}
+		return nil, berth.Unschedulable("no")
+	}}, nil)
+	for i := range 1500 {
+		h.SetObject(berth.BudgetResource.Name, "evil", strconv.Itoa(i), m{"metadata": m{"namespace": "evil"}, "spec": m{"selector": m{}}})
+	}
+	var nodes []*berthtest.NodeBuilder
+	for i := range 300 {
+		nodes = append(nodes, berthtest.Node(strconv.Itoa(i)).Pod(berthtest.Pod("evil", strconv.Itoa(i))))
+	}
+	pod := berthtest.Pod("ns", "new").Priority(10).Request("cpu", 1)
+	c := h.Cycle(pod)
+	defer c.End()
+	if c.PostFilter(berthtest.Fits(pod), nodes...); seen != len(nodes) {
+		t.Errorf("want all %d nodes tried, got %d", len(nodes), seen)
+	}
+}

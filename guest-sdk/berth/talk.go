@@ -20,7 +20,7 @@ import (
 type talk struct {
 	cycle  Cycle
 	space  space
-	writer abi.ValueWriter // of each question: no garbage is collected between steps
+	writer abi.ValueWriter // of each question: garbage is seldom collected between steps
 	frame  frame           // of the call in progress
 	asked  int             // number of questions
 	status *Status
@@ -115,19 +115,18 @@ func (t *talk) nodes(names []string) iter.Seq[Node] {
 		for i, name := range names {
 			rest[i] = string([]byte(name)) // it may be in a view, which a question ends
 		}
-		for len(rest) > 0 {
-			some := rest[:min(len(rest), abi.MaxAskedNodes)]
-			t.ask("nodes", func(w *abi.ValueWriter, cell int) { w.Strings(cell, some) })
+		for {
+			t.ask("nodes", func(w *abi.ValueWriter, cell int) { w.Strings(cell, rest) })
 			f := t.frame
-			if f.nodes() == 0 {
-				rest = rest[len(some):]
-			}
 			for i := range f.nodes() {
 				node := f.node(i)
 				rest = rest[slices.Index(rest, node.Name())+1:]
 				if !yield(node) {
 					return
 				}
+			}
+			if f.nodes() == 0 || len(rest) == 0 {
+				return
 			}
 		}
 	}

@@ -195,7 +195,7 @@ func (in *Informers) hold(r abi.Resource) (*set, error) {
 	if in.client == nil && sharedInformers[r.Name] == nil {
 		return nil, fmt.Errorf("resource %s: want a connection to the API server, got none", r.Name)
 	}
-	key := setKey{r.Name, selector.String(), strings.Join(slices.Sorted(slices.Values(r.Fields)), "\x00")}
+	key := setKey{r.Name, selector.String(), fmt.Sprintf("%q", slices.Sorted(slices.Values(r.Fields)))}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if s := in.sets[key]; s != nil {

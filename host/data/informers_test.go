@@ -173,6 +173,19 @@ func name(o *Object) string {
 	return o.meta.GetNamespace() + "/" + o.meta.GetName()
 }
 
+// No path stands for two others: its policy could blank what another reads.
+func TestFieldsApart(t *testing.T) {
+	in := NewInformers(t.Context(), newClient(quota("a", "x", 1, nil)), nil)
+	for _, fields := range [][]string{{"spec", "status"}, {"spec\x00status"}, {`spec" "status`}} {
+		if _, err := in.Acquire(t.Context(), []abi.Resource{{Name: quotaName, Fields: fields}}, func(string, *Object, *Object) {}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(in.sets) != 3 {
+		t.Errorf("want 3 sets, got %d", len(in.sets))
+	}
+}
+
 // Who asks for the same shares one watch, which ends with the last of them.
 func TestShared(t *testing.T) {
 	client := newClient(quota("a", "x", 1, nil))

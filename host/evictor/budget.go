@@ -124,7 +124,7 @@ func (b *budgets) spend(p *Preemption) {
 }
 
 // settle notes that the eviction of a victim has ended.
-func (b *budgets) settle(p *Preemption, v Victim, gone bool) {
+func (b *budgets) settle(p *Preemption, v Victim, deleted bool) {
 	if len(v.takes) == 0 && !v.unknown {
 		return
 	}
@@ -139,7 +139,7 @@ func (b *budgets) settle(p *Preemption, v Victim, gone bool) {
 		if s.promised[name]--; s.promised[name] == 0 {
 			delete(s.promised, name)
 		}
-		if budget, err := lister.Get(name); err == nil && gone {
+		if budget, err := lister.Get(name); err == nil && deleted {
 			s.pods[versionOf(budget)]++
 		}
 	}

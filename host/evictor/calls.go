@@ -4,7 +4,7 @@ package evictor
 
 // calls is how many victims are evicted at once for the pods of one namespace. With one line for
 // all, everybody would wait behind a tenant that preempts thousands of its own pods. Victims in other
-// namespaces have a second line: else the tenant could choose how long they seem to be safe.
+// namespaces have as many in a second line: else the tenant could choose how long they seem to be safe.
 const calls = 16
 
 // lane is what the preemptions of a namespace share while they evict.

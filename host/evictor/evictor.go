@@ -22,6 +22,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"weak"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -105,13 +106,13 @@ type Evictor struct {
 // record is a preemption from its start until its pods are bound or gone, or
 // have been told that no victim is left.
 type record struct {
-	*Preemption
-	left    map[types.UID]string  // victims that aren't gone yet, and their nodes
-	seen    map[types.UID]string  // the same, but for those that the snapshot may still hold
-	spared  map[types.UID]*v1.Pod // victims that weren't deleted, as the snapshot had them
-	working bool                  // evictions are under way
-	open    bool                  // its pods may be tried
-	failed  string                // why an eviction failed
+	*Preemption                                    // without its victims once they are evicted: they may be large, and gone
+	left        map[types.UID]string               // victims that aren't gone yet, and their nodes
+	seen        map[types.UID]string               // the same, but for those that the snapshot may still hold
+	spared      map[types.UID]weak.Pointer[v1.Pod] // victims that weren't deleted, as the snapshot had them
+	working     bool                               // evictions are under way
+	open        bool                               // its pods may be tried
+	failed      string                             // why an eviction failed
 }
 
 // New returns an Evictor. activate moves pods to the active queue.
@@ -134,7 +135,7 @@ func (e *Evictor) Close() {
 
 // Start begins a preemption and returns at once. From now on its pods are held.
 func (e *Evictor) Start(p *Preemption) {
-	r := &record{Preemption: p, left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]*v1.Pod{}, working: true}
+	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
 		if v.Violates != "" || v.Unchecked {
@@ -186,7 +187,7 @@ func (e *Evictor) run(r *record) {
 		return
 	}
 	e.mu.Lock()
-	r.working = false
+	r.working, r.Victims = false, nil
 	failed, none := r.failed != "", len(r.left) == 0
 	wait := min(longest+margin, e.hold)
 	if failed {
@@ -202,7 +203,12 @@ func (e *Evictor) run(r *record) {
 		r.Handle.EventRecorder().Eventf(r.Object, nil, v1.EventTypeWarning, "PreemptionFailed", "Preempting", "policy %s: %s", r.Policy, r.failed)
 		fallthrough
 	case !none:
-		time.AfterFunc(wait, func() { e.release(r) })
+		known := weak.Make(r) // as long as any of its pods is
+		time.AfterFunc(wait, func() {
+			if r := known.Value(); r != nil {
+				e.release(r)
+			}
+		})
 	default:
 		e.release(r)
 	}
@@ -210,7 +216,7 @@ func (e *Evictor) run(r *record) {
 
 // done notes how an eviction ended.
 func (e *Evictor) done(r *record, v Victim, result outcome) {
-	e.budgets.settle(r.Preemption, v, result.how != failed)
+	e.budgets.settle(r.Preemption, v, result.deleted)
 	metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -220,7 +226,7 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 		delete(r.left, v.Pod.UID)
 		delete(r.seen, v.Pod.UID) // it is there to stay
 	case gone, cancelled:
-		r.spared[v.Pod.UID] = v.Pod
+		r.spared[v.Pod.UID] = weak.Make(v.Pod)
 		delete(r.left, v.Pod.UID)
 	}
 }
@@ -311,7 +317,8 @@ func (e *Evictor) Remaining(pod *v1.Pod, find func(node string, victim types.UID
 	}
 	for victim, node := range r.seen {
 		// A victim that was called back and placed again is another copy, and there to stay.
-		if now, then := find(node, victim), r.spared[victim]; now == nil || then != nil && now != then {
+		then, spared := r.spared[victim]
+		if now := find(node, victim); now == nil || spared && now != then.Value() {
 			delete(r.seen, victim)
 		}
 	}

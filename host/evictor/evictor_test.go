@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	goruntime "runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
@@ -81,6 +83,20 @@ func TestHoldBounded(t *testing.T) {
 	s.until("the preemptor", func() bool { return slices.Equal(s.activated, []string{"high"}) })
 	if held(s) {
 		t.Error("want it not held for longer")
+	}
+}
+
+// Pods that are gone aren't kept while their grace period runs: a tenant could fill the memory with them.
+func TestKeepsNoPods(t *testing.T) {
+	s := newStage(t, testPod("a", "n1", 1))
+	s.keep()
+	a := testPod("a", "n1", 1)
+	victim, preemptor := weak.Make(a), weak.Make(s.preempt("n1", Victim{Pod: a, Node: "n1"}).Pods[0])
+	s.until("the victim to be let go", func() bool { goruntime.GC(); return victim.Value() == nil })
+	s.evictor.Gone("high")
+	begun := time.Now()
+	if s.until("the preemptor to be let go", func() bool { goruntime.GC(); return preemptor.Value() == nil }); time.Since(begun) > margin {
+		t.Error("want it let go before its wait is over")
 	}
 }
 

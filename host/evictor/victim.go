@@ -36,8 +36,9 @@ const (
 )
 
 type outcome struct {
-	how int
-	err error
+	how     int
+	err     error
+	deleted bool // by this eviction
 }
 
 func (o outcome) String() string { return metrics.EvictionResults[o.how] }
@@ -90,7 +91,7 @@ func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 		case apierrors.IsNotFound(err), err == nil && (pod.UID != v.Pod.UID || pod.Spec.NodeName != v.Node):
 			return outcome{how: gone}
 		case err != nil:
-			return outcome{failed, err}
+			return outcome{how: failed, err: err}
 		case pod.DeletionTimestamp != nil:
 			return outcome{how: evicted}
 		}
@@ -100,12 +101,12 @@ func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 		}
 		switch {
 		case err == nil:
-			return outcome{how: evicted}
+			return outcome{how: evicted, deleted: true}
 		case apierrors.IsNotFound(err):
 		case apierrors.IsConflict(err) && try < conflicts:
 			pod, err = api.Get(ctx, v.Pod.Name, metav1.GetOptions{})
 		default:
-			return outcome{failed, err}
+			return outcome{how: failed, err: err}
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/engine/wasi"
 	"github.com/berth-scheduler/berth/host/guest"
@@ -92,7 +92,7 @@ func inspectWithin(ctx context.Context, wasm []byte, opts Options) (*Info, error
 // lineError is an error on one line.
 type lineError struct{ error }
 
-func (e lineError) Error() string { return strings.Join(strings.Fields(e.error.Error()), " ") }
+func (e lineError) Error() string { return clip.OneLine(e.error.Error()) }
 
 func (e lineError) Unwrap() error { return e.error }
 

@@ -56,7 +56,7 @@ func (d *Desk) Forget(policy string) {
 
 // Gone forgets a deleted pod for good. If it was the last one to gate its group, the others are tried.
 func (d *Desk) Gone(pod *v1.Pod) {
-	gated := inGroup(pod) && d.Rejections.gated(pod.UID)
+	gated := InGroup(pod) && d.Rejections.gated(pod.UID)
 	if d.Rejections.Drop(pod.UID); gated && !d.Rejections.GatesGroupOf(pod) {
 		d.Wake(pod)
 	}
@@ -113,7 +113,7 @@ func (d *Desk) TurnedDown(c *run.Cycle, cp *run.CyclePolicy) {
 		case !d.Rejections.Add(pod, cp.Entry):
 		case d.outdated(c, cp):
 			again = append(again, pod)
-		case d.Hearings.changedSince(cp.Entry.Name, c.Now): // its hearing may be over
+		case !InGroup(pod) && d.Hearings.changedSince(cp.Entry.Name, c.Now): // its hearing may be over; groups return anyway
 			d.Waker.wakeInTurn([]*v1.Pod{pod})
 		}
 	}

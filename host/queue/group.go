@@ -9,8 +9,8 @@ import (
 	"k8s.io/kubernetes/pkg/features"
 )
 
-// inGroup says whether the queue holds a pod together with the others of its group.
-func inGroup(pod *v1.Pod) bool {
+// InGroup says whether the queue holds a pod together with the others of its group.
+func InGroup(pod *v1.Pod) bool {
 	g := pod.Spec.SchedulingGroup
 	return g != nil && g.PodGroupName != nil && utilfeature.DefaultFeatureGate.Enabled(features.GenericWorkload)
 }
@@ -18,7 +18,7 @@ func inGroup(pod *v1.Pod) bool {
 // entity names what the queue moves as one: the pod, or the outermost group that it is in. Each
 // time, the queue has all of its pods pass PreEnqueue.
 func (d *Desk) entity(pod *v1.Pod) fwk.EntityKey {
-	if !inGroup(pod) {
+	if !InGroup(pod) {
 		return fwk.EntityKey{Name: string(pod.UID)}
 	}
 	group := fwk.PodGroupKey(pod.Namespace, *pod.Spec.SchedulingGroup.PodGroupName)
@@ -35,7 +35,7 @@ func (d *Desk) entity(pod *v1.Pod) fwk.EntityKey {
 func (d *Desk) onePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
 	places := map[fwk.EntityKey]int{}
 	for _, p := range pods {
-		if !inGroup(p) {
+		if !InGroup(p) {
 			list = append(list, p)
 			continue
 		}
@@ -58,7 +58,7 @@ func (d *Desk) standsFor(pod, other *v1.Pod) bool {
 
 func splitGrouped(pods []*v1.Pod) (single, grouped []*v1.Pod) {
 	for _, p := range pods {
-		if inGroup(p) {
+		if InGroup(p) {
 			grouped = append(grouped, p)
 		} else {
 			single = append(single, p)

@@ -3,7 +3,6 @@
 package queue
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -186,9 +185,9 @@ func (d *Desk) AskLate(q Question) {
 func (d *Desk) answerLate(of asker) {
 	s := d.floors.speaker(of.v.Name, party{sends, of.namespace}, party{waits, of.namespace}, time.Time{})
 	defer s.leave()
-	unpark := func() {
+	unpark := func(last bool) {
 		s.leave() // many groups take long
-		d.bringBack(of.v.Name, d.Questions.unpark(of))
+		d.bringBack(of.v.Name, d.Questions.unpark(of, last))
 	}
 	n, unparked := 1, time.Now()
 	for list := d.Questions.next(of, n); len(list) > 0; list = d.Questions.next(of, n) {
@@ -207,11 +206,11 @@ func (d *Desk) answerLate(of asker) {
 			n = max(len(list)/2, 1)
 		}
 		if time.Since(unparked) > longestParked {
-			unpark()
+			unpark(false)
 			unparked = time.Now()
 		}
 	}
-	unpark()
+	unpark(true)
 }
 
 // answerQuestion asks the policy, unless it is out: the queue itself sees to that.
@@ -270,7 +269,7 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 	case time.Since(q.reply.at) > lateLife:
 		x.book.drop(q)
 	default:
-		if !q.passes() && !inGroup(pod) {
+		if !q.passes() && !InGroup(pod) {
 			x.book.drop(q)
 		}
 		return q.reply.Answer, isKnown
@@ -297,15 +296,24 @@ func (x *questions) doubt(pods ...*v1.Pod) {
 }
 
 // unpark takes the parked pods of an asker, and has the answers about them count as new. Those about
-// a group must all be there at once, however long it took to get them.
-func (x *questions) unpark(of asker) []*v1.Pod {
+// a group must all be there at once, however long it took to get them. So a pod that was taken stays
+// noted, as nil, until the last time.
+func (x *questions) unpark(of asker, last bool) (pods []*v1.Pod) {
 	x.mu.Lock()
 	parked := x.book.parked[of]
-	delete(x.book.parked, of)
+	if delete(x.book.parked, of); !last {
+		x.book.parked[of] = map[types.UID]*v1.Pod{}
+	}
 	x.mu.Unlock()
 	now := time.Now()
-	for uid := range parked {
+	for uid, pod := range parked {
+		if pod != nil {
+			pods = append(pods, pod)
+		}
 		x.mu.Lock()
+		if !last && x.book.pods[uid] != nil {
+			x.book.parked[of][uid] = nil
+		}
 		for q := x.book.pods[uid]; q != nil; q = q.other {
 			if q.reply != nil {
 				q.reply.at = now
@@ -313,7 +321,7 @@ func (x *questions) unpark(of asker) []*v1.Pod {
 		}
 		x.mu.Unlock()
 	}
-	return slices.Collect(maps.Values(parked))
+	return pods
 }
 
 // add notes a question. It says whether somebody answers those of its asker already.
@@ -424,7 +432,7 @@ func (x *questions) answer(list []*Question, replies []*lateAnswer) []*v1.Pod {
 		if q.void || q.pod == nil {
 			continue
 		}
-		if inGroup(q.pod) {
+		if InGroup(q.pod) {
 			x.book.park(q)
 		} else {
 			pods = append(pods, q.pod)

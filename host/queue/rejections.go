@@ -114,7 +114,7 @@ func (r *rejections) backoffs(pods []*v1.Pod, now time.Time) []time.Duration {
 // matters for the pod until it passes.
 func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 	var group *fwk.EntityKey
-	if inGroup(pod) {
+	if InGroup(pod) {
 		group = new(r.entity(pod))
 	}
 	x := r.records.Lock()
@@ -150,7 +150,7 @@ func (x *records) count(rec *rejection, group *fwk.EntityKey) {
 
 // GatesGroupOf says whether a policy gates any pod of the pod's group, and thereby all.
 func (r *rejections) GatesGroupOf(pod *v1.Pod) bool {
-	if !inGroup(pod) {
+	if !InGroup(pod) {
 		return false
 	}
 	group := r.entity(pod)

@@ -173,7 +173,7 @@ func TestParkedPodsEnd(t *testing.T) {
 		}
 	}
 	x.Forget(pods[0].UID)
-	if got := x.unpark(of); len(got) != 1 || got[0].UID != pods[1].UID || len(x.book.parked) > 0 {
+	if got := x.unpark(of, true); len(got) != 1 || got[0].UID != pods[1].UID || len(x.book.parked) > 0 {
 		t.Errorf("want only the pod that is left, once, got %d", len(got))
 	}
 }
@@ -259,6 +259,28 @@ func TestParkedGroupReturns(t *testing.T) {
 			t.Error("want the group back before the last answer")
 		}
 		time.Sleep(time.Minute)
+	})
+}
+
+// The answers about a group are all there after the last one, however long they took.
+func TestSlowGroup(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	synctest.Test(t, func(t *testing.T) {
+		v := runtest.Version(t, "p", "", abi.PreEnqueue)
+		h, _ := testHost(runtest.Entry(v))
+		pods := podsOf("victim", 100)
+		for i, p := range pods {
+			p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
+			answer := make(chan Answer, 1)
+			time.AfterFunc(time.Duration(i)*lateLife/50, func() { answer <- Answer{} })
+			h.desk.AskLate(Question{V: v, point: abi.PreEnqueue, pod: p, coming: answer})
+		}
+		time.Sleep(2 * lateLife)
+		for _, p := range pods {
+			if _, s := h.desk.Questions.find(v, abi.PreEnqueue, p); s != isKnown {
+				t.Fatalf("want an answer about %s", p.Name)
+			}
+		}
 	})
 }
 

@@ -25,7 +25,6 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/metrics"
-	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -45,6 +44,7 @@ type Cycle struct {
 	Policies []*CyclePolicy
 	shunning []*CyclePolicy // see CyclePolicy.shuns
 	without  []LeftOut      // policies that match, but can't run and are ignored
+	narrowed []string       // policies that left only the nodes of Order
 	sets     []*scoreSet    // one a PreScore
 	sampling sampling       // of slots at Filter
 	apart    int            // the first policy that filters and isn't in the joint
@@ -127,6 +127,7 @@ type stage struct {
 	open       []*Cycle    // begun, and not known to have ended: one, or those of group
 	group      *groupCycle // that the scheduler is at
 	simulating bool        // this host runs a simulation that looks for victims
+	own        int         // cycles of group before that
 	kinds      kinds
 	count      uint64
 	groups     uint64
@@ -240,7 +241,7 @@ func pin(set *ActiveSet, profile string, pod *v1.Pod, now time.Time) (policies [
 		cp.Version, cp.Blocked = e.AvailableTo(pod.Namespace, now)
 		if unfit != nil && cp.Version != nil {
 			cp.Version.hidden(pod, unfit.Error())
-			if e.Policy.FailurePolicy == policy.Ignore {
+			if !cp.Version.needed(InCycles) {
 				without = append(without, LeftOut{e.Name, unfit.Error()})
 				continue
 			}

@@ -34,6 +34,9 @@ func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
 
 // filterByEach goes through the policies, from the first that isn't known to accept the node.
 func (cs *CycleState) filterByEach(ni fwk.NodeInfo, slot uint32, generation int64, resident bool) *fwk.Status {
+	if status := cs.outside(ni); status != nil {
+		return status
+	}
 	for _, cp := range cs.shunning {
 		if cp.avoids.on(abi.Filter, ni) {
 			return cs.Refuse(cp, fwk.NewStatus(fwk.Unschedulable, cp.aboutUnseen(cs.Pod, ni.Node().Name, avoidedReason)))

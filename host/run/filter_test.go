@@ -18,6 +18,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/answers"
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
@@ -254,6 +255,36 @@ func TestTooLarge(t *testing.T) {
 				t.Errorf("want no fault of the policy, got %d", n)
 			}
 		})
+	}
+}
+
+// The scheduler also tries a node outside of a policy's set, if another policy has nominated it.
+func TestOutsideOfSet(t *testing.T) {
+	x := newCluster(t, settings{fields: "config: {nodes: [allowed]}", wasm: func() (*guestModule, error) {
+		return loadGuest("../../../test/conformance/guests/nodesets", "", engine.NewWazero())
+	}})
+	nodes, state := hosttest.Nodes("other", "allowed"), framework.NewCycleState()
+	if _, s := x.plugin.PreFilter(t.Context(), state, hosttest.Pod("p"), nodes); s != nil {
+		t.Fatal(s)
+	}
+	for i, want := range []fwk.Code{fwk.UnschedulableAndUnresolvable, fwk.Success} {
+		for _, ni := range []fwk.NodeInfo{nodes[i], nodes[i].Snapshot()} {
+			if s := StateOf(state).Filter(ni); s.Code() != want {
+				t.Errorf("%s: want %s, got %v", ni.Node().Name, want, s)
+			}
+		}
+	}
+}
+
+// A pod that is too large to be shown doesn't get around a point that has Fail.
+func TestTooLargeForNeeded(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fields: "failurePolicy: Ignore\nfailurePolicies: {filter: Fail}"})
+	pod := hosttest.ClusterPod("large", "p")
+	for i := range view.MaxRecordBytes / 8 {
+		pod.Labels[fmt.Sprint("l", i)] = ""
+	}
+	if _, s := x.plugin.PreFilter(t.Context(), framework.NewCycleState(), pod, x.nodes); !s.IsRejected() {
+		t.Errorf("want it refused, got %v", s)
 	}
 }
 

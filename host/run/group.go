@@ -4,6 +4,7 @@ package run
 
 import (
 	"runtime"
+	"slices"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -246,8 +247,9 @@ func (x *Cycles) LeaveGroup(c *Cycle) {
 // StartSimulation says that the groups' cycles from here on are part of the one
 // that the scheduler is at.
 func (x *Cycles) StartSimulation() {
-	x.lock().simulating = true
-	x.mu.Unlock()
+	s := x.lock()
+	defer x.mu.Unlock()
+	s.simulating, s.own = true, len(s.group.cycles)
 }
 
 // EndSimulation ends the cycles of a simulation and goes back to the scheduler's
@@ -259,11 +261,17 @@ func (x *Cycles) EndSimulation(set *ActiveSet, handle fwk.Handle) error {
 	}
 	s := x.lock()
 	defer x.mu.Unlock()
-	s.simulating = false
 	for _, c := range s.open {
 		c.End()
 	}
 	s.open = nil
+	if g := s.group; s.simulating && s.own < len(g.cycles) {
+		for _, c := range g.cycles[s.own:] {
+			c.End()
+		}
+		g.cycles = slices.Delete(g.cycles, s.own, len(g.cycles))
+	}
+	s.simulating = false
 	s.noteNodes(set, nodes)
 	return nil
 }

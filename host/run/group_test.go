@@ -103,10 +103,15 @@ func TestOwnSimulation(t *testing.T) {
 	if inner.group != first.group || inner.Policies[0].Version != old {
 		t.Error("want the simulation in the group's cycle")
 	}
+	info := &framework.PodGroupInfo{Name: "g", Type: fwk.PodGroupKeyType, PodGroup: &schedulingv1beta1.PodGroup{}, UnscheduledPods: []*v1.Pod{hosttest.Pod("a")}}
+	group, err := h.cycles.BeginGroup(framework.NewCycleState(), b.profile, b.handle, info)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if err := h.cycles.EndSimulation(first.Set, b.handle); err != nil {
 		t.Fatal(err)
 	}
-	if !inner.Done.Load() {
+	if !inner.Done.Load() || !group.Done.Load() {
 		t.Error("want the simulation's cycles ended")
 	}
 	if _, ok := h.world.Index.SlotOf(list[0]); !ok {

@@ -13,7 +13,8 @@ import (
 
 // A large pod brings the fuel to read it into each call, and there may be a call for each node.
 // Nobody else is scheduled meanwhile. So a policy's calls about the nodes of such pods may take LargeTime in one
-// attempt, and in the long run LargeShare of the time for each namespace.
+// attempt, and in the long run LargeShare of the time for each namespace. The same holds for any pod while preemption is simulated,
+// which takes calls for each pod that might be evicted.
 const (
 	LargeTime  = 5 * time.Second
 	LargeShare = 0.1
@@ -23,7 +24,7 @@ const (
 // large pods that are quick to look at come as fast as others, and none pays for what others put on nodes.
 const ordinaryView = 20 * time.Microsecond
 
-var errLarge = errors.New("the large pods of the namespace have taken too much time for now")
+var errLarge = errors.New("large pods or preemptions of the namespace have taken too much time for now")
 
 // largePods is the time that a session has taken for them.
 type largePods struct {
@@ -56,7 +57,7 @@ func (t *Talk) invokeInTime(call *guest.Call) error {
 	invoke := func() error {
 		return t.invoke(t.inst, t.scene.Pod, world.NamespaceOf(t.scene.About()), call, &t.Result)
 	}
-	if !t.inst.LargePod() || len(call.Nodes) == 0 || !Rules[t.point].perNode {
+	if !t.inst.LargePod() && !t.trying || len(call.Nodes) == 0 || !Rules[t.point].perNode {
 		return invoke()
 	}
 	return t.forLargePod(len(call.Nodes)+call.ViewBytes()/guest.PaidView, invoke)

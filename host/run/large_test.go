@@ -10,7 +10,9 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/world"
@@ -40,6 +42,23 @@ func TestLargePodsShare(t *testing.T) {
 	}
 	if large.Most = time.Nanosecond; !putOff("third", 30_000) {
 		t.Error("want a long attempt ended")
+	}
+}
+
+// Preemption calls a policy for each pod that it might evict. That time counts as for a large pod.
+func TestSimulationsShare(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	x.versions[0].own.large.Took("evil", time.Hour)
+	for namespace, want := range map[string]bool{"evil": true, "other": false} {
+		state := framework.NewCycleState()
+		x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", namespace, "p", nil), x.nodes)
+		if s := StateOf(state).Filter(x.nodes[0]); s != nil {
+			t.Errorf("%s: want time for Filter, got %v", namespace, s)
+		}
+		s := StateOf(state.Clone()).Change(abi.RemovePod, x.nodes[0].GetPods()[0].GetPod(), x.nodes[0].Snapshot(), -1)
+		if strings.Contains(s.Message(), "too much time") != want {
+			t.Errorf("%s: want a simulation put off %t, got %v", namespace, want, s)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ package run
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -54,10 +55,13 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 		}
 		filters = filters || (!cp.skip && (cp.Points[abi.Filter] || cp.Points[abi.AddPod] || cp.Points[abi.RemovePod]))
 	}
+	if allowed != nil {
+		cs.Order, cs.narrowed = cs.World.Index.Places(allowed), narrowed
+	}
 	if rejected != nil {
 		return nil, rejected
 	}
-	if cs.joint = x.joints.of(cs.Cycle); cs.apart == len(cs.Policies) && len(cs.shunning) == 0 {
+	if cs.joint = x.joints.of(cs.Cycle); cs.apart == len(cs.Policies) && len(cs.shunning) == 0 && allowed == nil {
 		cs.whole = cs.joint
 	}
 	if allowed == nil && !filters {
@@ -69,8 +73,19 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 	if len(allowed) == 0 {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("no node is in the sets of the policies %v together", narrowed))
 	}
-	cs.Order = cs.World.Index.Places(allowed)
 	return &fwk.PreFilterResult{NodeNames: allowed}, nil
+}
+
+// outside is the status of a node that PreFilter left out, else nil. The scheduler tries such a node all the
+// same if the pod is nominated to it, and preempts there if another policy rejected the pod in PreFilter.
+func (c *Cycle) outside(ni fwk.NodeInfo) *fwk.Status {
+	if c.narrowed == nil {
+		return nil
+	}
+	if _, in := slices.BinarySearch(c.Order, c.World.Index.Place(ni)); in {
+		return nil
+	}
+	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("the node isn't in the sets of the policies %v together", c.narrowed))
 }
 
 // preFilter asks one policy: in one call, or about each node. The set of nodes is nil if it

@@ -140,7 +140,7 @@ func (e *Entry) AvailableAt(p abi.Point, namespace string, now time.Time) (*Vers
 	switch {
 	case !out:
 		return e.Version, nil
-	case e.Policy.FailurePolicy != policy.Fail && !e.Version.needed(p):
+	case !e.Version.needed(p):
 		return nil, nil
 	case alone:
 		return nil, e.Version.outAlone
@@ -148,15 +148,15 @@ func (e *Entry) AvailableAt(p abi.Point, namespace string, now time.Time) (*Vers
 	return nil, e.Version.out
 }
 
-// needed says whether failurePolicies has Fail for a point, or with InCycles for any that the version has
-// there. Else a tenant could get around that point by a quarantine.
+// needed says whether a pod must wait if the version can't be asked at all. It must also where only
+// failurePolicies has Fail for the point, or with InCycles for any there: a tenant could else get around that.
 func (v *Version) needed(at abi.Point) bool {
 	for p := range abi.Point(len(abi.Points)) {
 		if v.Points[p] && (p == at || at == InCycles && !Rules[p].queue) && v.Policy.OnFailure(p) == policy.Fail {
 			return true
 		}
 	}
-	return false
+	return v.Policy.FailurePolicy == policy.Fail
 }
 
 // Has says whether the set has the policy of an entry as it was: what decides

@@ -33,6 +33,7 @@ type Talk struct {
 	turn   *turn // nil on a worker
 	point  abi.Point
 	lost   bool                     // the state is gone, which a point that is only told of something gets to know
+	trying bool                     // the calls are about a state that AddPod or RemovePod changes
 	former *former                  // the instance that the state is in, if that isn't the one of new cycles
 	trial  []fwk.ProposedAssignment // of the placement that is being scored
 }
@@ -313,7 +314,11 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 		return nil, err
 	}
 	if *t.state != 0 && !*t.owned {
-		handle, err := t.inst.CloneState(*t.state)
+		var handle uint32
+		err := t.forLargePod(1, func() (err error) {
+			handle, err = t.inst.CloneState(*t.state)
+			return err
+		})
 		if err != nil {
 			return nil, err
 		}

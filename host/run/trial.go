@@ -59,8 +59,9 @@ func (x Part) free() {
 // simulate makes ready for a call about a state that AddPod or RemovePod changes. There may be any
 // number of these in a cycle, so a guest that litters may collect its garbage in between.
 func (t *Talk) simulate() error {
+	t.trying = true
 	if t.simulated++; t.simulated%gcEvery == 0 && t.inst.Litters() {
-		if err := t.inst.GC(); err != nil {
+		if err := t.forLargePod(0, t.inst.GC); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,8 @@ import (
 	"github.com/berth-scheduler/berth/host/world"
 )
 
-// gcEvery is after how many cycles a guest that doesn't litter may collect its garbage.
+// gcEvery is after how many cycles a guest that doesn't litter may collect its garbage, and after how
+// many calls of a simulation one that does.
 const gcEvery = 256
 
 // NotAskedYet is the reason for which a pod stays out of the queue until a policy has been

@@ -48,7 +48,8 @@
 // Each function that calls takes its weight from "berth:stack" and gives it
 // back at its exit; below zero it traps as unreachable. Without that an engine's
 // own limit would decide, which is a hundred megabytes in one and a few thousand
-// frames in another. While a deep stack shrinks, each 32 KiB of it begin a new slice.
+// frames in another. While a deep stack shrinks, each 32 KiB of it begin a new slice,
+// for 512 units. Deep is over 64 KiB; with a lower limit than the default, any stack is.
 //
 // # What is refused
 //

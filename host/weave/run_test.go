@@ -214,7 +214,7 @@ func TestSpent(t *testing.T) {
 		{"fill", []uint64{65536}, 13 + 8192},
 		{"grow", []uint64{0}, 513},
 		{"grow", []uint64{2}, 513 + 2*16384},
-		{"table_grow", []uint64{9}, 34 + 9},
+		{"table_grow", []uint64{9}, 514 + 9},
 		{"size", nil, 1},
 	} {
 		for _, budget := range []int64{tt.want, tt.want + 1, 100_000_000, weave.MaxBudget} {

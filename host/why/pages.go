@@ -9,13 +9,13 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/why/page"
 )
 
@@ -64,7 +64,7 @@ func send(w http.ResponseWriter, err error, write func(*bytes.Buffer) error) {
 		if errors.As(err, &status) {
 			code = int(status.Status().Code)
 		}
-		http.Error(w, strings.Join(strings.Fields(err.Error()), " "), cmp.Or(code, http.StatusInternalServerError))
+		http.Error(w, clip.OneLine(err.Error()), cmp.Or(code, http.StatusInternalServerError))
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
