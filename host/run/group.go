@@ -265,7 +265,7 @@ func (x *Cycles) EndSimulation(set *ActiveSet, handle fwk.Handle) error {
 		c.End()
 	}
 	s.open = nil
-	if g := s.group; s.simulating && s.own < len(g.cycles) {
+	if g := s.group; s.simulating && g != nil && s.own < len(g.cycles) {
 		for _, c := range g.cycles[s.own:] {
 			c.End()
 		}
