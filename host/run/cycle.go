@@ -127,7 +127,7 @@ type stage struct {
 	open       []*Cycle    // begun, and not known to have ended: one, or those of group
 	group      *groupCycle // that the scheduler is at
 	simulating bool        // this host runs a simulation that looks for victims
-	own        int         // cycles of group before that
+	own        int         // cycles that group had when the simulation began
 	kinds      kinds
 	count      uint64
 	groups     uint64

@@ -13,8 +13,8 @@ import (
 
 // A large pod brings the fuel to read it into each call, and there may be a call for each node.
 // Nobody else is scheduled meanwhile. So a policy's calls about the nodes of such pods may take LargeTime in one
-// attempt, and in the long run LargeShare of the time for each namespace. The same holds for any pod while preemption is simulated,
-// which takes calls for each pod that might be evicted.
+// attempt, and in the long run LargeShare of the time for each namespace. The same holds for any pod
+// while preemption is simulated, which takes calls for each pod that might be evicted.
 const (
 	LargeTime  = 5 * time.Second
 	LargeShare = 0.1
@@ -60,7 +60,7 @@ func (t *Talk) invokeInTime(call *guest.Call) error {
 	if !t.inst.LargePod() && !t.trying || len(call.Nodes) == 0 || !Rules[t.point].perNode {
 		return invoke()
 	}
-	return t.forLargePod(len(call.Nodes)+call.ViewBytes()/guest.PaidView, invoke)
+	return t.forLargePod(len(call.Nodes)+(call.ViewBytes()+len(call.Arg))/guest.PaidView, invoke)
 }
 
 // forLargePod does work that is repeated for many nodes, if there is time for it. The work is about

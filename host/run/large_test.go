@@ -59,6 +59,11 @@ func TestSimulationsShare(t *testing.T) {
 		if strings.Contains(s.Message(), "too much time") != want {
 			t.Errorf("%s: want a simulation put off %t, got %v", namespace, want, s)
 		}
+		member := groupState(framework.NewCycleState())
+		x.plugin.PreFilter(t.Context(), member, hosttest.PodOn("", namespace, "member", nil), x.nodes)
+		if s := StateOf(member).Filter(x.nodes[0]); s != nil {
+			t.Errorf("%s: want time for the pods of a group, got %v", namespace, s)
+		}
 	}
 }
 

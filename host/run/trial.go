@@ -59,8 +59,8 @@ func (x Part) free() {
 // simulate makes ready for a call about a state that AddPod or RemovePod changes. There may be any
 // number of these in a cycle, so a guest that litters may collect its garbage in between.
 func (t *Talk) simulate() error {
-	t.trying = true
-	if t.simulated++; t.simulated%gcEvery == 0 && t.inst.Litters() {
+	t.trying = !t.scene.Simulated() || t.point != abi.Filter // a group's pods are filtered so in any case
+	if t.simulated++; t.trying && t.simulated%gcEvery == 0 && t.inst.Litters() {
 		if err := t.forLargePod(0, t.inst.GC); err != nil {
 			return err
 		}
