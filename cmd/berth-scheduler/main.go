@@ -16,7 +16,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"strings"
 
 	_ "golang.org/x/crypto/x509roots/fallback" // authorities for registries: the image is made from scratch
 	"k8s.io/component-base/cli"
@@ -24,6 +23,7 @@ import (
 	_ "k8s.io/component-base/metrics/prometheus/clientgo" // client metrics on /metrics
 	_ "k8s.io/component-base/metrics/prometheus/version"  // kubernetes_build_info on /metrics
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/codecache"
 )
 
@@ -40,5 +40,5 @@ func main() {
 
 // oneLine is the error's message without line breaks, which YAML errors have.
 func oneLine(err error) string {
-	return strings.Join(strings.Fields(err.Error()), " ")
+	return clip.OneLine(err.Error())
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/module"
@@ -117,7 +118,7 @@ func (c *checker) problem(where string, err error) {
 		if filepath.Base(where) == source.PolicyFile {
 			line = strings.TrimPrefix(line, source.PolicyFile+": ")
 		}
-		fmt.Fprintf(c.io.out, "%s: %s\n", where, printable(oneLine(line)))
+		fmt.Fprintf(c.io.out, "%s: %s\n", where, printable(clip.OneLine(line)))
 	}
 }
 
@@ -298,7 +299,7 @@ func panicked(trace string) string {
 
 // lastLines is the tail of text on one line, from a word's beginning.
 func lastLines(text string, most int) string {
-	text = oneLine(text)
+	text = clip.OneLine(text)
 	if len(text) <= most {
 		return text
 	}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // Exit codes. Those from 3 to 5 are about a policy in a cluster: see berth status.
@@ -109,10 +111,10 @@ func run(ctx context.Context, args []string, io streams) int {
 	var usage usageError
 	var exit exitError
 	if errors.As(err, &usage) {
-		fmt.Fprintf(io.err, "%s: %s; see %s --help\n", cmd.CommandPath(), oneLine(err.Error()), cmd.CommandPath())
+		fmt.Fprintf(io.err, "%s: %s; see %s --help\n", cmd.CommandPath(), clip.OneLine(err.Error()), cmd.CommandPath())
 		return exitUsage
 	}
-	fmt.Fprintf(io.err, "%s: %s\n", cmd.CommandPath(), oneLine(err.Error()))
+	fmt.Fprintf(io.err, "%s: %s\n", cmd.CommandPath(), clip.OneLine(err.Error()))
 	if errors.As(err, &exit) {
 		return exit.code
 	}
@@ -189,6 +191,3 @@ func argCount(least, most int, what string) cobra.PositionalArgs {
 		return nil
 	}
 }
-
-// oneLine is text without line breaks.
-func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }

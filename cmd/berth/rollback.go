@@ -25,6 +25,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
@@ -126,7 +127,7 @@ func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptio
 		return err
 	}
 	if back.Quarantine != nil {
-		fmt.Fprintf(io.err, "warning: this version was in quarantine: %s\n", printable(oneLine(back.Quarantine.Reason)))
+		fmt.Fprintf(io.err, "warning: this version was in quarantine: %s\n", printable(clip.OneLine(back.Quarantine.Reason)))
 	}
 	if tool := appliedBy(object.Object); tool != "" {
 		fmt.Fprintf(io.err, "warning: %s applies this %s, and will undo the rollback: change it there, too\n", tool, now.Ref.Kind)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // statusInterval is between two looks of --wait.
@@ -107,7 +109,7 @@ func (l *liveCluster) status(ctx context.Context, o statusOptions, io streams) e
 	}
 	if len(o.names) == 0 {
 		if r.Ignored, err = l.ignored(ctx); err != nil {
-			fmt.Fprintf(io.err, "ConfigMaps that are ignored aren't shown: %s\n", oneLine(err.Error()))
+			fmt.Fprintf(io.err, "ConfigMaps that are ignored aren't shown: %s\n", clip.OneLine(err.Error()))
 		}
 	}
 	if len(r.missing) == 0 || len(r.Policies) > 0 {

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/store"
 	"github.com/berth-scheduler/berth/host/why"
 )
@@ -26,7 +27,7 @@ func (l *liveCluster) timeline(ctx context.Context, pod *v1.Pod) (list []why.Hap
 		FieldSelector: fields.OneTermEqualSelector("involvedObject.uid", string(pod.UID)).String(),
 	})
 	if err != nil {
-		notes = append(notes, "the pod's events aren't shown: "+oneLine(err.Error()))
+		notes = append(notes, "the pod's events aren't shown: "+clip.OneLine(err.Error()))
 	} else {
 		for i := range events.Items {
 			list = append(list, ofEvent(&events.Items[i]))
@@ -41,7 +42,7 @@ func (l *liveCluster) timeline(ctx context.Context, pod *v1.Pod) (list []why.Hap
 	}
 	policies, _, err := l.statuses(ctx)
 	if err != nil {
-		notes = append(notes, "the policies' versions aren't shown: "+oneLine(err.Error()))
+		notes = append(notes, "the policies' versions aren't shown: "+clip.OneLine(err.Error()))
 	}
 	for _, name := range sortedKeys(policies) {
 		list = append(list, ofPolicy(policies[name]))

@@ -115,8 +115,8 @@ func (b *budgets) spend(p *Preemption) {
 	maps.DeleteFunc(b.spent, func(_ string, s spending) bool { return now.Sub(s.last) > spentTime && len(s.promised)+s.unknown == 0 })
 	for namespace, n := range byNamespace(list, p.Victims) {
 		s := b.spent[namespace]
-		if s.last = now; s.pods == nil {
-			s.promised, s.pods = map[string]int32{}, map[budgetVersion]int32{}
+		if s.last = now; s.promised == nil {
+			s.promised = map[string]int32{}
 		}
 		n.promise(&s)
 		b.spent[namespace] = s

@@ -242,6 +242,15 @@ func TestHearingBetweenTwo(t *testing.T) {
 	})
 }
 
+// answerEvery has a version asked about pods. It lets one after the other pass, a pause apart.
+func (h *host) answerEvery(pause time.Duration, v *run.Version, pods []*v1.Pod) {
+	for i, p := range pods {
+		answer := make(chan Answer, 1)
+		time.AfterFunc(time.Duration(i)*pause, func() { answer <- Answer{} })
+		h.desk.AskLate(Question{V: v, point: abi.PreEnqueue, pod: p, coming: answer})
+	}
+}
+
 // Events of others may keep questions of a namespace open for ever. Its groups come back all the same.
 func TestParkedGroupReturns(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
@@ -250,11 +259,7 @@ func TestParkedGroupReturns(t *testing.T) {
 		h, handle := testHost(runtest.Entry(v))
 		pods := podsOf("victim", 100)
 		pods[0].Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
-		for i, p := range pods {
-			answer := make(chan Answer, 1)
-			time.AfterFunc(time.Duration(i)*longestParked/10, func() { answer <- Answer{} })
-			h.desk.AskLate(Question{V: v, point: abi.PreEnqueue, pod: p, coming: answer})
-		}
+		h.answerEvery(longestParked/10, v, pods)
 		if time.Sleep(2 * longestParked); !slices.Contains(handle.Activated(), "victim/"+pods[0].Name) {
 			t.Error("want the group back before the last answer")
 		}
@@ -269,12 +274,10 @@ func TestSlowGroup(t *testing.T) {
 		v := runtest.Version(t, "p", "", abi.PreEnqueue)
 		h, _ := testHost(runtest.Entry(v))
 		pods := podsOf("victim", 100)
-		for i, p := range pods {
+		for _, p := range pods {
 			p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
-			answer := make(chan Answer, 1)
-			time.AfterFunc(time.Duration(i)*lateLife/50, func() { answer <- Answer{} })
-			h.desk.AskLate(Question{V: v, point: abi.PreEnqueue, pod: p, coming: answer})
 		}
+		h.answerEvery(lateLife/50, v, pods)
 		time.Sleep(2 * lateLife)
 		for _, p := range pods {
 			if _, s := h.desk.Questions.find(v, abi.PreEnqueue, p); s != isKnown {

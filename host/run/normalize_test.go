@@ -116,8 +116,7 @@ func scored(t *testing.T, b *plugin, nodes []fwk.NodeInfo, scorers []Scorer) (fw
 			set.add(cs.Policies[i], 0)
 		}
 	}
-	b.host.cycles.Scores.add(set)
-	set.recall(false)
+	set.recall(false, b.host.cycles.Scores.add(set))
 	scorers = slices.DeleteFunc(slices.Clone(scorers), func(s Scorer) bool { return s.Raw == nil })
 	for i := range set.policies {
 		ps := &set.policies[i]

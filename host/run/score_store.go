@@ -25,8 +25,8 @@ type scoreStore struct {
 	place []int64
 }
 
-// add gives a set its id, finds its nodes, and drops sets past their life.
-func (s *scoreStore) add(set *scoreSet) {
+// add gives a set its id, finds its nodes, and drops sets past their life. It returns what locate does.
+func (s *scoreStore) add(set *scoreSet) (stale []answers.Stale) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.serial++
@@ -44,12 +44,13 @@ func (s *scoreStore) add(set *scoreSet) {
 	if slots := s.index.Slots(); len(s.place) < slots {
 		s.place = make([]int64, slots+slots/8)
 	}
-	set.locate(s.index, s.place)
+	return set.locate(s.index, s.place)
 }
 
-// locate finds the slots of the set's nodes and the stale ones, and notes their tokens in place.
-func (set *scoreSet) locate(index *nodes.Index, place []int64) {
-	slots, first, joint := set.slots[:len(set.nodes)], set.id<<tokenBits, set.joint
+// locate finds the slots of the set's nodes, and notes their tokens in place. Of the stale
+// ones the joint doesn't know that all scores hold.
+func (set *scoreSet) locate(index *nodes.Index, place []int64) (stale []answers.Stale) {
+	slots, joint := set.slots[:len(set.nodes)], set.joint
 	simulated := set.scene.Simulated()
 	for i, ni := range set.nodes {
 		slot, generation, ok := index.Find(ni)
@@ -58,12 +59,13 @@ func (set *scoreSet) locate(index *nodes.Index, place []int64) {
 			slot, ok = index.Slot(ni.Node().Name)
 		}
 		if ok {
-			place[slot] = first | int64(i)
+			place[slot] = set.token(i)
 		}
 		if !joint.scored(slots[i], generation) {
-			set.stale = append(set.stale, answers.Stale{Place: i, Generation: generation})
+			stale = append(stale, answers.Stale{Place: i, Generation: generation})
 		}
 	}
+	return stale
 }
 
 // dropBefore drops the sets that are older than one of which all scores were used. That ends a batch.

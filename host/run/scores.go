@@ -30,11 +30,10 @@ type scoreSet struct {
 	scene    *world.Scene
 	store    *scoreStore
 	nodes    []fwk.NodeInfo
-	room     []uint32        // a word per node for slots, and for each policy
-	slots    []uint32        // of nodes; noSlot for one that isn't the snapshot's
-	stale    []answers.Stale // nodes of which the joint doesn't know that all scores hold, until recall
-	lacks    []bool          // nodes for which a policy had no score in its memo
-	lacking  []int           // their places, ascending
+	room     []uint32 // a word per node for slots, and for each policy
+	slots    []uint32 // of nodes; noSlot for one that isn't the snapshot's
+	lacks    []bool   // nodes for which a policy had no score in its memo
+	lacking  []int    // their places, ascending
 	joint    *joint
 	made     time.Time
 	policies []policyScores
@@ -61,10 +60,9 @@ func (set *scoreSet) add(cp *CyclePolicy, state uint32) {
 }
 
 // recall takes the scores that the memos have: those of the cycle's pod, if it is as
-// PreFilter saw it.
-func (set *scoreSet) recall(known bool) {
-	n, stale := len(set.nodes), set.stale
-	set.stale = nil
+// PreFilter saw it. See locate for stale.
+func (set *scoreSet) recall(known bool, stale []answers.Stale) {
+	n := len(set.nodes)
 	for k := range set.policies {
 		ps := &set.policies[k]
 		var table *answers.Table
@@ -207,8 +205,8 @@ func (x *Cycles) PreScore(state fwk.CycleState, nodes []fwk.NodeInfo) *fwk.Statu
 	if joined {
 		set.joint = cs.joint
 	}
-	x.Scores.add(set)
-	set.recall(!cs.changed)
+	stale := x.Scores.add(set)
+	set.recall(!cs.changed, stale)
 	cs.mu.Lock()
 	cs.scores = set
 	cs.sets = append(cs.sets, set)
@@ -270,10 +268,7 @@ func (set *scoreSet) token(pos int) int64 { return set.id<<tokenBits | int64(pos
 
 // placeOf is the set of this cycle's scores, if there is one, and the node's place in it, or -1.
 func (x *Cycles) placeOf(state fwk.CycleState, ni fwk.NodeInfo) (*scoreSet, int) {
-	cs := x.Current(state)
-	if cs == nil {
-		cs = StateOf(state)
-	}
+	cs := x.StateOf(state)
 	if cs == nil || cs.scores == nil {
 		return nil, -1
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // Happening is an entry of the time line.
@@ -58,7 +60,7 @@ func (a *Attempt) happening() Happening {
 	}
 	for _, p := range a.Decision.Policies {
 		digest := strings.TrimPrefix(p.Digest, "sha256:")
-		lines = append(lines, strings.Join(strings.Fields("policy "+p.Policy+" "+p.Version+" "+digest[:min(len(digest), 12)]), " "))
+		lines = append(lines, clip.OneLine("policy "+p.Policy+" "+p.Version+" "+digest[:min(len(digest), 12)]))
 	}
 	h.Message = strings.Join(lines, "\n")
 	return h
