@@ -46,7 +46,7 @@ func init() {
 		Row{
 			ID: "policies_10_vs_1", Unit: "ratio", Target: AtLeast(0.95),
 			What: "pods per second of processor time at 5,000 nodes: ten policies, divided by one policy",
-			Run:  macro("policies_10_vs_1", 5000, 600),
+			Run:  macroTimes("policies_10_vs_1", 5000, 600, closeRuns),
 		},
 		Row{
 			ID: "policies_10_vs_native_10", Unit: "ratio", Target: AtLeast(1),
@@ -95,16 +95,23 @@ func init() {
 	}
 }
 
-// macroRuns are as few runs as have an interval: each takes half a minute.
-const macroRuns = 6
+const (
+	macroRuns = 6  // as few as have an interval: each takes half a minute
+	closeRuns = 30 // for a row that is nearer to its target than six runs can tell
+)
 
 // macro is a Run: an experiment of package macro with so many nodes, and pods a
 // run.
 func macro(experiment string, nodes, pods int) func(context.Context, *Settings) (Sample, error) {
+	return macroTimes(experiment, nodes, pods, macroRuns)
+}
+
+// macroTimes is macro with so many runs.
+func macroTimes(experiment string, nodes, pods, runs int) func(context.Context, *Settings) (Sample, error) {
 	return func(ctx context.Context, s *Settings) (Sample, error) {
-		nodes, pods, contestants := nodes, pods, "wasm,native,extender,idle,stock"
+		nodes, pods, runs, contestants := nodes, pods, runs, "wasm,native,extender,idle,stock"
 		if s.Quick {
-			nodes, pods, contestants = nodes/10, pods/5, "wasm,stock"
+			nodes, pods, runs, contestants = nodes/10, pods/5, s.Runs, "wasm,stock"
 		}
 		binary, policy := filepath.Join(s.Temp, "macro"), filepath.Join(s.Temp, "pools.wasm")
 		if _, err := os.Stat(binary); err != nil {
@@ -121,7 +128,7 @@ func macro(experiment string, nodes, pods int) func(context.Context, *Settings) 
 			}
 		}
 		args := []string{
-			"-policy", policy, "-runs", strconv.Itoa(min(s.Runs, macroRuns)),
+			"-policy", policy, "-runs", strconv.Itoa(runs),
 			"-nodes", strconv.Itoa(nodes), "-pods", strconv.Itoa(pods), "-contestants", contestants,
 		}
 		profiles := ""
