@@ -158,3 +158,26 @@ func TestMoves(t *testing.T) {
 		}
 	})
 }
+
+// With podUpdateEvents the queue asks about each pod twice for one update, which is still one event of each name.
+func TestMovesUnderTwoNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := runtest.Entry(runtest.Version(t, "p", "", abi.Filter))
+		h, b, _ := testHost(e)
+		hints, updated, moved := []fwk.QueueingHintFn{b.hint(eventTable[0]), b.hint(podUpdate)}, hosttest.Pod("updated"), 0
+		for i := range 3 * queue.MaxMoved {
+			pod := hosttest.Pod(fmt.Sprint("p", i))
+			h.desk.Rejections.Gate(pod, e)
+			if slices.ContainsFunc(hints, func(hint fwk.QueueingHintFn) bool {
+				got, _ := hint(h.world.Logger, pod, nil, updated)
+				return got == fwk.Queue
+			}) {
+				moved++
+			}
+		}
+		if want := len(hints) * queue.MaxMoved; moved != want {
+			t.Errorf("want %d pods moved at once, got %d", want, moved)
+		}
+		time.Sleep(time.Minute) // the others follow
+	})
+}

@@ -38,6 +38,7 @@ type holding struct {
 	Field      int  // of podFields
 	Entries    int  // that each pod that waits has there
 	Tenants    int  // whose pods these are
+	Updates    bool // podUpdateEvents
 	Moves      bool // another plugin's hint moves all pods, which were tried since the last event
 }
 
@@ -113,6 +114,7 @@ func randomHolding(r *rand.Rand) holding {
 		How: r.IntN(len(hows)), Policies: 1 << r.IntN(4), Hint: r.IntN(2) == 0, Gate: r.IntN(4) > 0,
 		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)], Moves: r.IntN(4) > 0,
 		Tenants: []int{1, 100}[r.IntN(2)], Key: r.IntN(2) == 0, Sign: r.IntN(2) == 0, Field: r.IntN(len(podFields)),
+		Updates: r.IntN(2) == 0,
 	}
 }
 
@@ -148,7 +150,7 @@ func BenchmarkQueueLock(b *testing.B) {
 				b.Logf("%.1f ms: %+v", t.Seconds()*1000, h)
 			}
 		}
-		took := at.lock(b, own, 200)
+		took := at.lock(b, own, 1000) // or two hiccups of the machine would be the 99th percentile
 		for name, i := range map[string]int{"p50-ms": len(took) / 2, "p99-ms": len(took) * 99 / 100, "max-ms": len(took) - 1} {
 			b.ReportMetric(took[i].Seconds()*1000, name)
 		}
@@ -206,6 +208,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 		turnDown(pods[i])
 	}
 	hint := x.plugin.hint(eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == "assigned_pod/label" })])
+	update := x.plugin.hint(podUpdate)
 	took, before := make([]time.Duration, events), own
 	for i := range took {
 		after := new(*before)
@@ -227,6 +230,9 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 		}
 		for _, pod := range pods {
 			said, err := hint(x.host.world.Logger, pod, before, after)
+			if h.Updates && err == nil && said != fwk.Queue {
+				said, err = update(x.host.world.Logger, pod, before, after)
+			}
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -3,7 +3,8 @@
 package berth
 
 // The points from PreBindPreFlight on run beside the cycles of other pods. They see
-// the node as it was when the pod was given it.
+// the node as it was when the pod was given it. Pods on it that have changed since may be shown as
+// they are now, and deleted ones may be missing.
 
 // PreBindPreFlightPlugin spares PreBind where it has nothing to do.
 type PreBindPreFlightPlugin interface {

@@ -30,7 +30,7 @@ type Desk struct {
 	Questions  questions
 	asking     locked.Value[pace.Budget] // seconds of calls under the queue's lock
 	backlog    backlog
-	floors     floors
+	floors     *floors
 	suspects   suspects
 	Waker      *waker
 	Early      pace.Rates // pods tried again before their back-off is over
@@ -38,9 +38,9 @@ type Desk struct {
 
 // Open makes the desk of a scheduler.
 func (d *Desk) Open(w *world.World, c *run.Cycles) {
-	d.world, d.cycles = w, c
+	d.world, d.cycles, d.floors = w, c, newFloors()
 	d.Early = pace.Rates{PerSecond: EarlySecond, Burst: EarlyBurst}
-	d.Hearings.ask, d.Hearings.docket = d.helps, locked.New(docket{changed: map[string]time.Time{}})
+	d.Hearings.ask, d.Hearings.docket = d.helps, locked.New(docket{event: &event{}, other: &event{}, changed: map[string]time.Time{}})
 	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[fwk.EntityKey]int{}
 	d.Rejections.entity = d.entity
 	d.Waker = newWaker(d)

@@ -57,8 +57,15 @@ type floor struct {
 // floors are those of all policies, by name. It is safe for concurrent use.
 type floors struct {
 	by         locked.Value[map[string]*locked.Value[floor]]
-	processors chan struct{} // that speakers have; made with the first floor
+	processors chan struct{} // that speakers have
 }
+
+func newFloors() *floors {
+	return &floors{locked.New(map[string]*locked.Value[floor]{}), make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+}
+
+// busy says whether speakers have all their processors.
+func (f *floors) busy() bool { return len(f.processors) == cap(f.processors) }
 
 // speaker is a goroutine that has calls to make.
 type speaker struct {
@@ -76,15 +83,12 @@ type speaker struct {
 
 // speaker makes one that doesn't have the floor yet. It must leave in the end.
 func (f *floors) speaker(policy string, from, about party, until time.Time) *speaker {
-	by := f.by.Lock()
+	by := *f.by.Lock()
 	defer f.by.Unlock()
-	if *by == nil {
-		*by, f.processors = map[string]*locked.Value[floor]{}, make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+	if by[policy] == nil {
+		by[policy] = new(locked.New(floor{used: map[party]time.Duration{}}))
 	}
-	if (*by)[policy] == nil {
-		(*by)[policy] = new(locked.New(floor{used: map[party]time.Duration{}}))
-	}
-	return &speaker{floor: (*by)[policy], parties: [2]party{from, about}, until: until, called: make(chan struct{}, 1), processors: f.processors}
+	return &speaker{floor: by[policy], parties: [2]party{from, about}, until: until, called: make(chan struct{}, 1), processors: f.processors}
 }
 
 func (f *floors) forget(policy string) {

@@ -96,7 +96,7 @@ func TestQuestionsInTurn(t *testing.T) {
 // The calls of all policies leave half of the processors free, and a call that doesn't end delays others only shortly.
 func TestSpeakersShareProcessors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var f floors
+		f := newFloors()
 		waits := func(policy string) (*speaker, time.Duration) {
 			s, begun := f.speaker(policy, party{}, party{}, time.Time{}), time.Now()
 			s.await()
@@ -121,7 +121,7 @@ func TestSpeakersShareProcessors(t *testing.T) {
 // While other policies keep the processors busy, short hearings don't keep the floor from a namespace's questions.
 func TestWaitForProcessorCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var f floors
+		f := newFloors()
 		var wg sync.WaitGroup
 		ctx, stop := context.WithCancel(t.Context())
 		speak := func(policy, namespace string, call time.Duration) {

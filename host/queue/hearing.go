@@ -77,7 +77,8 @@ type hearings struct {
 // docket is what the hearings have.
 type docket struct {
 	by      map[sender]*hearing
-	event   event                // that came last, once for each pod
+	event   *event               // that came last, once for each pod
+	other   *event               // before it: an update may have two names, which take turns
 	changed map[string]time.Time // by policy: when an object that it declared last did
 }
 
@@ -93,6 +94,10 @@ type event struct {
 	// Who turned down the last pod that stayed where it was. For the next one it is mostly the same.
 	by    []*run.Entry
 	noted bool // in the audience
+}
+
+func (x *event) is(name string, before, after any) bool {
+	return x.event == name && x.before == before && x.after == after
 }
 
 // listener is what the event is to a policy: the same for each of thousands of pods.
@@ -123,10 +128,13 @@ func (x *event) listener(e *run.Entry, interests func(*run.Version) bool) *liste
 func (d *Desk) Hear(by []*run.Entry, pod *v1.Pod, name string, before, after any, interests func(*run.Version) bool) (moves bool) {
 	x := d.Hearings.docket.Lock()
 	defer d.Hearings.docket.Unlock()
-	if e := &x.event; e.event != name || e.before != before || e.after != after {
+	if !x.event.is(name, before, after) {
+		x.event, x.other = x.other, x.event
+	}
+	if e := x.event; !e.is(name, before, after) {
 		*e = event{happening: happening{event: name, before: before, after: after}, at: d.world.Clock(), listeners: e.listeners[:0], audience: &audience{}}
 	}
-	if e := &x.event; !slices.Equal(by, e.by) {
+	if e := x.event; !slices.Equal(by, e.by) {
 		if e.moves(by, pod, interests) {
 			d.Questions.doubt(pod)
 			return true
@@ -280,7 +288,9 @@ func (h *hearings) next(of sender) *hearing {
 	defer h.docket.Unlock()
 	r := x.by[of]
 	x.by[of] = &hearing{}
-	x.event.listeners, x.event.audience, x.event.by = x.event.listeners[:0], &audience{}, nil // from now on for the next one
+	for _, e := range [...]*event{x.event, x.other} {
+		e.listeners, e.audience, e.by = e.listeners[:0], &audience{}, nil // from now on for the next one
+	}
 	return r
 }
 

@@ -134,11 +134,14 @@ const LockWait = time.Millisecond
 
 // AtOnce asks a retained version while the queue's lock is held, unless it or all policies together have
 // used up their time. If the call takes longer than LockWait it goes on, and its answer is coming.
+//
+// Nor is any asked while late answers keep the processors busy: who waits then, waits for the system's
+// next time slice. [measured: queue_lock_ms]
 func (d *Desk) AtOnce(v *run.Version, p abi.Point, pod *v1.Pod) (a Answer, coming <-chan Answer, ok bool) {
 	all := d.asking.Lock()
 	defer d.asking.Unlock()
 	begun, most := time.Now(), run.LockBurst.Seconds()
-	if all.Spent(begun, most, run.LockShare) {
+	if all.Spent(begun, most, run.LockShare) || d.floors.busy() {
 		return Answer{}, nil, false
 	}
 	if ask := v.AtOnce(d.cycles.Active.Load().Asides, p, pod); ask != nil {

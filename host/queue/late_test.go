@@ -171,3 +171,27 @@ func TestQueueWalksAway(t *testing.T) {
 		})
 	}
 }
+
+// While late answers have their processors, the queue waits for no call.
+func TestQueueAsksNobodyWhileBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, _ := testHost()
+		v, _ := runningVersion(t, &h.world)
+		if err := v.Aside.Warm(); err != nil {
+			t.Fatal(err)
+		}
+		var last *speaker
+		for i := range cap(h.desk.floors.processors) {
+			last = h.desk.floors.speaker(fmt.Sprint("other", i), party{}, party{}, time.Time{})
+			last.await()
+		}
+		if _, coming, ok := h.desk.AtOnce(v, abi.PreEnqueue, hosttest.Pod("p")); ok || coming != nil {
+			t.Error("want no call, got one")
+		}
+		last.leave()
+		if _, _, ok := h.desk.AtOnce(v, abi.PreEnqueue, hosttest.Pod("p")); !ok {
+			t.Error("want an answer with a free processor, got none")
+		}
+		h.world.Closing.Wait()
+	})
+}

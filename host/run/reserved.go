@@ -22,12 +22,10 @@ func (c *Cycle) outlives() bool {
 	})
 }
 
-// give notes the node that the pod was given. Outside of the scheduling cycle the snapshot
-// is the next pod's, so points there get a copy of the node as it is now.
+// give notes the node that the pod was given: outside of the scheduling cycle the snapshot is the next pod's.
 func (c *Cycle) give(ni fwk.NodeInfo) {
-	c.Node, c.Slot = ni, 0
 	if c.outlives() {
-		c.Node = ni.Snapshot()
+		c.Node = c.World.Give(ni)
 		c.Slot, _ = c.World.Index.Slot(ni.Node().Name)
 	}
 }

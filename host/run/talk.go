@@ -349,7 +349,7 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 func (t *Talk) About(ni fwk.NodeInfo) (*fwk.Status, error) {
 	slot := noSlot
 	if ni == nil {
-		ni = t.scene.Node
+		ni = t.scene.Node.Info()
 	} else if own, ok := t.scene.SlotOf(ni); ok {
 		slot = own
 	}

@@ -51,7 +51,7 @@ type Observer struct {
 type placement struct {
 	profile string
 	pod     *v1.Pod
-	node    fwk.NodeInfo
+	node    *world.Given
 }
 
 const stateKey fwk.StateKey = "berth-shadow"
@@ -104,7 +104,7 @@ func (o *Observer) Reserved(state fwk.CycleState, profile string, pod *v1.Pod, n
 	}
 	before := *pod
 	before.Spec.NodeName = "" // the framework assumes it already
-	state.Write(stateKey, &placement{profile, &before, ni.Snapshot()})
+	state.Write(stateKey, &placement{profile, &before, o.World.Give(ni)})
 }
 
 // Bound has the policies asked about a pod that is bound. It doesn't wait for them.
@@ -139,9 +139,10 @@ func (o *Observer) Run(ctx context.Context) {
 }
 
 func (o *Observer) ask(p *placement) {
-	_ = p.node.RemovePod(o.World.Logger, p.pod) // a pod group's simulation has put it there; else there is nothing to remove
+	node := p.node.Info()
+	_ = node.RemovePod(o.World.Logger, p.pod) // a pod group's simulation has put it there; else there is nothing to remove
 	state := framework.NewCycleState()
-	cs := o.cycles.Begin(state, p.profile, p.pod, []fwk.NodeInfo{p.node})
+	cs := o.cycles.Begin(state, p.profile, p.pod, []fwk.NodeInfo{node})
 	if cs == nil {
 		return
 	}
@@ -152,10 +153,10 @@ func (o *Observer) ask(p *placement) {
 			o.note(cp.Entry.Version, p.pod, run.Blind, "")
 			continue
 		}
-		said, reason := cs.Judge(i, p.node)
+		said, reason := cs.Judge(i, node)
 		t.time.Took(p.pod.Namespace, time.Since(begun))
 		if reason != "" {
-			reason = p.pod.Namespace + "/" + p.pod.Name + " on " + p.node.Node().Name + ": " + reason
+			reason = p.pod.Namespace + "/" + p.pod.Name + " on " + node.Node().Name + ": " + reason
 		}
 		o.note(cp.Entry.Version, p.pod, said, reason)
 	}

@@ -58,7 +58,7 @@ func TestTimeOfOthers(t *testing.T) {
 		v.World = &o.World
 		o.Swap(run.NewActiveSet(1, []*run.Entry{runtest.Entry(v)}))
 		ask := func(namespace string) {
-			o.ask(&placement{"berth", hosttest.PodOn("", namespace, "p", nil), hosttest.Nodes("n")[0]})
+			o.ask(&placement{"berth", hosttest.PodOn("", namespace, "p", nil), o.World.Give(hosttest.Nodes("n")[0])})
 		}
 		ask("busy")
 		o.tallyOf(v).time.Took("busy", 2*burst)

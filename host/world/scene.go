@@ -24,9 +24,9 @@ type Scene struct {
 
 	// Group is the number of the pod group's cycle that it is a part of, 0 for a pod by itself.
 	Group uint64
-	Order []int32      // places in World.Index of what PreFilter narrowed the nodes to; nil is all
-	Node  fwk.NodeInfo // that the pod was given, as it was at Reserve
-	Slot  uint32       // of Node
+	Order []int32 // places in World.Index of what PreFilter narrowed the nodes to; nil is all
+	Node  *Given  // at Reserve, if a policy is asked beside later cycles
+	Slot  uint32  // of Node
 
 	Info   fwk.PodGroupInfo // of a group's own points, as are pods
 	Pods   []*v1.Pod

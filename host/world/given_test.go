@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"runtime"
+	"testing"
+	"weak"
+
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/hosttest"
+)
+
+// A pod that waits keeps no old version of its neighbours in memory, and sees none that came after it.
+func TestGiven(t *testing.T) {
+	factory := informers.NewSharedInformerFactory(fake.NewClientset(), 0)
+	w, _ := testWorld(&hosttest.Handle{Factory: factory})
+	pod := func(name, version string) *v1.Pod {
+		return hosttest.PodOn("n", "tenant", name, map[string]string{"version": version})
+	}
+	ni := framework.NewNodeInfo(pod("stays", "old"), pod("changes", "old"), pod("ends", "old"), pod("namesake", "old"))
+	ni.SetNode(hosttest.Nodes("n")[0].Node())
+	given, stays, changed := w.Give(ni), ni.Pods[0], weak.Make(ni.Pods[1].GetPod())
+	shown := func() (list []string) {
+		for _, p := range given.Info().Pods {
+			list = append(list, p.GetPod().Name+" "+p.GetPod().Labels["version"])
+		}
+		return list
+	}
+	if diff := cmp.Diff([]string{"stays old", "changes old", "ends old", "namesake old"}, shown()); diff != "" {
+		t.Errorf("at first: -want +got\n%s", diff)
+	}
+
+	namesake := pod("namesake", "new")
+	namesake.UID = "another"
+	for _, p := range []*v1.Pod{pod("changes", "new"), pod("later", "new"), namesake} {
+		if err := factory.Core().V1().Pods().Informer().GetStore().Add(p); err != nil {
+			t.Fatal(err)
+		}
+	}
+	runtime.KeepAlive(ni)
+	if runtime.GC(); changed.Value() != nil {
+		t.Error("want the old version of a pod collected, got it kept")
+	}
+	if diff := cmp.Diff([]string{"stays old", "changes new"}, shown()); diff != "" {
+		t.Errorf("later: -want +got\n%s", diff)
+	}
+	runtime.KeepAlive(stays)
+}
