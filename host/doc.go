@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package host is Berth's part of a scheduler: the plugins that the scheduling framework
-// calls. A file per extension point says what several policies' answers come to. What they
-// need is in the packages below, and arrows point downwards only:
+// calls. A file per extension point has the framework's method and what is special to it. What
+// they share is in the packages below, and arrows point downwards only:
 //
 //	host        the framework's plugins, and the start gate
 //	  queue     which policy turned a pod down, and what brings the pod back
@@ -19,21 +19,24 @@
 //	        nodes    a node's slot                      intern  strings as numbers
 //
 // Fleet gets documents from source and writes statuses to store. A module runs on an engine, with
-// the instruction counter of weave. Three packages depend on host. Package record keeps who rejected
-// which node in each attempt, simulator asks the same plugins again, and why prints both for berth explain.
+// the instruction counter of weave; codecache compiles it. Three packages depend on host. Package record keeps who
+// rejected which node in each attempt, simulator asks the same plugins again, and why prints both for berth explain.
 //
 // Every call that decides anything goes through Version.invoke in run/talk.go; a known answer needs
-// none. A pod group is a cycle, too: run/group.go. Where else to look:
+// none. Only checks of a policy call it directly: run/audit.go, run/neighbours.go and module/admit.go.
+// A pod group is a cycle, too: run/group.go. Where else to look:
 //
 //   - Failures: guest/fault.go has their causes, run/faults.go what they mean for the pod, run/health.go
 //     the quarantine, and run/neighbours.go whose pods are to blame.
-//   - Why a node was rejected: the first policy that rejects it wins, in run/filter.go. PreFilter may have
-//     left it out: run/narrowing.go. record/watch.go notes both, and why/text.go prints them. A policy that
-//     can't run rejects unasked: Entry.AvailableTo in run/policies.go.
+//   - Why a node was rejected: the first policy that rejects it wins, in run/filter.go. Once another node
+//     fits, a known rejection comes before those of other plugins: framework.go. PreFilter may have left
+//     it out: run/narrowing.go. With failurePolicy Fail, a policy that can't be asked rejects all nodes: pin
+//     in run/cycle.go. record/watch.go notes all this, and why/explanation.go and why/text.go show it.
 //   - Limits: those of policy.yaml have field, default and range in policy/policy.go, parse.go and check.go.
-//     Others are constants beside their use. Each has a row in limits_test.go.
-//   - Time for calls: run/aside.go bounds it under the queue's lock, and run/large.go for large pods. The latter
-//     shows how to refuse a call without blaming the policy. Rates of events and logs: pace/rates.go.
+//     Others are constants beside their use. The rows in limits_test.go make docs/limits.md.
+//   - Time for calls: run/aside.go and queue/late.go bound it under the queue's lock, and run/large.go for large
+//     pods and trials. A call is refused without blaming the policy by Unfit of guest/fault.go, which is
+//     reported as too large. Rates of events and logs: pace/rates.go.
 //   - What no plugin can do: framework.go wraps the profiles, and inflight.go the queue.
 //
 // The life of a pod, and the function to open for each step:
@@ -43,8 +46,8 @@
 //  3. A policy that has pre_filter is asked, and may narrow the nodes. run: Cycles.PreFilter
 //  4. Filter asks node by node. What is known (run/memo.go, run/joint.go) is looked up. run: CycleState.Filter
 //  5. What isn't is asked for a chunk of nodes in one call. run: CycleState.filterBy; run: Talk.filterChunk
-//  6. Score keeps each policy's scores; NormalizeScore mixes them. run: Cycles.Mix
-//  7. Reserve, Permit, PreBind and PostBind ask each policy once. run: CycleState.Ask
+//  6. Score keeps each policy's scores; NormalizeScore mixes them. run: Cycles.Score; run: Cycles.Mix
+//  7. Reserve, Permit, PreBind and PostBind ask the policies in order. run: CycleState.Reserve; Berth.Permit; run: Part.ask
 //  8. If no node fits, a policy may make room. Berth.PostFilter; room.make
 //  9. Who rejected each node is recorded. record: watched.RunFilterPluginsWithNominatedPods
 //  10. The queue learns who rejected the pod, and what may help it. queue: Desk.TurnedDown; queue: Desk.Hear
@@ -52,10 +55,10 @@
 // The life of a policy's ConfigMap:
 //
 //  1. A source reads it as a document. source: FromConfigMap
-//  2. The manager puts it in line, one load after the other. fleet: Manager.Set
+//  2. The manager puts it in line; two policies load at once. fleet: Manager.Set
 //  3. Its rights are cut at once, whatever becomes of its module. fleet: policies.told
-//  4. The module is compiled, by another process. module: Load
-//  5. A first instance runs, and the policy describes itself. fleet: Manager.build
+//  4. The module is compiled, by another process, and describes itself. fleet: moduleCache.get
+//  5. A first instance is configured and probed. fleet: Manager.build
 //  6. The new version takes the place of the old one, or the old one stays. fleet: policies.loaded
 //  7. What follows is done: the active set is swapped as one pointer. fleet: Manager.change
 //  8. Pods that the old version turned down are tried again. around.TryAgain

@@ -7,18 +7,19 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/profile"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// Wrap gives a scheduler's profiles what no plugin can do: see the methods of wrapped. It is called
-// before the scheduler runs.
-func Wrap(h *Host, profiles profile.Map) {
-	for name, f := range profiles {
-		profiles[name] = &wrapped{f, &h.cycles, len(f.Extenders()) == 0 && enables(f.ListPlugins().Filter, Name)}
+// Wrap gives a scheduler what no plugin can do: see wrapped and boundedQueue. It is called before the
+// scheduler runs.
+func Wrap(h *Host, s *scheduler.Scheduler) {
+	for name, f := range s.Profiles {
+		s.Profiles[name] = &wrapped{f, &h.cycles, len(f.Extenders()) == 0 && enables(f.ListPlugins().Filter, Name)}
 	}
+	s.SchedulingQueue = boundQueue(h, s.SchedulingQueue)
 }
 
 // wrapped is a profile's framework as the scheduler sees it. Plugins have the framework itself.

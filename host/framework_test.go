@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultbinder"
@@ -224,7 +225,7 @@ func TestKnownRejectionsComeFirst(t *testing.T) {
 		nodes[9].SetNode(moved)
 		c.berth = x.plugin
 		profiles := profile.Map{"berth": &c.filtering}
-		Wrap(x.host, profiles)
+		Wrap(x.host, &scheduler.Scheduler{Profiles: profiles})
 		got := attempt(profiles["berth"])
 		if c.asked != c.want {
 			t.Errorf("%s: want the other plugin asked about %d nodes, got %d", name, c.want, c.asked)

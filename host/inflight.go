@@ -23,12 +23,12 @@ import (
 // minute would let a tenant fill the scheduler's memory with old versions of another.
 const keptEvents = 32
 
-// WrapQueue is a scheduler's queue with that limit. Beyond it, a pod that is rejected after its wait is
-// tried again after its back-off, whatever happened. It is called before the scheduler runs.
-func WrapQueue(h *Host, q upstream.SchedulingQueue) upstream.SchedulingQueue {
+func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 	return &boundedQueue{SchedulingQueue: q, holds: &h.holds, flight: locked.New(flight{ended: sets.New[types.UID]()})}
 }
 
+// boundedQueue is a scheduler's queue with that limit. Beyond it, a pod that is rejected after its wait is
+// tried again after its back-off, whatever happened.
 type boundedQueue struct {
 	upstream.SchedulingQueue
 	holds  *hold.Holds

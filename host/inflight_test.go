@@ -31,7 +31,7 @@ func TestKeptEvents(t *testing.T) {
 		e, pod, logger := runtest.Entry(runtest.Version(t, "p", "", abi.Permit)), hosttest.Pod("p"), klog.Background()
 		h, _, handle := testHost(e)
 		event := fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.Add}
-		q := WrapQueue(h, upstream.NewTestQueue(t.Context(), (&QueueSort{host: h}).Less,
+		q := boundQueue(h, upstream.NewTestQueue(t.Context(), (&QueueSort{host: h}).Less,
 			upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{pod.Spec.SchedulerName: {event: {{PluginName: "another"}}}})))
 		q.Add(t.Context(), pod)
 		popped, err := q.Pop(logger)
@@ -58,7 +58,7 @@ func TestKeptEvents(t *testing.T) {
 		if err := q.AddUnschedulablePodIfNotPresent(logger, info, q.SchedulingCycle()); err != nil {
 			t.Fatal(err)
 		}
-		if waits := len(q.UnschedulablePods()) == 1; waits != c.inFlight || len(q.(*boundedQueue).flight.Lock().ended) > 0 {
+		if waits := len(q.UnschedulablePods()) == 1; waits != c.inFlight || len(q.flight.Lock().ended) > 0 {
 			t.Errorf("%+v: want it to wait for an event only if none was dropped, and nothing kept; got waiting %t", c, waits)
 		}
 	}

@@ -217,8 +217,7 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 		return err
 	}
 	h.SetProfiles(config.ComponentConfig.Profiles)
-	host.Wrap(h, scheduler.Profiles)
-	scheduler.SchedulingQueue = host.WrapQueue(h, scheduler.SchedulingQueue)
+	host.Wrap(h, scheduler)
 	recorder := record.New(ctx, record.DefaultBytes)
 	recorder.Watch(scheduler)
 	if err := recorder.Follow(config.InformerFactory); err != nil {

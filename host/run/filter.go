@@ -275,7 +275,7 @@ func (t *Talk) filterScratch(ni fwk.NodeInfo) (guest.Verdict, *guest.Fault) {
 		return t.Cp.unseen(t.scene.Pod, ni), nil
 	}
 	if err == nil {
-		err = t.simulate()
+		err = t.try()
 	}
 	if err == nil {
 		t.refBuf = append(t.refBuf[:0], ref)

@@ -52,20 +52,9 @@ func (l *largePods) admits(c *world.Scene) bool {
 	return l.took <= l.Most
 }
 
-// invokeInTime is invoke for a call of a cycle, within these limits.
-func (t *Talk) invokeInTime(call *guest.Call) error {
-	invoke := func() error {
-		return t.invoke(t.inst, t.scene.Pod, world.NamespaceOf(t.scene.About()), call, &t.Result)
-	}
-	if !t.inst.LargePod() && !t.trying || len(call.Nodes) == 0 || !Rules[t.point].perNode {
-		return invoke()
-	}
-	return t.forLargePod(len(call.Nodes)+(call.ViewBytes()+len(call.Arg))/guest.PaidView, invoke)
-}
-
-// forLargePod does work that is repeated for many nodes, if there is time for it. The work is about
+// inTime does work that is repeated for many nodes, if there is time for it. The work is about
 // so many ordinary views.
-func (t *Talk) forLargePod(views int, work func() error) error {
+func (t *Talk) inTime(views int, work func() error) error {
 	if !t.large.admits(t.scene) {
 		return t.fail(guest.Unfit(errLarge))
 	}

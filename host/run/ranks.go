@@ -49,7 +49,7 @@ func (cs *CycleState) rank(i int, handle fwk.Handle, placement *fwk.PodGroupAssi
 		if err != nil {
 			return nil, err
 		}
-		t.trial = placement.ProposedAssignments
+		t.proposed = placement.ProposedAssignments
 		state := *t.state // what the guest sets from here on is this placement's
 		t.state = &state
 		unseen := false

@@ -23,29 +23,29 @@ import (
 type session struct {
 	*Version
 
-	inst      *guest.Instance
-	gen       uint64 // of inst; cycle states of another generation are lost
-	age       int    // cycles of inst
-	podCycle  uint64 // cycle whose pod is in inst
-	Result    guest.Result
-	talking   Talk          // that is under way
-	reading   world.Reading // of the call that is under way
-	refBuf    []guest.NodeRef
-	pending   []pendingNode
-	nodes     []fwk.NodeInfo // that were shown in the talk that is under way
-	cycles    int
-	simulated int       // calls: see simulate
-	shown     *views    // what inst was shown
-	kept      *int      // cycles past Reserve whose states inst holds, unless it was lost
-	formers   []*former // instances for such cycles alone
-	group     uint64    // that the version last began a cycle of; 0 if that was of a pod by itself
-	gone      []uint32  // slots of nodes that are gone, to be dropped
-	users     users     // of inst
-	culprit   string    // the namespace whose pod ended the last instance
-	closed    bool
-	restarts  restarts
-	large     largePods
-	epochs    epochs
+	inst       *guest.Instance
+	gen        uint64 // of inst; cycle states of another generation are lost
+	age        int    // cycles of inst
+	podCycle   uint64 // cycle whose pod is in inst
+	Result     guest.Result
+	talking    Talk          // that is under way
+	reading    world.Reading // of the call that is under way
+	refBuf     []guest.NodeRef
+	pending    []pendingNode
+	nodes      []fwk.NodeInfo // that were shown in the talk that is under way
+	cycles     int
+	trialCalls int       // see try
+	shown      *views    // what inst was shown
+	kept       *int      // cycles past Reserve whose states inst holds, unless it was lost
+	formers    []*former // instances for such cycles alone
+	group      uint64    // that the version last began a cycle of; 0 if that was of a pod by itself
+	gone       []uint32  // slots of nodes that are gone, to be dropped
+	users      users     // of inst
+	culprit    string    // the namespace whose pod ended the last instance
+	closed     bool
+	restarts   restarts
+	large      largePods
+	epochs     epochs
 }
 
 // newSession makes one without an instance. Generations count from first.

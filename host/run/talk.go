@@ -30,12 +30,12 @@ type Part struct {
 type Talk struct {
 	*session
 	Part
-	turn   *turn // nil on a worker
-	point  abi.Point
-	lost   bool                     // the state is gone, which a point that is only told of something gets to know
-	trying bool                     // the calls are about a state that AddPod or RemovePod changes
-	former *former                  // the instance that the state is in, if that isn't the one of new cycles
-	trial  []fwk.ProposedAssignment // of the placement that is being scored
+	turn     *turn // nil on a worker
+	point    abi.Point
+	lost     bool                     // the state is gone, which a point that is only told of something gets to know
+	trying   bool                     // the calls are about a state that AddPod or RemovePod changes
+	former   *former                  // the instance that the state is in, if that isn't the one of new cycles
+	proposed []fwk.ProposedAssignment // by the placement that is being scored
 }
 
 // talk waits for the policy's instance.
@@ -200,7 +200,7 @@ func (t *Talk) call(call *guest.Call) error {
 	}
 	if !t.Desc.Pure { // else it has no clock, and can't read
 		call.Now, call.Total = c.Now.UnixNano(), c.Nodes
-		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Trial: t.trial}
+		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed}
 		if !Rules[t.point].Outside {
 			next.Scene = c
 		}
@@ -221,6 +221,17 @@ func (t *Talk) call(call *guest.Call) error {
 		}
 	}
 	return nil
+}
+
+// invokeInTime is invoke for a call of a cycle, within the limits of large.go.
+func (t *Talk) invokeInTime(call *guest.Call) error {
+	invoke := func() error {
+		return t.invoke(t.inst, t.scene.Pod, world.NamespaceOf(t.scene.About()), call, &t.Result)
+	}
+	if !t.inst.LargePod() && !t.trying || len(call.Nodes) == 0 || !Rules[t.point].perNode {
+		return invoke()
+	}
+	return t.inTime(len(call.Nodes)+(call.ViewBytes()+len(call.Arg))/guest.PaidView, invoke)
 }
 
 // invoke calls the policy, and does what its answer asks for. Every call that decides anything
@@ -302,7 +313,7 @@ func (t *Talk) setMoved() error {
 	t.podCycle = 0 // the next call wants the pod as it is
 	encode := func() error { return t.shown.setMoved(t.inst, t.scene, t.moves, t.Counts) }
 	if t.inst.LargePod() || Heavy(t.scene.Pod) { // preemption comes here for each pod that it might evict
-		return t.forLargePod(1, encode)
+		return t.inTime(1, encode)
 	}
 	return encode()
 }
@@ -310,12 +321,12 @@ func (t *Talk) setMoved() error {
 // change tells a policy of a pod that is taken to be on a node, or to have left it. What
 // it keeps for the cycle is copied before the first change.
 func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
-	if err := t.simulate(); err != nil {
+	if err := t.try(); err != nil {
 		return nil, err
 	}
 	if *t.state != 0 && !*t.owned {
 		var handle uint32
-		err := t.forLargePod(1, func() (err error) {
+		err := t.inTime(1, func() (err error) {
 			handle, err = t.inst.CloneState(*t.state)
 			return err
 		})

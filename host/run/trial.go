@@ -56,12 +56,12 @@ func (x Part) free() {
 	}
 }
 
-// simulate makes ready for a call about a state that AddPod or RemovePod changes. There may be any
+// try makes ready for a call about a state that AddPod or RemovePod changes. There may be any
 // number of these in a cycle, so a guest that litters may collect its garbage in between.
-func (t *Talk) simulate() error {
+func (t *Talk) try() error {
 	t.trying = !t.scene.Simulated() || t.point != abi.Filter // a group's pods are filtered so in any case
-	if t.simulated++; t.trying && t.simulated%gcEvery == 0 && t.inst.Litters() {
-		if err := t.forLargePod(0, t.inst.GC); err != nil {
+	if t.trialCalls++; t.trying && t.trialCalls%gcEvery == 0 && t.inst.Litters() {
+		if err := t.inTime(0, t.inst.GC); err != nil {
 			return err
 		}
 	}

@@ -248,7 +248,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	c.Info = &framework.PodGroupInfo{Namespace: "a", Name: "group"}
 	for i := range world.GroupList {
 		c.Pods = append(c.Pods, hosttest.LongPod(i, view.MaxPodLabels))
-		x.reading.Trial = append(x.reading.Trial, placed{pod: c.Pods[i]})
+		x.reading.Proposed = append(x.reading.Proposed, placed{pod: c.Pods[i]})
 	}
 	x.cp = &CyclePolicy{Version: v, Entry: entryOf(v)}
 	x.keys = make([][]string, len(abi.ReadTable()))
@@ -395,7 +395,7 @@ func (x *arena) cost(d deed, most uint64) (took time.Duration, spent uint64, fai
 	}
 	t := Part{Cp: x.cp, scene: &x.cycle.Scene, state: new(uint32)}.talk(call.Point)
 	defer t.end()
-	t.trial = x.reading.Trial
+	t.proposed = x.reading.Proposed
 	if x.ready != nil {
 		x.ready()
 	}
@@ -749,7 +749,9 @@ func BenchmarkWorst(b *testing.B) {
 				}
 				d.What = what
 				if t := x.times(d, most); t > worst {
-					worst, at = t, d
+					if t = min(t, x.times(d, most)); t > worst { // else the thread's clock has jumped
+						worst, at = t, d
+					}
 				}
 			}
 			all = max(all, worst)

@@ -48,8 +48,8 @@ func readAssignments(r *Reading) readAnswer {
 	if r.Point != abi.ScorePlacement {
 		return refused
 	}
-	return listFrom(r, len(r.Trial), func(i int) any {
-		a := r.Trial[i]
+	return listFrom(r, len(r.Proposed), func(i int) any {
+		a := r.Proposed[i]
 		return map[string]any{"uid": string(a.GetPod().UID), "node": a.GetNodeName()}
 	}, func(int) int64 { return fuel.Given })
 }

@@ -21,17 +21,17 @@ import (
 
 // Reading is a guest's call of the import read.
 type Reading struct {
-	World  *World
-	Client *Client // nil: not in a call
-	Point  abi.Point
-	Pod    *v1.Pod                  // of the call; nil where there is none
-	Scene  *Scene                   // nil at points outside of a scheduling cycle: no snapshot may be read
-	Inst   *guest.Instance          // that calls; nil has fuel without end
-	Trial  []fwk.ProposedAssignment // of the placement that is being scored
-	what   abi.Read
-	key    []string
-	purse  fuel.Purse   // what the read may take
-	writer *view.Writer // kept from call to call
+	World    *World
+	Client   *Client // nil: not in a call
+	Point    abi.Point
+	Pod      *v1.Pod                  // of the call; nil where there is none
+	Scene    *Scene                   // nil at points outside of a scheduling cycle: no snapshot may be read
+	Inst     *guest.Instance          // that calls; nil has fuel without end
+	Proposed []fwk.ProposedAssignment // of the placement that is being scored
+	what     abi.Read
+	key      []string
+	purse    fuel.Purse   // what the read may take
+	writer   *view.Writer // kept from call to call
 
 	foreign bool             // others than the pod's namespace decide what the read costs
 	owner   string           // the one of them whose objects are read, if there is one

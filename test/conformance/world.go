@@ -157,8 +157,7 @@ func (e Engine) NewWorld(t testing.TB, s Setting) *World {
 	}
 	w.Scheduler = sched
 	if w.Host != nil {
-		host.Wrap(w.Host, sched.Profiles)
-		sched.SchedulingQueue = host.WrapQueue(w.Host, sched.SchedulingQueue)
+		host.Wrap(w.Host, sched)
 		w.Host.SetProfiles(profiles)
 		w.Host.SetLeading(true)
 	}

@@ -136,7 +136,7 @@ func newLoop(ctx context.Context, s settings, name string, nodes []*v1.Node) (*l
 		return nil, err
 	}
 	if l.host != nil {
-		host.Wrap(l.host, l.scheduler.Profiles)
+		host.Wrap(l.host, l.scheduler)
 	}
 	l.framework = l.scheduler.Profiles[profile.SchedulerName]
 	factory.Start(ctx.Done())

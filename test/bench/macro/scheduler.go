@@ -56,8 +56,7 @@ func runScheduler(args []string) error {
 	}
 	h.SetProfiles(config.ComponentConfig.Profiles)
 	if slices.ContainsFunc(config.ComponentConfig.Profiles[0].PluginConfig, func(c schedulerconfig.PluginConfig) bool { return c.Name == host.Name }) {
-		host.Wrap(h, scheduler.Profiles)
-		scheduler.SchedulingQueue = host.WrapQueue(h, scheduler.SchedulingQueue)
+		host.Wrap(h, scheduler)
 		recorder := record.New(ctx, record.DefaultBytes)
 		recorder.Watch(scheduler)
 		if err := recorder.Follow(config.InformerFactory); err != nil {

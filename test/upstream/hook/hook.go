@@ -89,8 +89,7 @@ func New(ctx context.Context, client clientset.Interface, informerFactory inform
 		return nil, err
 	}
 	h.SetProfiles(profiles)
-	host.Wrap(h, s.Profiles)
-	s.SchedulingQueue = host.WrapQueue(h, s.SchedulingQueue)
+	host.Wrap(h, s)
 	h.SetLeading(true)
 	context.AfterFunc(ctx, func() { time.AfterFunc(ending, h.Close) })
 	return s, ready(ctx, plugin)
