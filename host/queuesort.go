@@ -71,7 +71,7 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	if later := h.desk.PutOff(pod); later != nil {
 		return later
 	}
-	if h.keys.groupHasKey(pod) {
+	if h.keys.groupHasKey(pod, time.Now()) {
 		return q.pass(pod)
 	}
 	for {
@@ -171,7 +171,8 @@ type groupName struct{ namespace, name string }
 
 type sortGroup struct {
 	key     int64
-	owner   types.UID // the pod that was asked about; "" once it is gone
+	owner   types.UID // the pod that was asked about
+	asked   time.Time
 	members map[types.UID]struct{}
 }
 
@@ -189,15 +190,16 @@ func groupOf(pod *v1.Pod) (groupName, bool) {
 	return groupName{pod.Namespace, *g.PodGroupName}, true
 }
 
-// groupHasKey says whether the pod's group has its key from another pod.
-func (k *sortKeys) groupHasKey(pod *v1.Pod) (has bool) {
+// groupHasKey says whether the pod's group has a recent key from another pod. That one may have left the
+// queue for good without being gone, as with a finalizer, and an old key would put the group before all others.
+func (k *sortKeys) groupHasKey(pod *v1.Pod, now time.Time) (has bool) {
 	name, ok := groupOf(pod)
 	if !ok || k.count.Load() == 0 {
 		return false
 	}
 	k.change(func(b *keyBook) {
 		delete(b.lowests, b.roots[name])
-		if g := b.groups[name]; g != nil && g.owner != "" && g.owner != pod.UID {
+		if g := b.groups[name]; g != nil && g.owner != pod.UID && now.Sub(g.asked) < keyLinger {
 			g.members[pod.UID] = struct{}{}
 			b.pods[pod.UID] = podKey{g.key, name}
 			has = true
@@ -221,7 +223,7 @@ func (k *sortKeys) set(pod *v1.Pod, key int64, now time.Time) {
 				b.groups[name] = g
 			}
 			delete(b.lowests, b.roots[name])
-			g.key, g.owner = key, pod.UID
+			g.key, g.owner, g.asked = key, pod.UID, now
 			g.members[pod.UID] = struct{}{}
 		}
 		b.pods[pod.UID] = podKey{key, name}
@@ -271,9 +273,6 @@ func (b *keyBook) sweep(now time.Time) {
 		g := b.groups[p.group]
 		if g == nil {
 			continue
-		}
-		if g.owner == uid {
-			g.owner = ""
 		}
 		if delete(g.members, uid); len(g.members) == 0 {
 			delete(b.groups, p.group)

@@ -73,12 +73,15 @@ func TestGroupKey(t *testing.T) {
 		}
 	}
 	a, b := inGroup("a", "g"), inGroup("b", "g")
-	if k.groupHasKey(a) {
+	if k.groupHasKey(a, hosttest.Now) {
 		t.Error("want the first pod asked about")
 	}
 	k.set(a, 5, hosttest.Now)
-	if k.groupHasKey(a) || !k.groupHasKey(b) {
+	if k.groupHasKey(a, hosttest.Now) || !k.groupHasKey(b, hosttest.Now) {
 		t.Error("want the first pod asked about again, and no other")
+	}
+	if k.groupHasKey(b, hosttest.Now.Add(keyLinger)) {
+		t.Error("want another pod asked about if the first one doesn't come again")
 	}
 	want("the group", group("g"), 5)
 	want("a pod of it by itself", queued(b, 0, hosttest.Now), 5)
@@ -92,7 +95,7 @@ func TestGroupKey(t *testing.T) {
 	want("a pod that is gone a moment ago", group("g"), 6)
 	k.change(func(b *keyBook) { b.sweep(time.Now().Add(2 * keyLinger)) })
 	want("its first pod is gone", group("g"), 6)
-	if k.groupHasKey(b) {
+	if k.groupHasKey(b, hosttest.Now.Add(2*keyLinger)) {
 		t.Error("want another pod asked about once the first is gone")
 	}
 	k.forget("b")

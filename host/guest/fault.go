@@ -38,6 +38,7 @@ type Fault struct {
 	// Foreign says that a pod of another namespace is the cause. The attempt is repeated whatever the
 	// failure policy, or a tenant could turn the policy off for others.
 	Foreign bool
+	Strict  bool   // no failure policy lets the pod go on without the policy
 	Panic   string // the line in which a Go guest said why it ends, or ""
 }
 

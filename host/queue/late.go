@@ -314,8 +314,8 @@ func (x *questions) unpark(of asker, last bool) (pods []*v1.Pod) {
 			pods = append(pods, pod)
 		}
 		x.mu.Lock()
-		if !last && x.book.pods[uid] != nil {
-			x.book.parked[of][uid] = nil
+		if noted := x.book.parked[of]; !last && noted != nil && x.book.pods[uid] != nil {
+			noted[uid] = nil
 		}
 		for q := x.book.pods[uid]; q != nil; q = q.other {
 			if q.reply != nil {

@@ -64,13 +64,14 @@ type CycleState struct {
 	trial  *Trial      // that it is a copy for, if any
 	whole  *joint      // the cycle's, if it speaks for all policies in this state
 
-	mu      sync.Mutex
-	changed bool     // by AddPod or RemovePod
-	states  []uint32 // handles, by index in cycle.policies
-	owned   []bool   // states[i] was made for this clone
-	scores  *scoreSet
-	ranks   map[*fwk.Placement][]rank // of a group's own points: a rank a policy
-	moves   []world.Move              // by AddPod and RemovePod, if a policy counts pods
+	mu       sync.Mutex
+	changed  bool     // by AddPod or RemovePod
+	preempts bool     // by RemovePod, or in a trial. AddPod alone comes in any attempt, for the nominated pods of others.
+	states   []uint32 // handles, by index in cycle.policies
+	owned    []bool   // states[i] was made for this clone
+	scores   *scoreSet
+	ranks    map[*fwk.Placement][]rank // of a group's own points: a rank a policy
+	moves    []world.Move              // by AddPod and RemovePod, if a policy counts pods
 
 	noted        *PolicyScores
 	nodeMix      mixture[int64] // by token
@@ -79,7 +80,7 @@ type CycleState struct {
 
 // Part is a policy's part in this state of the cycle.
 func (cs *CycleState) Part(i int) Part {
-	return Part{Cp: cs.Policies[i], scene: &cs.Scene, state: &cs.states[i], owned: &cs.owned[i], moves: cs.moves}
+	return Part{Cp: cs.Policies[i], scene: &cs.Scene, state: &cs.states[i], owned: &cs.owned[i], moves: cs.moves, preempts: cs.preempts}
 }
 
 // Ask asks a policy at a point; see part.ask.
@@ -93,13 +94,14 @@ func (cs *CycleState) Clone() fwk.StateData {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return cs.trial.add(&CycleState{
-		Cycle:   cs.Cycle,
-		origin:  cmp.Or(cs.origin, cs),
-		changed: cs.changed,
-		states:  slices.Clone(cs.states),
-		owned:   make([]bool, len(cs.owned)),
-		scores:  cs.scores,
-		moves:   cs.moves,
+		Cycle:    cs.Cycle,
+		origin:   cmp.Or(cs.origin, cs),
+		changed:  cs.changed,
+		preempts: cs.preempts,
+		states:   slices.Clone(cs.states),
+		owned:    make([]bool, len(cs.owned)),
+		scores:   cs.scores,
+		moves:    cs.moves,
 	})
 }
 

@@ -52,7 +52,7 @@ func (v *Version) Failure(p abi.Point, said guest.Verdict, f *guest.Fault) (why 
 
 // Ignores says whether the failure policy lets a pod go on after a fault, or with nil after an error.
 func (v *Version) Ignores(p abi.Point, f *guest.Fault) bool {
-	return v.Policy.OnFailure(p) == policy.Ignore && (f == nil || !f.Foreign)
+	return v.Policy.OnFailure(p) == policy.Ignore && (f == nil || !f.Foreign && !f.Strict)
 }
 
 // Judge is what the answer means for the pod: an error is left out where the policy is to

@@ -53,10 +53,15 @@ func (l *largePods) admits(c *world.Scene) bool {
 }
 
 // inTime does work that is repeated for many nodes, if there is time for it. The work is about
-// so many ordinary views.
+// so many ordinary views. For an ordinary pod that preempts nobody there is always time.
 func (t *Talk) inTime(views int, work func() error) error {
+	if !t.trying && !t.inst.LargePod() && (t.scene.Pod == nil || !Heavy(t.scene.Pod)) {
+		return work()
+	}
 	if !t.large.admits(t.scene) {
-		return t.fail(guest.Unfit(errLarge))
+		f := guest.Unfit(errLarge)
+		f.Strict = t.trying // without the policy, pods would be evicted from a node that it rejects
+		return t.fail(f)
 	}
 	begun := time.Now()
 	err := work()

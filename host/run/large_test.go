@@ -3,6 +3,7 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -74,5 +76,27 @@ func TestLargeGroupGoesOn(t *testing.T) {
 	l.Took(pod.Namespace, time.Hour)
 	if !l.admits(&world.Scene{Pod: pod, Group: 1, ID: 2}) || l.admits(&world.Scene{Pod: pod, Group: 2, ID: 3}) {
 		t.Error("want the next pod of the group let in, and no other attempt")
+	}
+}
+
+// With the time for preemption spent and failurePolicy Ignore, the policy's rule still holds: next to a nominated
+// pod, which takes no such time, and in preemption, which ends.
+func TestSpentShareKeepsRule(t *testing.T) {
+	x := newCluster(t, settings{nodes: 10, wasm: impurePools, fields: "failurePolicy: Ignore"})
+	x.versions[0].own.large.Took("default", time.Hour)
+	state, other := framework.NewCycleState(), hosttest.PodOn("", "evil", "other", nil)
+	x.plugin.PreFilter(t.Context(), state, hosttest.ClusterPod("a", "p"), x.nodes)
+	for place, want := range map[int]fwk.Code{0: fwk.Success, 9: StateOf(state).Filter(x.nodes[9]).Code()} {
+		cs, ni := StateOf(state.Clone()), x.nodes[place].Snapshot()
+		if s := cmp.Or(cs.Change(abi.AddPod, other, ni, 1), cs.Filter(ni)); s.Code() != want || s.IsSuccess() != (place == 0) {
+			t.Errorf("node %d with a nominated pod: want %v, got %v", place, want, s)
+		}
+	}
+	cs, ni := StateOf(state.Clone()), x.nodes[9].Snapshot()
+	if s := cmp.Or(cs.Change(abi.RemovePod, other, ni, -1), cs.Filter(ni)); s.Code() != fwk.Error {
+		t.Errorf("want preemption to get an error, got %v", s)
+	}
+	if s := cs.Change(abi.RemovePod, other, ni, -1); s.Code() != fwk.Error {
+		t.Errorf("want no further victim, got %v", s)
 	}
 }

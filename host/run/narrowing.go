@@ -177,11 +177,16 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.changed, cs.whole = true, nil
+	cs.changed, cs.preempts, cs.whole = true, cs.preempts || p == abi.RemovePod, nil
 	cs.note(pod, ni, by)
 	for i, cp := range cs.Policies {
 		if cp.skip || cp.rejected != nil || cp.avoids.hide(p, pod) { // there is no state to change; Filter says so
 			continue
+		}
+		if f := cp.failed.Load(); f != nil && cp.filters { // preemption would take Filter's errors for a need to evict more
+			if s := cp.OnFault(abi.Filter, f); s != nil {
+				return s
+			}
 		}
 		if s := cs.Ask(i, p, func(t *Talk) (*fwk.Status, error) { return t.change(pod, ni) }); s != nil {
 			return s

@@ -4,6 +4,7 @@ package run
 
 import (
 	"fmt"
+	"runtime"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -23,6 +24,8 @@ type Part struct {
 	state *uint32      // handle of what the policy keeps for the cycle; 0 is nothing
 	owned *bool        // *state was made for this copy
 	moves []world.Move // by AddPod and RemovePod, if a policy counts pods
+
+	preempts bool // see CycleState
 }
 
 // Talk is how one policy is asked at one point of a cycle. It has the policy's own
@@ -33,7 +36,7 @@ type Talk struct {
 	turn     *turn // nil on a worker
 	point    abi.Point
 	lost     bool                     // the state is gone, which a point that is only told of something gets to know
-	trying   bool                     // the calls are about a state that AddPod or RemovePod changes
+	trying   bool                     // the calls count as time for preemption
 	former   *former                  // the instance that the state is in, if that isn't the one of new cycles
 	proposed []fwk.ProposedAssignment // by the placement that is being scored
 }
@@ -67,6 +70,9 @@ func (t *Talk) end() {
 func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Status {
 	if x.Cp.Version == nil || !x.Cp.Points[p] {
 		return nil
+	}
+	if Rules[p].Outside && x.scene.Node != nil {
+		defer runtime.KeepAlive(x.scene.Node.Info()) // made before others have to wait for the instance
 	}
 	t := x.talk(p)
 	defer t.end()
@@ -311,11 +317,7 @@ func (t *Talk) setMoved() error {
 		return nil
 	}
 	t.podCycle = 0 // the next call wants the pod as it is
-	encode := func() error { return t.shown.setMoved(t.inst, t.scene, t.moves, t.Counts) }
-	if t.inst.LargePod() || Heavy(t.scene.Pod) { // preemption comes here for each pod that it might evict
-		return t.inTime(1, encode)
-	}
-	return encode()
+	return t.inTime(1, func() error { return t.shown.setMoved(t.inst, t.scene, t.moves, t.Counts) })
 }
 
 // change tells a policy of a pod that is taken to be on a node, or to have left it. What

@@ -17,7 +17,7 @@ func (cs *CycleState) Try() *Trial {
 	if cs == nil {
 		return nil
 	}
-	new(Trial).add(cs)
+	new(Trial).add(cs).preempts = true
 	return cs.trial
 }
 
@@ -59,8 +59,11 @@ func (x Part) free() {
 // try makes ready for a call about a state that AddPod or RemovePod changes. There may be any
 // number of these in a cycle, so a guest that litters may collect its garbage in between.
 func (t *Talk) try() error {
-	t.trying = !t.scene.Simulated() || t.point != abi.Filter // a group's pods are filtered so in any case
-	if t.trialCalls++; t.trying && t.trialCalls%gcEvery == 0 && t.inst.Litters() {
+	if t.scene.Simulated() && t.point == abi.Filter { // a group's pods are filtered so in any case
+		return t.setMoved()
+	}
+	t.trying = t.preempts
+	if t.trialCalls++; t.trialCalls%gcEvery == 0 && t.inst.Litters() {
 		if err := t.inTime(0, t.inst.GC); err != nil {
 			return err
 		}

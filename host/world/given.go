@@ -53,7 +53,7 @@ func (g *Given) Info() *framework.NodeInfo {
 			ni.AddPodInfo(info)
 		} else if f := g.world.factory(); f != nil {
 			if pod, err := f.Core().V1().Pods().Lister().Pods(p.name.Namespace).Get(p.name.Name); err == nil && pod.UID == p.uid {
-				ni.AddPod(pod)
+				ni.AddPodInfo(&framework.PodInfo{Pod: pod}) // AddPod would parse its affinity terms, which no view needs
 			}
 		}
 	}

@@ -36,9 +36,10 @@ func TestGiven(t *testing.T) {
 		t.Errorf("at first: -want +got\n%s", diff)
 	}
 
-	namesake := pod("namesake", "new")
+	namesake, changes := pod("namesake", "new"), pod("changes", "new")
 	namesake.UID = "another"
-	for _, p := range []*v1.Pod{pod("changes", "new"), pod("later", "new"), namesake} {
+	changes.Spec.Affinity = &v1.Affinity{PodAffinity: &v1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: make([]v1.PodAffinityTerm, 1)}}
+	for _, p := range []*v1.Pod{changes, pod("later", "new"), namesake} {
 		if err := factory.Core().V1().Pods().Informer().GetStore().Add(p); err != nil {
 			t.Fatal(err)
 		}
@@ -49,6 +50,9 @@ func TestGiven(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{"stays old", "changes new"}, shown()); diff != "" {
 		t.Errorf("later: -want +got\n%s", diff)
+	}
+	if len(given.Info().Pods[1].GetRequiredAffinityTerms()) > 0 {
+		t.Error("want no terms parsed for each pod that waits, got some")
 	}
 	runtime.KeepAlive(stays)
 }

@@ -86,8 +86,9 @@ func (s *policyState) Put(policy, key string, record []byte, ttl time.Duration, 
 // putFor is put in a call about a pod of a namespace, which may have twice as much kept for
 // it as it leaves free: who creates many pods can't use up what is there for all.
 func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl time.Duration, now time.Time, most int) (changed bool, err error) {
+	swept := false // before the timer, which then finds nothing to tell of
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer func() { s.unlock(policy, swept) }()
 	k := s.by[policy]
 	if k == nil {
 		if record == nil {
@@ -100,7 +101,7 @@ func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl t
 		k.expire = func(now time.Time) { s.expire(policy, k, now) }
 		s.by[policy] = k
 	}
-	k.sweep(now)
+	swept = k.sweep(now)
 	old, known := k.keys[key]
 	if record == nil {
 		if known {
@@ -182,8 +183,8 @@ func (k *keptState) wind(now time.Time) {
 		k.timer.Stop()
 	}
 	if len(k.ends) > 0 {
-		next := k.ends[0].expires
-		k.timer = time.AfterFunc(next.Sub(now), func() { k.expire(next) })
+		wound := time.Now()
+		k.timer = time.AfterFunc(k.ends[0].expires.Sub(now), func() { k.expire(now.Add(time.Since(wound))) })
 	}
 }
 
@@ -196,6 +197,11 @@ func (s *policyState) expire(policy string, k *keptState, now time.Time) {
 	}
 	gone := k.sweep(now)
 	k.wind(now)
+	s.unlock(policy, gone)
+}
+
+// unlock gives the lock back, and then tells of values that are gone.
+func (s *policyState) unlock(policy string, gone bool) {
 	s.mu.Unlock()
 	if gone && s.expired != nil {
 		s.expired(policy)

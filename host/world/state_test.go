@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -255,4 +256,17 @@ func TestStateStaysWritable(t *testing.T) {
 	if !put("aaa", 0, "later") {
 		t.Errorf("want a value of the same size kept, got %q", s.get("p", "aaa00", now))
 	}
+}
+
+// A value that another namespace's put finds expired, just before its timer does, still wakes pods.
+func TestExpiryBeforeTimer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var told atomic.Int32
+		s, now := policyState{expired: func(string) { told.Add(1) }}, time.Now()
+		_, _ = s.putFor("victim", "p", "paused", []byte("x"), time.Second, now, 1000)
+		_, _ = s.putFor("tenant", "p", "since", []byte("x"), time.Hour, now.Add(time.Second), 1000)
+		if time.Sleep(time.Minute); told.Load() != 1 {
+			t.Errorf("want to be told once, got %d times", told.Load())
+		}
+	})
 }
