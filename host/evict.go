@@ -161,16 +161,12 @@ func (q *postFilter) remaining(m fwk.NodeToStatusReader) int {
 // remainingOf is the number of victims of pods that the snapshot still holds, as
 // far as this process knows them.
 func (b *Berth) remainingOf(pods []*v1.Pod, nodes fwk.NodeInfoLister) int {
-	n := 0
-	for _, pod := range pods {
-		n = max(n, b.host.evictor.Remaining(pod, func(node string, uid types.UID) *v1.Pod {
-			if ni, err := nodes.Get(node); err == nil {
-				if p := world.PodOn(ni, uid); p != nil {
-					return p.GetPod()
-				}
+	return b.host.evictor.Remaining(pods, func(node string, uid types.UID) *v1.Pod {
+		if ni, err := nodes.Get(node); err == nil {
+			if p := world.PodOn(ni, uid); p != nil {
+				return p.GetPod()
 			}
-			return nil
-		}))
-	}
-	return n
+		}
+		return nil
+	})
 }

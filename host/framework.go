@@ -35,6 +35,7 @@ type wrapped struct {
 // [measured: throughput_few_nodes_vs_native_5000]
 func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
 	cs := f.cycles.Current(state)
+	defer cs.Filtered(ni)
 	if cs == nil || !f.filters {
 		return f.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
 	}

@@ -235,3 +235,26 @@ func TestKnownRejectionsComeFirst(t *testing.T) {
 		}
 	}
 }
+
+// allNominated is a framework in which each node has a nominated pod.
+type allNominated struct{ filtering }
+
+func (f *allNominated) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	return f.berth.AddPod(ctx, state.Clone(), pod, &framework.PodInfo{Pod: hosttest.Pod("nominated")}, ni.Snapshot())
+}
+
+// Each node with a nominated pod has a policy's state copied. Together the copies are larger than its memory.
+func TestCopiesForNominated(t *testing.T) {
+	x := newCluster(t, settings{fields: "failurePolicy: Fail", wasm: func() (*guestModule, error) { return loadGuest("./simulator/testdata/asker", "") }})
+	profiles, nodes := profile.Map{"berth": &allNominated{filtering{berth: x.plugin}}}, hosttest.Numbered(3000)
+	Wrap(x.host, &scheduler.Scheduler{Profiles: profiles})
+	state, pod := framework.NewCycleState(), hosttest.Pod("p")
+	if _, s := x.plugin.PreFilter(t.Context(), state, pod, nodes); s != nil {
+		t.Fatal(s)
+	}
+	for i, ni := range nodes {
+		if s := profiles["berth"].RunFilterPluginsWithNominatedPods(t.Context(), state, pod, ni); s != nil {
+			t.Fatalf("node %d: %v", i, s)
+		}
+	}
+}

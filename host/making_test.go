@@ -74,6 +74,35 @@ func (s slowSnapshot) Get(name string) (fwk.NodeInfo, error) {
 	return s.Snapshot.Get(name)
 }
 
+// Attempts that have to wait use up nobody's time, however long they take until then.
+func TestWaitingAttemptsAreFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newCluster(t, settings{
+			wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+			fields: "permissions: [{action: evict}]\nconfig: {how: all, node: gone}\n",
+		})
+		x.plugin.handle = slowHandle{x.plugin.handle}
+		pod := hosttest.Pod("x")
+		for begun := time.Now(); time.Since(begun) < 10*time.Minute; {
+			state := framework.NewCycleState()
+			cs := x.host.cycles.Begin(state, "berth", pod, nil)
+			x.plugin.PostFilter(t.Context(), state, pod, slowStatuses{framework.NewDefaultNodeToStatus()})
+			cs.End()
+			if wait := x.host.making.Wait("other", time.Now()); wait > 0 {
+				t.Fatalf("want time for another namespace, got a wait of %v", wait)
+			}
+		}
+	})
+}
+
+// slowStatuses take a second to list the candidates.
+type slowStatuses struct{ fwk.NodeToStatusReader }
+
+func (slowStatuses) NodesForStatusCode(fwk.NodeInfoLister, fwk.Code) ([]fwk.NodeInfo, error) {
+	time.Sleep(time.Second)
+	return nil, nil
+}
+
 // Slow policies have one share together, and the last of them gets its turn.
 func TestMakingShareOfAllPolicies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

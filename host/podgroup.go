@@ -31,7 +31,6 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 	if cs == nil {
 		return nil, fwk.NewStatus(fwk.Unschedulable)
 	}
-	defer b.host.making.TookSince(cs.Info.GetNamespace(), time.Now())
 	if n := b.remainingOf(cs.Pods, b.handle.SnapshotSharedLister().NodeInfos()); n > 0 && cs.Implements(abi.PodGroupPostFilter) {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}

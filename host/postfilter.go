@@ -46,7 +46,6 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	if !serves && !b.host.evictor.Knows(pod.UID) { // the policy may be gone, its victims not yet
 		return b.noRoom(false)
 	}
-	defer b.host.making.TookSince(pod.Namespace, time.Now()) // with the check of victims: tenants write the budgets
 	q := &postFilter{room: room{Berth: b, ctx: ctx, cs: cs, point: abi.PostFilter}, state: state, pod: pod, nodes: nodes().NodeInfos()}
 	switch n := q.remaining(m); {
 	case n == 0 && !serves:

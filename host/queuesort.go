@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -184,7 +185,7 @@ type gonePod struct {
 // groupOf is the pod group of a pod.
 func groupOf(pod *v1.Pod) (groupName, bool) {
 	g := pod.Spec.SchedulingGroup
-	if g == nil || g.PodGroupName == nil {
+	if g == nil || g.PodGroupName == nil || pod.Spec.NodeName != "" { // one that waits for a resize is queued by itself
 		return groupName{}, false
 	}
 	return groupName{pod.Namespace, *g.PodGroupName}, true
@@ -322,24 +323,38 @@ func (b *keyBook) composite(root *framework.PodGroupInfo) int64 {
 		if b.lowests == nil {
 			b.lowests, b.roots = map[*framework.PodGroupInfo]int64{}, map[groupName]*framework.PodGroupInfo{}
 		}
-		key, _ = b.lowest(root, root)
+		key = lowest(b.leaves(nil, root, root))
 		b.lowests[root] = key
 	}
 	return key
 }
 
-func (b *keyBook) lowest(root, g *framework.PodGroupInfo) (key int64, found bool) {
+// leaves appends the groups below g that have a key.
+func (b *keyBook) leaves(list []*sortGroup, root, g *framework.PodGroupInfo) []*sortGroup {
 	if len(g.Children) == 0 { // else it is another kind, and a group may have the same name
 		name := groupName{g.Namespace, g.Name}
 		b.roots[name] = root
 		if own := b.groups[name]; own != nil {
-			return own.key, true
+			return append(list, own)
 		}
 	}
 	for _, child := range g.Children {
-		if c, ok := b.lowest(root, child); ok && (!found || c < key) {
-			key, found = c, true
+		list = b.leaves(list, root, child)
+	}
+	return list
+}
+
+// lowest is the lowest key of groups. One that wasn't asked about with the others has no pod in the queue.
+func lowest(groups []*sortGroup) int64 {
+	if len(groups) == 0 {
+		return 0
+	}
+	last := slices.MaxFunc(groups, func(a, b *sortGroup) int { return a.asked.Compare(b.asked) })
+	key := last.key
+	for _, g := range groups {
+		if last.asked.Sub(g.asked) <= keyLinger {
+			key = min(key, g.key)
 		}
 	}
-	return key, found
+	return key
 }

@@ -90,6 +90,9 @@ func TestGroupKey(t *testing.T) {
 	k.set(inGroup("c", "h"), -2, hosttest.Now)
 	composite := group("root", group("g").PodGroupInfo, group("h").PodGroupInfo, group("new").PodGroupInfo)
 	want("a group of groups", composite, -2)
+	k.set(a, 6, hosttest.Now.Add(keyLinger+time.Second))
+	want("a group of groups, of which one has left the queue", composite, 6)
+	k.set(a, 6, hosttest.Now)
 
 	k.forget("a")
 	want("a pod that is gone a moment ago", group("g"), 6)

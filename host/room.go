@@ -59,6 +59,9 @@ func (r *room) make(t roomTalk) roomEnd {
 			if wait := r.host.makesRoomLater(cp, r.cs.Subjects()...); wait != nil {
 				return roomEnd{status: r.cs.Refuse(cp, wait)}
 			}
+			// With the check of victims, since tenants write the budgets. An attempt that has to wait costs
+			// nothing, or many of them would use up everybody's time.
+			defer r.host.making.TookSince(r.cs.About().Namespace, time.Now())
 			first = false
 		}
 		plan, verdict, f := r.decide(t, i)

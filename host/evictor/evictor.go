@@ -19,6 +19,7 @@ package evictor
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -197,6 +198,7 @@ func (e *Evictor) run(r *record) {
 	if !failed || !slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] != nil }) { // or forgotten meanwhile
 		delete(e.failures, r.UID)
 	}
+	e.prune(r)
 	e.mu.Unlock()
 	switch {
 	case failed:
@@ -234,18 +236,18 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 // release lets the pods of a preemption be tried, once.
 func (e *Evictor) release(r *record) {
 	e.mu.Lock()
-	was := r.open
+	was, pods := r.open, r.Pods
 	r.open = true
 	e.mu.Unlock()
 	if !was && e.ctx.Err() == nil {
-		e.activate(r.Pods)
+		e.activate(pods)
 	}
 }
 
 // Gone tells that a pod doesn't exist any more: a victim, or one that waited.
 func (e *Evictor) Gone(uid types.UID) {
 	e.Forget(uid)
-	var last []*record
+	var last [][]*v1.Pod
 	e.mu.Lock()
 	for _, r := range e.records { // a group's comes once for each of its pods
 		if _, ok := r.left[uid]; !ok {
@@ -254,13 +256,13 @@ func (e *Evictor) Gone(uid types.UID) {
 		delete(r.left, uid)
 		if len(r.left) == 0 && !r.working {
 			r.open = true
-			last = append(last, r)
+			last = append(last, r.Pods)
 		}
 	}
 	e.mu.Unlock()
-	for _, r := range last {
+	for _, pods := range last {
 		if e.ctx.Err() == nil {
-			e.activate(r.Pods)
+			e.activate(pods)
 		}
 	}
 }
@@ -274,12 +276,19 @@ func (e *Evictor) Forget(uid types.UID) {
 		return
 	}
 	delete(e.records, uid)
-	for _, pod := range r.Pods {
-		if e.records[pod.UID] == r {
-			return
-		}
+	if !e.prune(r) {
+		delete(e.failures, r.UID)
 	}
-	delete(e.failures, r.UID)
+}
+
+// prune says whether a record is still that of any pod. It lets go of the others, unless evictions
+// read them: one pod that stays would keep all of its group in memory.
+func (e *Evictor) prune(r *record) bool {
+	pods := slices.DeleteFunc(slices.Clone(r.Pods), func(p *v1.Pod) bool { return e.records[p.UID] != r })
+	if !r.working {
+		r.Pods = pods
+	}
+	return len(pods) > 0
 }
 
 // Holding says why a pod must not be tried yet.
@@ -303,29 +312,35 @@ func (e *Evictor) Knows(uid types.UID) bool {
 	return e.records[uid] != nil
 }
 
-// Remaining is the number of a preemptor's victims that a snapshot still holds:
-// as long as there are any, it must not choose others. find returns the snapshot's pod, or nil.
-func (e *Evictor) Remaining(pod *v1.Pod, find func(node string, victim types.UID) *v1.Pod) int {
+// Remaining is the number of preemptors' victims that a snapshot still holds:
+// as long as there are any, they must not choose others. find returns the snapshot's pod, or nil.
+func (e *Evictor) Remaining(pods []*v1.Pod, find func(node string, victim types.UID) *v1.Pod) (most int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r := e.records[pod.UID]
-	if r == nil {
-		return 0
-	}
-	if overdue := r.open && len(r.left) > 0; overdue && len(r.Nodes) > 0 && pod.Status.NominatedNodeName == "" {
-		return 0 // the room isn't kept for it any more, and a victim's owner may take years
-	}
-	for victim, node := range r.seen {
-		// A victim that was called back and placed again is another copy, and there to stay.
-		then, spared := r.spared[victim]
-		if now := find(node, victim); now == nil || spared && now != then.Value() {
-			delete(r.seen, victim)
+	looked := map[*record]bool{} // the pods of a group share one
+	for _, pod := range pods {
+		r := e.records[pod.UID]
+		if r == nil {
+			continue
 		}
+		if overdue := r.open && len(r.left) > 0; overdue && len(r.Nodes) > 0 && pod.Status.NominatedNodeName == "" {
+			continue // the room isn't kept for it any more, and a victim's owner may take years
+		}
+		if !looked[r] {
+			looked[r] = true
+			maps.DeleteFunc(r.seen, func(victim types.UID, node string) bool {
+				// A victim that was called back and placed again is another copy, and there to stay.
+				then, spared := r.spared[victim]
+				now := find(node, victim)
+				return now == nil || spared && now != then.Value()
+			})
+		}
+		if len(r.seen) == 0 && r.open && r.failed == "" {
+			delete(e.records, pod.UID)
+		}
+		most = max(most, len(r.seen))
 	}
-	if len(r.seen) == 0 && r.open && r.failed == "" {
-		delete(e.records, pod.UID)
-	}
-	return len(r.seen)
+	return most
 }
 
 // grace is how long a pod may take to end.

@@ -100,6 +100,27 @@ func TestKeepsNoPods(t *testing.T) {
 	}
 }
 
+// The pods of a group look for a victim once, and one that stays keeps no others in memory.
+func TestGroupSharesRecord(t *testing.T) {
+	a := testPod("a", "n1", 1)
+	s := newStage(t, a)
+	s.keep()
+	group := *s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	group.UID, group.Pods = "group", []*v1.Pod{testPod("stays", "", 10), testPod("goes", "", 10)}
+	s.evictor.Start(&group)
+	looks := 0
+	if n := s.evictor.Remaining(group.Pods, func(string, types.UID) *v1.Pod { looks++; return a.DeepCopy() }); n != 1 || looks != 1 {
+		t.Errorf("want one victim looked for once, got %d, %d times", n, looks)
+	}
+	goes := weak.Make(group.Pods[1])
+	group.Pods = nil
+	s.evictor.Gone("goes")
+	s.until("the deleted pod to be let go", func() bool { goruntime.GC(); return goes.Value() == nil })
+	if !s.evictor.Knows("stays") {
+		t.Error("want the other pod still known")
+	}
+}
+
 // As long as the snapshot holds a victim, the preemptor has no new choice.
 func TestRemaining(t *testing.T) {
 	a := testPod("a", "n1", 1)
@@ -108,11 +129,11 @@ func TestRemaining(t *testing.T) {
 	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
 	there := map[string]*v1.Pod{"n1/a": a.DeepCopy()}
 	holds := func(node string, uid types.UID) *v1.Pod { return there[node+"/"+string(uid)] }
-	if n := s.evictor.Remaining(testPod("high", "", 10), holds); n != 1 {
+	if n := s.evictor.Remaining([]*v1.Pod{testPod("high", "", 10)}, holds); n != 1 {
 		t.Errorf("want the victim that the snapshot holds, got %d", n)
 	}
 	clear(there)
-	if n := s.evictor.Remaining(testPod("high", "", 10), holds); n != 0 {
+	if n := s.evictor.Remaining([]*v1.Pod{testPod("high", "", 10)}, holds); n != 0 {
 		t.Errorf("want none, got %d", n)
 	}
 	if len(s.evictor.records) != 0 {
@@ -253,7 +274,7 @@ func TestFailure(t *testing.T) {
 		if held(s) {
 			t.Errorf("%s: want it free", verb)
 		}
-		if n := s.evictor.Remaining(testPod("high", "", 10), func(string, types.UID) *v1.Pod { return a }); n != 0 {
+		if n := s.evictor.Remaining([]*v1.Pod{testPod("high", "", 10)}, func(string, types.UID) *v1.Pod { return a }); n != 0 {
 			t.Errorf("%s: want the pod that stays no obstacle, got %d", verb, n)
 		}
 		if got := <-s.recorder.Events; !strings.Contains(got, "PreemptionFailed policy room: evict pod default/a: the API server is ill") {

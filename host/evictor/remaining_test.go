@@ -12,7 +12,7 @@ import (
 
 // remaining is how many victims the preemptor waits for, if the snapshot has this one.
 func (s *stage) remaining(p *Preemption, victim *v1.Pod) int {
-	return s.evictor.Remaining(p.Pods[0], func(string, types.UID) *v1.Pod { return victim })
+	return s.evictor.Remaining(p.Pods[:1], func(string, types.UID) *v1.Pod { return victim })
 }
 
 // A victim that was called back may get the same node again. Then it never ends.

@@ -24,6 +24,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
@@ -48,6 +49,9 @@ type Cycle struct {
 	sets     []*scoreSet    // one a PreScore
 	sampling sampling       // of slots at Filter
 	apart    int            // the first policy that filters and isn't in the joint
+
+	nominated locked.Value[map[string]*Trial] // by node: see Filtered
+	copies    atomic.Bool                     // there have been any
 
 	Fits     atomic.Bool // some node has passed the filters of all plugins
 	Reserved atomic.Bool // past Reserve: ends with PostBind or Unreserve

@@ -177,6 +177,9 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+	if p == abi.AddPod && !cs.changed && cs.trial == nil && cs.origin != nil {
+		cs.noteNominated(ni.Node().Name)
+	}
 	cs.changed, cs.preempts, cs.whole = true, cs.preempts || p == abi.RemovePod, nil
 	cs.note(pod, ni, by)
 	for i, cp := range cs.Policies {

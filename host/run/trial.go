@@ -3,6 +3,8 @@
 package run
 
 import (
+	fwk "k8s.io/kube-scheduler/framework"
+
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/locked"
 )
@@ -44,6 +46,33 @@ func (t *Trial) End() {
 			}
 		}
 	}
+}
+
+// noteNominated has a copy for the nominated pods of a node freed by Filtered.
+func (cs *CycleState) noteNominated(node string) {
+	trials := cs.nominated.Lock()
+	defer cs.nominated.Unlock()
+	if *trials == nil {
+		*trials = map[string]*Trial{}
+	}
+	if (*trials)[node] == nil {
+		(*trials)[node] = new(Trial)
+	}
+	(*trials)[node].add(cs)
+	cs.copies.Store(true)
+}
+
+// Filtered says that all plugins are done with a node. The framework copies the state for each node that has
+// nominated pods, in anybody's attempt, and a few hundred copies would fill a policy's memory.
+func (cs *CycleState) Filtered(ni fwk.NodeInfo) {
+	if cs == nil || !cs.copies.Load() {
+		return
+	}
+	trials := *cs.nominated.Lock()
+	t := trials[ni.Node().Name]
+	delete(trials, ni.Node().Name)
+	cs.nominated.Unlock()
+	t.End()
 }
 
 func (x Part) free() {

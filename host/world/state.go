@@ -31,6 +31,8 @@ type keptState struct {
 	owned   map[string]int // bytes, by the namespace for whose pods they are kept
 	version uint64         // of all keys: counts changes
 	full    bool           // the last value was refused: the log knows
+	untold  bool           // a put has dropped values that expired
+	told    time.Time      // of expired values, last
 	timer   *time.Timer
 	expire  func(now time.Time) // what the timer does
 }
@@ -86,9 +88,8 @@ func (s *policyState) Put(policy, key string, record []byte, ttl time.Duration, 
 // putFor is put in a call about a pod of a namespace, which may have twice as much kept for
 // it as it leaves free: who creates many pods can't use up what is there for all.
 func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl time.Duration, now time.Time, most int) (changed bool, err error) {
-	swept := false // before the timer, which then finds nothing to tell of
 	s.mu.Lock()
-	defer func() { s.unlock(policy, swept) }()
+	defer s.mu.Unlock()
 	k := s.by[policy]
 	if k == nil {
 		if record == nil {
@@ -101,7 +102,10 @@ func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl t
 		k.expire = func(now time.Time) { s.expire(policy, k, now) }
 		s.by[policy] = k
 	}
-	swept = k.sweep(now)
+	if k.sweep(now) && !k.untold {
+		k.untold = true
+		k.wind(now)
+	}
 	old, known := k.keys[key]
 	if record == nil {
 		if known {
@@ -177,15 +181,24 @@ func (k *keptState) sweep(now time.Time) bool {
 	return k.version != before
 }
 
-// wind sets the timer to the next expiry.
+// tellEvery is the least time between two reports of expired values. Each has the policy's pods tried
+// again, which may put more such values.
+const tellEvery = time.Second
+
+// wind sets the timer to the next report.
 func (k *keptState) wind(now time.Time) {
 	if k.timer != nil {
 		k.timer.Stop()
 	}
-	if len(k.ends) > 0 {
-		wound := time.Now()
-		k.timer = time.AfterFunc(k.ends[0].expires.Sub(now), func() { k.expire(now.Add(time.Since(wound))) })
+	wait, wound := k.told.Add(tellEvery).Sub(now), time.Now()
+	switch {
+	case k.untold:
+	case len(k.ends) > 0:
+		wait = max(wait, k.ends[0].expires.Sub(now))
+	default:
+		return
 	}
+	k.timer = time.AfterFunc(wait, func() { k.expire(now.Add(time.Since(wound))) })
 }
 
 // expire drops what has expired by itself and tells of it.
@@ -195,13 +208,11 @@ func (s *policyState) expire(policy string, k *keptState, now time.Time) {
 		s.mu.Unlock()
 		return
 	}
-	gone := k.sweep(now)
+	gone := k.sweep(now) || k.untold
+	if gone {
+		k.untold, k.told = false, now
+	}
 	k.wind(now)
-	s.unlock(policy, gone)
-}
-
-// unlock gives the lock back, and then tells of values that are gone.
-func (s *policyState) unlock(policy string, gone bool) {
 	s.mu.Unlock()
 	if gone && s.expired != nil {
 		s.expired(policy)

@@ -270,3 +270,18 @@ func TestExpiryBeforeTimer(t *testing.T) {
 		}
 	})
 }
+
+// Values that expire at once don't have pods tried without a pause, and the last one is told, too.
+func TestExpiriesPaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var told atomic.Int32
+		s := policyState{expired: func(string) { told.Add(1) }}
+		for range 250 {
+			_, _ = s.Put("p", "k", []byte("x"), time.Nanosecond, time.Now(), 1000)
+			time.Sleep(tellEvery / 100)
+		}
+		if time.Sleep(time.Minute); told.Load() != 4 {
+			t.Errorf("want to be told at once and after 1, 2 and 3 seconds, got %d times", told.Load())
+		}
+	})
+}
