@@ -82,15 +82,19 @@ func TestWaitingAttemptsAreFree(t *testing.T) {
 			fields: "permissions: [{action: evict}]\nconfig: {how: all, node: gone}\n",
 		})
 		x.plugin.handle = slowHandle{x.plugin.handle}
-		pod := hosttest.Pod("x")
+		pod, waited := hosttest.Pod("x"), false
 		for begun := time.Now(); time.Since(begun) < 10*time.Minute; {
 			state := framework.NewCycleState()
 			cs := x.host.cycles.Begin(state, "berth", pod, nil)
-			x.plugin.PostFilter(t.Context(), state, pod, slowStatuses{framework.NewDefaultNodeToStatus()})
+			_, s := x.plugin.PostFilter(t.Context(), state, pod, slowStatuses{framework.NewDefaultNodeToStatus()})
+			waited = waited || strings.Contains(s.Message(), "asked again later")
 			cs.End()
 			if wait := x.host.making.Wait("other", time.Now()); wait > 0 {
 				t.Fatalf("want time for another namespace, got a wait of %v", wait)
 			}
+		}
+		if !waited {
+			t.Error("want attempts that have to wait, got none")
 		}
 	})
 }

@@ -130,11 +130,11 @@ func (q *QueueSort) ask(v *run.Version, pod *v1.Pod) (int64, *fwk.Status) {
 }
 
 // keyLinger is how long the key of a pod that is gone is kept: the queue may hear
-// of it after us, and a key must not change in a heap.
+// of it after us, and a key must not change in a heap. A group's key stands for its other pods as long.
 const keyLinger = time.Minute
 
 // sortKeys are the keys of pods and of pod groups, which have one each: that of
-// the first pod that was asked about. It is safe for concurrent use.
+// the pod that was asked about last. It is safe for concurrent use.
 type sortKeys struct {
 	enabled atomic.Bool  // the plugin orders the queue
 	count   atomic.Int64 // of keys: none needs no lock
@@ -178,8 +178,9 @@ type sortGroup struct {
 }
 
 type gonePod struct {
-	uid types.UID
-	at  time.Time
+	uid   types.UID
+	group groupName
+	at    time.Time
 }
 
 // groupOf is the pod group of a pod.
@@ -253,8 +254,8 @@ func (k *sortKeys) forget(uid types.UID) {
 	}
 	now := time.Now()
 	k.change(func(b *keyBook) {
-		if _, ok := b.pods[uid]; ok {
-			b.gone = append(b.gone, gonePod{uid, now})
+		if p, ok := b.pods[uid]; ok {
+			b.gone = append(b.gone, gonePod{uid, p.group, now})
 		}
 		b.sweep(now)
 	})
@@ -267,15 +268,14 @@ func (b *keyBook) sweep(now time.Time) {
 		b.dropRoots()
 	}
 	for len(b.gone) > 0 && now.Sub(b.gone[0].at) >= keyLinger {
-		uid := b.gone[0].uid
+		p := b.gone[0]
 		b.gone = b.gone[1:]
-		p := b.pods[uid]
-		delete(b.pods, uid)
+		delete(b.pods, p.uid)
 		g := b.groups[p.group]
 		if g == nil {
 			continue
 		}
-		if delete(g.members, uid); len(g.members) == 0 {
+		if delete(g.members, p.uid); len(g.members) == 0 {
 			delete(b.groups, p.group)
 		}
 	}

@@ -98,9 +98,6 @@ func TestGroupKey(t *testing.T) {
 	want("a pod that is gone a moment ago", group("g"), 6)
 	k.change(func(b *keyBook) { b.sweep(time.Now().Add(2 * keyLinger)) })
 	want("its first pod is gone", group("g"), 6)
-	if k.groupHasKey(b, hosttest.Now.Add(2*keyLinger)) {
-		t.Error("want another pod asked about once the first is gone")
-	}
 	k.forget("b")
 	k.change(func(b *keyBook) { b.sweep(time.Now().Add(2 * keyLinger)) })
 	want("no pod is left", group("g"), 0)

@@ -111,6 +111,7 @@ type record struct {
 	left        map[types.UID]string               // victims that aren't gone yet, and their nodes
 	seen        map[types.UID]string               // the same, but for those that the snapshot may still hold
 	spared      map[types.UID]weak.Pointer[v1.Pod] // victims that weren't deleted, as the snapshot had them
+	forgotten   int                                // of Pods
 	working     bool                               // evictions are under way
 	open        bool                               // its pods may be tried
 	failed      string                             // why an eviction failed
@@ -276,19 +277,24 @@ func (e *Evictor) Forget(uid types.UID) {
 		return
 	}
 	delete(e.records, uid)
-	if !e.prune(r) {
+	if !e.knowsAny(r) {
 		delete(e.failures, r.UID)
 	}
+	r.forgotten++
+	e.prune(r)
 }
 
-// prune says whether a record is still that of any pod. It lets go of the others, unless evictions
-// read them: one pod that stays would keep all of its group in memory.
-func (e *Evictor) prune(r *record) bool {
-	pods := slices.DeleteFunc(slices.Clone(r.Pods), func(p *v1.Pod) bool { return e.records[p.UID] != r })
-	if !r.working {
-		r.Pods = pods
+// knowsAny says whether a record is still that of any pod.
+func (e *Evictor) knowsAny(r *record) bool {
+	return slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] == r })
+}
+
+// prune lets go of the pods that are forgotten once they are half of all, and no eviction reads them.
+// Else one pod that stays would keep all of its group in memory.
+func (e *Evictor) prune(r *record) {
+	if !r.working && 2*r.forgotten >= len(r.Pods) {
+		r.forgotten, r.Pods = 0, slices.DeleteFunc(slices.Clone(r.Pods), func(p *v1.Pod) bool { return e.records[p.UID] != r })
 	}
-	return len(pods) > 0
 }
 
 // Holding says why a pod must not be tried yet.

@@ -70,7 +70,7 @@ type CycleState struct {
 
 	mu       sync.Mutex
 	changed  bool     // by AddPod or RemovePod
-	preempts bool     // by RemovePod, or in a trial. AddPod alone comes in any attempt, for the nominated pods of others.
+	preempts bool     // it is changed to find victims, and not only for nominated pods, as in any attempt
 	states   []uint32 // handles, by index in cycle.policies
 	owned    []bool   // states[i] was made for this clone
 	scores   *scoreSet

@@ -66,6 +66,10 @@ func TestSimulationsShare(t *testing.T) {
 		if s := StateOf(member).Filter(x.nodes[0]); s != nil {
 			t.Errorf("%s: want time for the pods of a group, got %v", namespace, s)
 		}
+		s = StateOf(member).Change(abi.AddPod, x.nodes[0].GetPods()[0].GetPod(), x.nodes[0], 1)
+		if strings.Contains(s.Message(), "too much time") != want {
+			t.Errorf("%s: want a group's preemption put off %t, got %v", namespace, want, s)
+		}
 	}
 }
 

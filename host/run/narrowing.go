@@ -177,10 +177,11 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if p == abi.AddPod && !cs.changed && cs.trial == nil && cs.origin != nil {
+	cs.preempts = cs.preempts || p == abi.RemovePod || cs.origin == nil // a group's preemption makes no copies
+	if !cs.preempts && !cs.changed {
 		cs.noteNominated(ni.Node().Name)
 	}
-	cs.changed, cs.preempts, cs.whole = true, cs.preempts || p == abi.RemovePod, nil
+	cs.changed, cs.whole = true, nil
 	cs.note(pod, ni, by)
 	for i, cp := range cs.Policies {
 		if cp.skip || cp.rejected != nil || cp.avoids.hide(p, pod) { // there is no state to change; Filter says so

@@ -235,7 +235,7 @@ func (t *Talk) invokeInTime(call *guest.Call) error {
 		return t.invoke(t.inst, t.scene.Pod, world.NamespaceOf(t.scene.About()), call, &t.Result)
 	}
 	if !t.inst.LargePod() && !t.trying || len(call.Nodes) == 0 || !Rules[t.point].perNode {
-		return invoke()
+		return invoke() // as nearly always; inTime would look through the pod first
 	}
 	return t.inTime(len(call.Nodes)+(call.ViewBytes()+len(call.Arg))/guest.PaidView, invoke)
 }

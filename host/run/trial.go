@@ -63,7 +63,8 @@ func (cs *CycleState) noteNominated(node string) {
 }
 
 // Filtered says that all plugins are done with a node. The framework copies the state for each node that has
-// nominated pods, in anybody's attempt, and a few hundred copies would fill a policy's memory.
+// nominated pods, in anybody's attempt, and a few hundred copies would fill a policy's memory. Those
+// that DefaultPreemption makes stay until the cycle ends: it doesn't come through host.Wrap.
 func (cs *CycleState) Filtered(ni fwk.NodeInfo) {
 	if cs == nil || !cs.copies.Load() {
 		return

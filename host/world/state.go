@@ -208,7 +208,7 @@ func (s *policyState) expire(policy string, k *keptState, now time.Time) {
 		s.mu.Unlock()
 		return
 	}
-	gone := k.sweep(now) || k.untold
+	gone := now.Sub(k.told) >= tellEvery && (k.sweep(now) || k.untold) // a timer may have been stopped too late
 	if gone {
 		k.untold, k.told = false, now
 	}
