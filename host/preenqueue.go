@@ -26,7 +26,7 @@ func (b *Berth) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	if later := h.desk.PutOff(pod); later != nil {
 		return later
 	}
-	if why, held := h.evictor.Holding(pod.UID); held { // its victims haven't ended
+	if why, held := h.evictor.Gates(pod.UID); held { // its victims haven't ended
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)
 	}
 	for {

@@ -55,10 +55,10 @@ type fetcherKey struct {
 
 // fetcher fetches one data set while anyone holds it.
 type fetcher struct {
-	key     fetcherKey
-	stop    context.CancelFunc
-	holders int           // guarded by Feeds.mu
-	tried   chan struct{} // closed after the first try
+	key   fetcherKey
+	stop  context.CancelFunc
+	users int           // guarded by Feeds.mu
+	tried chan struct{} // closed after the first try
 
 	mu       sync.RWMutex // guards what follows
 	fetched  *Fetched     // nil before the first success
@@ -84,7 +84,7 @@ func (in *Feeds) Acquire(q Query, tell func(age time.Duration, changed bool)) *F
 		in.fetchers[key] = f
 		defer func() { go f.run(ctx, q, in.clock) }() // once tell is there for the first try
 	}
-	f.holders++
+	f.users++
 	d := &Feed{f: f, in: in}
 	f.mu.Lock()
 	f.watchers[d] = tell
@@ -100,7 +100,7 @@ func (d *Feed) Release() {
 		d.f.mu.Unlock()
 		d.in.mu.Lock()
 		defer d.in.mu.Unlock()
-		if d.f.holders--; d.f.holders == 0 {
+		if d.f.users--; d.f.users == 0 {
 			d.f.stop()
 			delete(d.in.fetchers, d.f.key)
 		}

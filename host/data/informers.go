@@ -77,7 +77,7 @@ func (in *Informers) Acquire(ctx context.Context, resources []abi.Resource, chan
 		}
 	}()
 	for _, r := range resources {
-		s, err := in.hold(r)
+		s, err := in.use(r)
 		if err != nil {
 			return nil, err
 		}
@@ -178,8 +178,8 @@ func ParseResource(name string) (schema.GroupVersionResource, error) {
 	return schema.GroupVersionResource{Group: parts[0], Version: parts[1], Resource: parts[2]}, nil
 }
 
-// hold finds or starts the set of a resource.
-func (in *Informers) hold(r abi.Resource) (*set, error) {
+// use finds or starts the set of a resource.
+func (in *Informers) use(r abi.Resource) (*set, error) {
 	gvr, err := ParseResource(r.Name)
 	if err != nil {
 		return nil, err
@@ -200,15 +200,15 @@ func (in *Informers) hold(r abi.Resource) (*set, error) {
 	defer in.mu.Unlock()
 	if s := in.sets[key]; s != nil {
 		select {
-		case <-s.failed: // its holders are about to give it back
+		case <-s.failed: // its users are about to give it back
 		default:
-			s.holders++
+			s.users++
 			return s, nil
 		}
 	}
 	ctx, cancel := context.WithCancel(in.ctx)
 	s := &set{
-		key: key, gvr: gvr, selector: selector, fields: fields, room: newRoom(in.most), logger: in.logger, stop: cancel, holders: 1,
+		key: key, gvr: gvr, selector: selector, fields: fields, room: newRoom(in.most), logger: in.logger, stop: cancel, users: 1,
 		ready: make(chan struct{}), failed: make(chan struct{}),
 		objects: map[types.NamespacedName]*Object{}, watchers: map[*Lease]Change{}, tell: map[*Lease]func(){},
 	}
@@ -221,7 +221,7 @@ func (in *Informers) hold(r abi.Resource) (*set, error) {
 func (in *Informers) drop(s *set) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if s.holders--; s.holders == 0 {
+	if s.users--; s.users == 0 {
 		in.sets.end(s)
 	}
 }

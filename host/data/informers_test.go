@@ -381,7 +381,7 @@ func TestFields(t *testing.T) {
 	}
 }
 
-// A right that is taken away later is told to the holders, and that it is back;
+// A right that is taken away later is told to the users, and that it is back;
 // the objects stay as they were meanwhile.
 func TestLost(t *testing.T) {
 	client := newClient(quota("a", "x", 1, nil))

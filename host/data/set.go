@@ -31,7 +31,7 @@ type set struct {
 	room     *room
 	logger   klog.Logger
 
-	holders int           // guarded by Informers.mu
+	users   int           // guarded by Informers.mu
 	stop    func()        // ends the watch
 	ready   chan struct{} // closed when the first list is complete
 	failed  chan struct{} // closed when there won't be one: failure says why
@@ -131,7 +131,7 @@ func (s *set) events() cache.ResourceEventHandler {
 }
 
 // trouble notes an error of the list or the watch: before the first list it may
-// be an answer for those who wait, after it the log says it once, and the holders
+// be an answer for those who wait, after it the log says it once, and the users
 // hear of one that lasts. It says whether they do for the first time.
 func (s *set) trouble(err error) (lost bool) {
 	select {
@@ -155,7 +155,7 @@ func (s *set) trouble(err error) (lost bool) {
 }
 
 // setLost notes why the resource can't be watched any more, or with "" that it
-// can, and tells the holders if that is news. It says whether it could until now.
+// can, and tells the users if that is news. It says whether it could until now.
 func (s *set) setLost(why string) bool {
 	s.mu.Lock()
 	before := s.lost
@@ -163,10 +163,10 @@ func (s *set) setLost(why string) bool {
 	if why == "" {
 		s.err = ""
 	}
-	holders := slices.Collect(maps.Values(s.tell))
+	users := slices.Collect(maps.Values(s.tell))
 	s.mu.Unlock()
 	if before != why {
-		for _, tell := range holders {
+		for _, tell := range users {
 			tell()
 		}
 	}

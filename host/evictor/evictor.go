@@ -8,7 +8,7 @@
 //	  │         (in memory, or deleted on the API server)
 //	  │                 │ all called for        │ a call failed
 //	  ▼                 ▼                       ▼
-//	Holding ◄── until the last victim is gone,  or a back-off is over
+//	Gates   ◄── until the last victim is gone,  or a back-off is over
 //	                    │                       │
 //	                    └───────► activate ◄────┘
 //
@@ -43,9 +43,9 @@ const (
 	// doubles up to lastRetry.
 	firstRetry = time.Second
 	lastRetry  = 30 * time.Second
-	// LongestHold is the most that a preemptor is held for its victims' sake: the
+	// LongestWait is the most that a preemptor is held for its victims' sake: the
 	// grace period is their owners', and may be years.
-	LongestHold = 5 * time.Minute
+	LongestWait = 5 * time.Minute
 )
 
 // Victim is a pod to evict.
@@ -88,7 +88,7 @@ func (p *Preemption) About(victim *v1.Pod, own, others string) string {
 }
 
 // Evictor carries out preemptions. It is safe for concurrent use. Of its methods
-// only Holding may be called under the scheduling queue's lock.
+// only Gates may be called under the scheduling queue's lock.
 type Evictor struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -96,7 +96,7 @@ type Evictor struct {
 	activate func(pods []*v1.Pod)
 	budgets  budgets
 	retry    time.Duration // firstRetry, but in tests
-	hold     time.Duration // LongestHold, but in tests
+	longest  time.Duration // LongestWait, but in tests
 
 	mu       sync.Mutex // guards what follows
 	records  map[types.UID]*record
@@ -121,7 +121,7 @@ type record struct {
 func New(activate func(pods []*v1.Pod)) *Evictor {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Evictor{
-		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, hold: LongestHold,
+		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, longest: LongestWait,
 		records: map[types.UID]*record{}, failures: map[types.UID]int{}, lanes: map[string]*lane{},
 	}
 }
@@ -191,7 +191,7 @@ func (e *Evictor) run(r *record) {
 	e.mu.Lock()
 	r.working, r.Victims = false, nil
 	failed, none := r.failed != "", len(r.left) == 0
-	wait := min(longest+margin, e.hold)
+	wait := min(longest+margin, e.longest)
 	if failed {
 		wait = pace.Backoff(e.retry, lastRetry, e.failures[r.UID])
 		e.failures[r.UID]++
@@ -297,8 +297,8 @@ func (e *Evictor) prune(r *record) {
 	}
 }
 
-// Holding says why a pod must not be tried yet.
-func (e *Evictor) Holding(uid types.UID) (string, bool) {
+// Gates says why a pod must not be tried yet.
+func (e *Evictor) Gates(uid types.UID) (string, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := e.records[uid]
@@ -358,5 +358,5 @@ func grace(pod *v1.Pod) time.Duration {
 	if seconds == nil {
 		return v1.DefaultTerminationGracePeriodSeconds * time.Second
 	}
-	return time.Duration(min(*seconds, int64(LongestHold/time.Second))) * time.Second
+	return time.Duration(min(*seconds, int64(LongestWait/time.Second))) * time.Second
 }

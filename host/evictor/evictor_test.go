@@ -24,7 +24,7 @@ import (
 )
 
 func held(s *stage) bool {
-	_, held := s.evictor.Holding("high")
+	_, held := s.evictor.Gates("high")
 	return held
 }
 
@@ -55,7 +55,7 @@ func TestHeldUntilGone(t *testing.T) {
 		}
 	}
 	s.evictor.Gone("a")
-	if why, held := s.evictor.Holding("high"); !held || why != "room: waiting for 1 evicted pods to end" {
+	if why, held := s.evictor.Gates("high"); !held || why != "room: waiting for 1 evicted pods to end" {
 		t.Errorf("want it held for b, got %t, %q", held, why)
 	}
 	if len(s.activated) > 0 {
@@ -73,12 +73,12 @@ func TestHoldBounded(t *testing.T) {
 	a := testPod("a", "n1", 1)
 	years := int64(1) << 62
 	a.Spec.TerminationGracePeriodSeconds = &years
-	if g := grace(a); g != LongestHold {
-		t.Errorf("want a grace period of %v at most looked at, got %v", LongestHold, g)
+	if g := grace(a); g != LongestWait {
+		t.Errorf("want a grace period of %v at most looked at, got %v", LongestWait, g)
 	}
 	s := newStage(t, a)
 	s.keep()
-	s.evictor.hold = 50 * time.Millisecond
+	s.evictor.longest = 50 * time.Millisecond
 	s.preempt("n1", Victim{Pod: a, Node: "n1"})
 	s.until("the preemptor", func() bool { return slices.Equal(s.activated, []string{"high"}) })
 	if held(s) {

@@ -40,12 +40,12 @@ func TestNominationLost(t *testing.T) {
 	}{
 		{"kept", "n1", "n1", 0, 1},
 		{"lost", "n1", "", 0, 0},
-		{"not written yet", "n1", "", LongestHold, 1},
+		{"not written yet", "n1", "", LongestWait, 1},
 		{"never had one", "", "", 0, 1},
 	} {
 		s := newStage(t, a)
 		s.keep()
-		s.evictor.hold = c.hold
+		s.evictor.longest = c.hold
 		pod := testPod("high", "", 10)
 		pod.Status.NominatedNodeName = c.nominated
 		p := &Preemption{Handle: s, Pods: []*v1.Pod{pod}, Victims: []Victim{{Pod: a, Node: "n1"}}}

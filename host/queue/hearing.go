@@ -210,7 +210,7 @@ func (x *docket) hearing(d *Desk, of sender) *hearing {
 		}
 		r = &hearing{}
 		x.by[of] = r
-		time.AfterFunc(hearingDelay, func() { d.holdHearing(of) })
+		time.AfterFunc(hearingDelay, func() { d.convene(of) })
 	}
 	return r
 }
@@ -252,8 +252,8 @@ func (r *hearing) note(event string, before, after any, at uint64) {
 	}
 }
 
-// holdHearing asks a policy about what it has to hear, and sees to the next time.
-func (d *Desk) holdHearing(of sender) {
+// convene asks a policy about what it has to hear, and sees to the next time.
+func (d *Desk) convene(of sender) {
 	if d.world.Closed.Load() {
 		return
 	}
@@ -268,7 +268,7 @@ func (d *Desk) holdHearing(of sender) {
 	s.leave()
 	d.TryAgain(of.policy, helped)
 	d.Waker.wakeInTurn(unsure)
-	time.AfterFunc(hearingDelay, func() { d.holdHearing(of) })
+	time.AfterFunc(hearingDelay, func() { d.convene(of) })
 }
 
 // dismiss forgets a sender of which there is nothing to hear, and says whether it did.
@@ -375,7 +375,7 @@ func (d *Desk) helps(v *run.Version, pod *v1.Pod, x *happening) help {
 		return mayHelp
 	}
 	says := helps
-	f := v.Beside(abi.QueueingHint, pod, arg, func(r *guest.Result) {
+	f := v.AskAside(abi.QueueingHint, pod, arg, func(r *guest.Result) {
 		if r.Code == abi.Skip {
 			says = helpsNot
 		}

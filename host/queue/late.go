@@ -229,7 +229,7 @@ func (d *Desk) answerQuestion(q *Question) *lateAnswer {
 	case q.V.OutFor(q.pod, d.world.Clock()):
 		return nil
 	default:
-		r.Fault = q.V.Beside(q.point, q.pod, nil, r.take)
+		r.Fault = q.V.AskAside(q.point, q.pod, nil, r.take)
 	}
 	r.at = time.Now()
 	return r

@@ -98,8 +98,8 @@ func (v *Version) UsesAside() bool {
 	return v.has(func(r *rule) bool { return r.queue })
 }
 
-// holdsQueue says whether the queue waits for answers of a version.
-func (v *Version) holdsQueue() bool {
+// blocksQueue says whether the queue waits for answers of a version.
+func (v *Version) blocksQueue() bool {
 	return v.Points[abi.PreEnqueue] || v.Points[abi.QueueKey] || v.Points[abi.SignPod]
 }
 
@@ -259,10 +259,10 @@ func (a *aside) ask(s *asideSession, p abi.Point, pod *v1.Pod, arg []byte, use f
 	return err
 }
 
-// Beside asks a version about a pod at a point beside the cycles and accounts for
+// AskAside asks a version about a pod at a point beside the cycles and accounts for
 // what goes wrong. It takes as long as the policy may take, so it isn't called under
 // the queue's lock. The caller has retained the version.
-func (v *Version) Beside(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest.Result)) *guest.Fault {
+func (v *Version) AskAside(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest.Result)) *guest.Fault {
 	a := &v.Aside
 	a.mu.Lock()
 	namespace := world.NamespaceOf(pod)
@@ -280,7 +280,7 @@ func (v *Version) Beside(p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest
 	return v.answered(p, pod, err)
 }
 
-// AtOnce takes the instance for a call that the queue waits for, and ask is Beside with that instance. It
+// AtOnce takes the instance for a call that the queue waits for, and ask is AskAside with that instance. It
 // must be called once. It is nil if the call could hold up the queue, which is no fault of anybody's.
 // policies is how many the queue asks.
 func (v *Version) AtOnce(policies int, p abi.Point, pod *v1.Pod) (ask func(use func(r *guest.Result)) *guest.Fault) {

@@ -166,7 +166,7 @@ func TestFloodOfLabels(t *testing.T) {
 					labels++
 					pod.Labels[fmt.Sprint("l", labels)] = fmt.Sprint(value, labels)
 				}
-				return v.Beside(abi.Filter, pod, nil, func(*guest.Result) {}) // the policy has no point of the queue
+				return v.AskAside(abi.Filter, pod, nil, func(*guest.Result) {}) // the policy has no point of the queue
 			}
 			flood := func() (refused, replaced bool) {
 				table := v.Aside.session.strings
@@ -208,7 +208,7 @@ func ignoreResult(*guest.Result) {}
 // A pod's images are strings, too, each of them twice.
 func TestFloodOfImages(t *testing.T) {
 	v := newCluster(t, settings{wasm: gateGuest}).versions[0]
-	if f := v.Beside(abi.PreEnqueue, hosttest.Pod("victim"), nil, ignoreResult); f != nil {
+	if f := v.AskAside(abi.PreEnqueue, hosttest.Pod("victim"), nil, ignoreResult); f != nil {
 		t.Fatal(f)
 	}
 	name, tag := strings.Repeat("n", 230), strings.Repeat("t", 120)
@@ -217,7 +217,7 @@ func TestFloodOfImages(t *testing.T) {
 		for j := range images {
 			pod.Spec.Containers = append(pod.Spec.Containers, v1.Container{Image: fmt.Sprint(name, i, "-", j, ":", tag)})
 		}
-		if f := v.Beside(abi.PreEnqueue, pod, nil, ignoreResult); f != nil && !guest.IsUnfit(f) {
+		if f := v.AskAside(abi.PreEnqueue, pod, nil, ignoreResult); f != nil && !guest.IsUnfit(f) {
 			t.Fatal(f)
 		}
 	}
@@ -230,7 +230,7 @@ func TestFloodOfImages(t *testing.T) {
 func TestFloodOfEvents(t *testing.T) {
 	v := newCluster(t, settings{wasm: gateGuest, fields: "limits: {memory: 32Mi}"}).versions[0]
 	victim := hosttest.PodOn("", "victim", "p", map[string]string{"after": "build"})
-	if f := v.Beside(abi.PreEnqueue, hosttest.Pod("p"), nil, ignoreResult); f != nil {
+	if f := v.AskAside(abi.PreEnqueue, hosttest.Pod("p"), nil, ignoreResult); f != nil {
 		t.Fatal(f)
 	}
 	table := v.Aside.session.strings
@@ -242,12 +242,12 @@ func TestFloodOfEvents(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f := v.Beside(abi.QueueingHint, victim, event, ignoreResult); f != nil && !guest.IsUnfit(f) {
+		if f := v.AskAside(abi.QueueingHint, victim, event, ignoreResult); f != nil && !guest.IsUnfit(f) {
 			t.Fatal(f)
 		}
 	}
 	victim.Labels["after"] = strings.Repeat("b", 63)
-	if f := v.Beside(abi.PreEnqueue, victim, nil, ignoreResult); f != nil || v.Aside.session.strings != table {
+	if f := v.AskAside(abi.PreEnqueue, victim, nil, ignoreResult); f != nil || v.Aside.session.strings != table {
 		t.Errorf("want the policy asked about the victim's pod, on the same instance, got %v", f)
 	}
 }
@@ -260,7 +260,7 @@ func TestIsolationInQueue(t *testing.T) {
 	good, bad := hosttest.PodOn("", "evil", "good", nil), hosttest.PodOn("", "evil", "bad", map[string]string{"fails": ""})
 	ask := func(pod *v1.Pod) {
 		t.Helper()
-		if f := v.Beside(abi.PreEnqueue, pod, nil, ignoreResult); (f != nil) != (pod == bad) {
+		if f := v.AskAside(abi.PreEnqueue, pod, nil, ignoreResult); (f != nil) != (pod == bad) {
 			t.Fatalf("pod %s: want a fault for the bad pod only, got %v", pod.Name, f)
 		}
 	}

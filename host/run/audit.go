@@ -65,7 +65,7 @@ func (cp *CyclePolicy) sample(c *world.Scene, slot uint32, ni fwk.NodeInfo) {
 		s.score = &score
 	}
 	var strings *intern.Table
-	if s.node, strings = cp.views.copied(slot, ni); s.node == nil || strings != row.strings || s.verdict == nil && s.score == nil {
+	if s.node, strings = cp.views.cloneRecord(slot, ni); s.node == nil || strings != row.strings || s.verdict == nil && s.score == nil {
 		return
 	}
 	if batch := cp.audit.add(s, strings, c.World.Clock()); batch != nil && cp.Retain() {
@@ -77,8 +77,8 @@ func (cp *CyclePolicy) sample(c *world.Scene, slot uint32, ni fwk.NodeInfo) {
 	}
 }
 
-// copied is a copy of a node's record, if it is up to date.
-func (x *views) copied(slot uint32, ni fwk.NodeInfo) ([]byte, *intern.Table) {
+// cloneRecord is a copy of a node's record, if it is up to date.
+func (x *views) cloneRecord(slot uint32, ni fwk.NodeInfo) ([]byte, *intern.Table) {
 	r := x.lock()
 	defer x.mu.Unlock()
 	if int(slot) >= len(r.nodes) || r.nodes[slot].packed == nil || r.versions.Of(slot, ni.GetGeneration()) == 0 {

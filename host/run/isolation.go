@@ -22,13 +22,13 @@ const isolationTime = time.Hour
 type users struct {
 	first   string
 	several bool
-	states  map[*turn]holder // by cycle
+	states  map[*turn]stateOwner // by cycle
 }
 
-func newUsers() users { return users{states: map[*turn]holder{}} }
+func newUsers() users { return users{states: map[*turn]stateOwner{}} }
 
-// holder is whom a state is kept for. The state's size isn't known, but it grows with the pod or the group.
-type holder struct {
+// stateOwner is whom a state is kept for. The state's size isn't known, but it grows with the pod or the group.
+type stateOwner struct {
 	namespace string
 	bytes     int
 }

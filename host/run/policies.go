@@ -67,7 +67,7 @@ func NewActiveSet(serial uint64, entries []*Entry) *ActiveSet {
 		if e.Version == nil || e.Suspend {
 			continue
 		}
-		if e.Version.holdsQueue() {
+		if e.Version.blocksQueue() {
 			s.Asides++
 		}
 		if e.Version.Points[abi.Score] {

@@ -131,14 +131,14 @@ func (a *Awake) longest() []*Version {
 func (a *Awake) RestIdle(needed map[*Version]bool) {
 	var sum uint64
 	for _, v := range a.longest() {
-		if sum += v.holds(); sum > restBytes && !needed[v] {
+		if sum += v.spare(); sum > restBytes && !needed[v] {
 			v.rest()
 		}
 	}
 }
 
-// holds is what the version could give back, in bytes; 0 while it is being asked.
-func (v *Version) holds() uint64 {
+// spare is what the version could give back, in bytes; 0 while it is being asked.
+func (v *Version) spare() uint64 {
 	s := v.tryLock()
 	if s == nil {
 		return 0

@@ -221,7 +221,7 @@ func (t *Talk) call(call *guest.Call) error {
 	}
 	if s := t.Result.State; s != 0 && Rules[t.point].sets {
 		*t.state, t.turn.states = s, true
-		t.users.states[t.turn] = holder{world.NamespaceOf(c.About()), t.inst.PodBytes() + len(c.Pods)*guest.PaidView}
+		t.users.states[t.turn] = stateOwner{world.NamespaceOf(c.About()), t.inst.PodBytes() + len(c.Pods)*guest.PaidView}
 		if Rules[t.point].needs {
 			t.keep()
 		}

@@ -36,14 +36,14 @@ func (w *World) Connect(ctx context.Context, resources dynamic.Interface, creden
 // Provide holds what a version reads beside the scheduler's snapshot. trouble is called when
 // there is something else to say of it.
 func (w *World) Provide(ctx context.Context, c *Client, trouble func()) error {
-	if err := w.holdResources(ctx, c, trouble); err != nil {
+	if err := w.watchResources(ctx, c, trouble); err != nil {
 		return err
 	}
-	return w.holdDataSets(ctx, c)
+	return w.watchDataSets(ctx, c)
 }
 
-// holdDataSets starts what fetches a version's data sets.
-func (w *World) holdDataSets(ctx context.Context, c *Client) error {
+// watchDataSets starts what fetches a version's data sets.
+func (w *World) watchDataSets(ctx context.Context, c *Client) error {
 	queries := make([]data.Query, 0, len(c.Policy.DataSets))
 	for _, d := range c.Policy.DataSets {
 		if w.Offline && d.Prometheus != nil {

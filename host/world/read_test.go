@@ -293,7 +293,7 @@ func TestReadShares(t *testing.T) {
 	}
 }
 
-func TestHoldResourcesRefuses(t *testing.T) {
+func TestWatchResourcesRefuses(t *testing.T) {
 	for _, test := range []struct {
 		resource abi.Resource
 		want     string

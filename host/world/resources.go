@@ -116,9 +116,9 @@ func CheckResources(d *abi.Description) error {
 	return nil
 }
 
-// holdResources holds what a version declared: from then on it can be read, and
+// watchResources watches what a version declared: from then on it can be read, and
 // its changes wake pods. trouble is called when there is something else to say of it.
-func (w *World) holdResources(ctx context.Context, c *Client, trouble func()) error {
+func (w *World) watchResources(ctx context.Context, c *Client, trouble func()) error {
 	if err := CheckResources(c.Desc); err != nil {
 		return err
 	}
