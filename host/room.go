@@ -49,20 +49,18 @@ type roomEnd struct {
 // make asks the policies in order. The first that nominates a node or evicts pods ends the chain.
 // Unschedulable goes on to the next, and UnschedulableAndUnresolvable ends it with nothing done.
 func (r *room) make(t roomTalk) roomEnd {
-	var reasons []string
-	first := true
-	for i, cp := range r.cs.Policies {
-		if cp.Version == nil || !cp.Points[r.point] {
-			continue
+	makes := func(cp *run.CyclePolicy) bool { return cp.Version != nil && cp.Points[r.point] }
+	if first := slices.IndexFunc(r.cs.Policies, makes); first >= 0 {
+		cp := r.cs.Policies[first]
+		if wait := r.host.makesRoomLater(cp, r.cs.Subjects()...); wait != nil {
+			return roomEnd{status: r.cs.Refuse(cp, wait)} // which costs nothing, or many such attempts would use up everybody's time
 		}
-		if first {
-			if wait := r.host.makesRoomLater(cp, r.cs.Subjects()...); wait != nil {
-				return roomEnd{status: r.cs.Refuse(cp, wait)}
-			}
-			// With the check of victims, since tenants write the budgets. An attempt that has to wait costs
-			// nothing, or many of them would use up everybody's time.
-			defer r.host.making.TookSince(r.cs.About().Namespace, time.Now())
-			first = false
+		defer r.host.making.TookSince(r.cs.About().Namespace, time.Now()) // with the check of victims: tenants write the budgets
+	}
+	var reasons []string
+	for i, cp := range r.cs.Policies {
+		if !makes(cp) {
+			continue
 		}
 		plan, verdict, f := r.decide(t, i)
 		switch {
