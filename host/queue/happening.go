@@ -42,6 +42,11 @@ type happening struct {
 	more    bool         // than maxUpdates
 }
 
+// is says whether it is this event, about the very same objects.
+func (x *happening) is(event string, before, after any) bool {
+	return x.event == event && x.before == before && x.after == after
+}
+
 // clone is the event for another hearing, which may be held at the same time.
 func (x *happening) clone() *happening {
 	y := *x

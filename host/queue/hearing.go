@@ -96,10 +96,6 @@ type event struct {
 	noted bool // in the audience
 }
 
-func (x *event) is(name string, before, after any) bool {
-	return x.event == name && x.before == before && x.after == after
-}
-
 // listener is what the event is to a policy: the same for each of thousands of pods.
 type listener struct {
 	entry      *run.Entry
@@ -241,9 +237,7 @@ func (d *Desk) adjourn(from *hearing, to sender, pods []*v1.Pod) {
 func (r *hearing) note(event string, before, after any, at uint64) {
 	next := happening{event: event, before: before, after: after}
 	switch {
-	case slices.ContainsFunc(r.list, func(x *happening) bool {
-		return x.event == event && x.before == before && x.after == after || x.join(&next)
-	}):
+	case slices.ContainsFunc(r.list, func(x *happening) bool { return x.is(event, before, after) || x.join(&next) }):
 	case len(r.list) >= MaxHappenings:
 		r.full = true
 	default:
