@@ -62,18 +62,23 @@ var podUpdate = eventRow{"pod/update", fwk.Pod, fwk.Update, nil}
 // down. The list is fixed at start, so it holds what any policy may read or ask
 // for.
 func (b *Berth) EventsToRegister(context.Context) ([]fwk.ClusterEventWithHint, error) {
-	rows := eventTable
-	if b.host.args.PodUpdateEvents {
-		rows = append(rows[:len(rows):len(rows)], podUpdate)
-	}
-	list := make([]fwk.ClusterEventWithHint, len(rows))
-	for i, row := range rows {
-		list[i] = fwk.ClusterEventWithHint{
-			Event:          fwk.ClusterEvent{Resource: row.resource, ActionType: row.action},
-			QueueingHintFn: b.hint(row),
-		}
+	var list []fwk.ClusterEventWithHint
+	for _, row := range b.host.events() {
+		list = append(list, fwk.ClusterEventWithHint{Event: row.event(), QueueingHintFn: b.hint(row)})
 	}
 	return list, nil
+}
+
+// events are those that are registered.
+func (h *Host) events() []eventRow {
+	if h.args.PodUpdateEvents {
+		return append(slices.Clip(eventTable), podUpdate)
+	}
+	return eventTable
+}
+
+func (row eventRow) event() fwk.ClusterEvent {
+	return fwk.ClusterEvent{Resource: row.resource, ActionType: row.action}
 }
 
 // hint answers for one kind of event: Queue if it may help any policy that turned

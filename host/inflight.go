@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -24,7 +25,7 @@ import (
 const keptEvents = 32
 
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
-	return &boundedQueue{SchedulingQueue: q, holds: &h.holds, flight: locked.New(flight{ended: sets.New[types.UID]()})}
+	return &boundedQueue{SchedulingQueue: q, holds: &h.holds, desk: &h.desk, events: h.events(), flight: locked.New(flight{ended: sets.New[types.UID]()})}
 }
 
 // boundedQueue is a scheduler's queue with that limit. Beyond it, a pod that is rejected after its wait is
@@ -32,6 +33,8 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 type boundedQueue struct {
 	upstream.SchedulingQueue
 	holds  *hold.Holds
+	desk   *queue.Desk
+	events []eventRow
 	flight locked.Value[flight]
 }
 
@@ -42,7 +45,7 @@ type flight struct {
 }
 
 func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
-	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
+	q.move(logger, event, before, after, check)
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
 	if f.events++; !q.holds.Any() {
@@ -60,12 +63,39 @@ func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event f
 	}
 }
 
+// move has the queue pass over pods that wait for policies alone, if they are many: see queue/alone.go.
+func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
+	many := q.desk.Rejections.CountAlone()
+	if many <= queue.MaxMoved || framework.ClusterEventIsWildCard(event) {
+		q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
+		return
+	}
+	alone := make([]*v1.Pod, 0, many)
+	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, func(pod *v1.Pod) bool {
+		if q.desk.Rejections.Alone(pod) {
+			alone = append(alone, pod)
+			return false
+		}
+		return check == nil || check(pod)
+	})
+	if check != nil {
+		alone = slices.DeleteFunc(alone, func(pod *v1.Pod) bool { return !check(pod) })
+	}
+	for _, row := range q.events {
+		if framework.MatchClusterEvents(row.event(), event) {
+			q.desk.HearOfAll(alone, row.name, before, after, row.interests)
+		}
+	}
+}
+
 // AddUnschedulablePodIfNotPresent has the queue look for no events that it hasn't kept: a pod that no plugin
 // rejected is tried again anyway. For the pods of a group it never looks.
 func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
 	if q.forget(pod.Pod.UID) && !queue.InGroup(pod.Pod) {
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
 	}
+	alone := len(pod.UnschedulablePlugins) == 1 && pod.UnschedulablePlugins.Has(Name) && len(pod.PendingPlugins) == 0
+	q.desk.Rejections.Queued(pod, alone && !queue.InGroup(pod.Pod))
 	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, pod, cycle)
 }
 
@@ -74,6 +104,7 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
 	ended := q.flight.RLock().ended.Has(after.UID)
 	if q.flight.RUnlock(); !ended {
+		q.desk.Rejections.Updated(after)
 		q.SchedulingQueue.Update(ctx, before, after)
 	}
 }

@@ -3,10 +3,15 @@
 package host
 
 import (
+	"context"
+	"fmt"
+	"sync"
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
@@ -15,6 +20,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/world"
@@ -62,4 +68,130 @@ func TestKeptEvents(t *testing.T) {
 			t.Errorf("%+v: want it to wait for an event only if none was dropped, and nothing kept; got waiting %t", c, waits)
 		}
 	}
+}
+
+// claims is a plugin that gates pods until it is told not to.
+type claims struct{ gates bool }
+
+func (*claims) Name() string { return "Claims" }
+
+func (c *claims) PreEnqueue(context.Context, *v1.Pod) *fwk.Status {
+	if c.gates {
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable)
+	}
+	return nil
+}
+
+// The queue passes over many pods that wait for policies alone. They lose no event by that, nor do others.
+func TestPassedOver(t *testing.T) {
+	const many = queue.MaxMoved + 1
+	nodeAdded, logger := eventTable[0].event(), klog.Background()
+	for name, c := range map[string]struct {
+		pods          int
+		others        []string // plugins that rejected them, too
+		gated         bool     // by another plugin, since
+		event         fwk.ClusterEvent
+		check         upstream.PreEnqueueCheck
+		atOnce, later int
+	}{
+		"few":                {pods: many - 1, event: nodeAdded, atOnce: many - 1, later: many - 1},
+		"many":               {pods: many, event: nodeAdded, later: many},
+		"some are left out":  {pods: many, event: nodeAdded, check: func(p *v1.Pod) bool { return p.Name != "p0" }, later: many - 1},
+		"of no interest":     {pods: many, event: claimAdded},
+		"a wildcard":         {pods: many, event: framework.EventUnschedulableTimeout, atOnce: many, later: many},
+		"rejected by others": {pods: many, others: []string{"Claims"}, event: claimAdded, atOnce: many, later: many},
+		"gated by others":    {pods: many, gated: true, event: claimAdded, atOnce: many, later: many},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e, other := runtest.Entry(runtest.Version(t, "p", "", abi.Filter)), &claims{}
+			h, b, _ := testHost(e)
+			h.gate.release()
+			q := boundQueue(h, upstreamQueue(t.Context(), t, b, &QueueSort{host: h}, other))
+			handle := lockingHandle{lock: &sync.Mutex{}, queue: q}
+			h.world.Handle = handle
+			go h.desk.Waker.Run(t.Context())
+			pods := map[string]*v1.Pod{}
+			for i := range c.pods {
+				pod := hosttest.Pod(fmt.Sprint("p", i))
+				pod.Spec.SchedulerName, pods[pod.Name] = "berth", pod
+				q.Add(t.Context(), pod)
+			}
+			rejectQueued(t, q, func(pod *v1.Pod) { h.desk.Rejections.Add(pod, e) }, c.others...)
+			for _, pod := range pods { // as after the patch of its condition
+				q.Update(t.Context(), pod, pod.DeepCopy())
+			}
+			if other.gates = c.gated; c.gated {
+				q.Activate(logger, pods)
+				other.gates = false
+			}
+			handle.lock.Lock()
+			q.MoveAllToActiveOrBackoffQueue(logger, c.event, nil, nil, c.check)
+			if got := len(q.PodsInActiveQ()); got != c.atOnce {
+				t.Errorf("want %d pods moved at once, got %d", c.atOnce, got)
+			}
+			handle.lock.Unlock()
+			if err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, time.Minute, false, func(context.Context) (bool, error) {
+				return len(q.PodsInActiveQ()) == c.later, nil
+			}); err != nil {
+				t.Errorf("want %d pods moved in the end, got %d", c.later, len(q.PodsInActiveQ()))
+			}
+		})
+	}
+}
+
+// upstreamQueue is kube-scheduler's queue with a profile's plugins, without back-off.
+func upstreamQueue(ctx context.Context, t testing.TB, b *Berth, order *QueueSort, others ...fwk.PreEnqueuePlugin) upstream.SchedulingQueue {
+	t.Helper()
+	schedulermetrics.Register()
+	events, err := b.EventsToRegister(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hints, gates := upstream.QueueingHintMap{}, map[string]fwk.PreEnqueuePlugin{Name: b, SortName: order}
+	for _, e := range events {
+		hints[e.Event] = []*upstream.QueueingHintFunction{{PluginName: Name, QueueingHintFn: e.QueueingHintFn}}
+	}
+	for _, p := range others {
+		gates[p.Name()] = p
+		hints[claimAdded] = append(hints[claimAdded], &upstream.QueueingHintFunction{PluginName: p.Name(), QueueingHintFn: func(klog.Logger, *v1.Pod, any, any) (fwk.QueueingHint, error) {
+			return fwk.Queue, nil
+		}})
+	}
+	return upstream.NewTestQueue(ctx, order.Less, upstream.WithPodInitialBackoffDuration(0), upstream.WithPodMaxBackoffDuration(0),
+		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"berth": hints}),
+		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"berth": gates}))
+}
+
+// claimAdded is the event for which the other plugins of upstreamQueue wait.
+var claimAdded = fwk.ClusterEvent{Resource: fwk.ResourceClaim, ActionType: fwk.Add}
+
+// rejectQueued has Berth, and other plugins, reject all pods of the active queue.
+func rejectQueued(t testing.TB, q upstream.SchedulingQueue, turnDown func(*v1.Pod), others ...string) {
+	t.Helper()
+	for range q.PodsInActiveQ() {
+		popped, err := q.Pop(klog.Background())
+		if err != nil {
+			t.Fatal(err)
+		}
+		info := popped.(*framework.QueuedPodInfo)
+		turnDown(info.Pod)
+		info.UnschedulablePlugins = sets.New(others...).Insert(Name)
+		if err := q.AddUnschedulablePodIfNotPresent(klog.Background(), info, q.SchedulingCycle()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// lockingHandle is a framework's handle that waits for the queue's lock, as Activate
+// does.
+type lockingHandle struct {
+	fwk.Handle
+	lock  *sync.Mutex
+	queue upstream.SchedulingQueue
+}
+
+func (h lockingHandle) Activate(logger klog.Logger, pods map[string]*v1.Pod) {
+	h.lock.Lock()
+	defer h.lock.Unlock()
+	h.queue.Activate(logger, pods)
 }

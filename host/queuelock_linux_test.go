@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -19,6 +20,7 @@ import (
 	"k8s.io/component-base/metrics/testutil"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -126,8 +128,8 @@ func (h holding) alike(r *rand.Rand) holding {
 	return h
 }
 
-// BenchmarkQueueLock searches for what makes Berth hold the queue's lock for longest, for one
-// event while 5,000 pods wait that policies turned down. It is processor time plus the waits for
+// BenchmarkQueueLock searches for what holds the lock of kube-scheduler's queue for longest, for one event while 5,000 pods
+// wait that policies turned down. If another plugin moves them all, only Berth's part counts. It is processor time plus the waits for
 // answers, or the clock's where that says less, so that other load counts as little as possible.
 func BenchmarkQueueLock(b *testing.B) {
 	metrics.Register() // or no wait would count
@@ -145,7 +147,7 @@ func BenchmarkQueueLock(b *testing.B) {
 				h = at.alike(r)
 			}
 			took := h.lock(b, own, 10)
-			if t := took[len(took)*9/10]; t > worst {
+			if t := took[len(took)-2]; t > worst { // the longest may be a hiccup, which would end the search
 				worst, at = t, h
 				b.Logf("%.1f ms: %+v", t.Seconds()*1000, h)
 			}
@@ -174,7 +176,6 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	x := newCluster(b, settings{wasm: readsAll(queueingGuest), fields: fields, policies: h.Policies})
 	defer x.close()
 	queue := &sync.Mutex{}
-	x.host.world.Handle = lockingHandle{queue: queue}
 	entries := make([]*run.Entry, len(x.versions))
 	for i, v := range x.versions {
 		v.Points = [64]bool{abi.Filter: true, abi.QueueingHint: h.Hint, abi.PreEnqueue: h.Gate, abi.QueueKey: h.Key}
@@ -192,11 +193,18 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 		v := x.load(b, g, hosttest.Policy(b, "a-signer", "config: {how: '"+strings.TrimPrefix(hows[h.How], "key ")+"'}"))
 		x.versions, active = append(x.versions, v), append(active, runtest.Entry(v))
 	}
-	x.host.cycles.Active.Store(run.NewActiveSet(2, active))
+	x.host.cycles.Active.Store(run.NewActiveSet(2, nil)) // until the pods are queued
+	x.host.args.PodUpdateEvents = h.Updates
 	order, template := &QueueSort{host: x.host, profile: "berth"}, hosttest.ClusterPod("x", "p")
 	podFields[h.Field](template, h.Entries)
 	pods := make([]*v1.Pod, 5000)
+	ctx, stop := context.WithCancel(b.Context())
+	defer stop()
+	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order)}, klog.Background()
+	bounded := boundQueue(x.host, timed)
+	x.host.world.Handle = lockingHandle{lock: queue, queue: timed}
 	turnDown := func(pod *v1.Pod) {
+		x.host.desk.BeginAttempt(pod)
 		for _, e := range entries {
 			x.host.desk.Rejections.Add(pod, e)
 		}
@@ -205,49 +213,70 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 		pods[i] = hosttest.ClusterPod("x", fmt.Sprint("p-", i))
 		pods[i].Namespace = fmt.Sprint("tenant-", i%h.Tenants)
 		pods[i].Labels, pods[i].Annotations, pods[i].Spec = template.Labels, template.Annotations, template.Spec
-		turnDown(pods[i])
+		if pods[i].Spec.SchedulerName = "berth"; !h.Moves {
+			timed.Add(ctx, pods[i])
+		}
 	}
-	hint := x.plugin.hint(eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == "assigned_pod/label" })])
-	update := x.plugin.hint(podUpdate)
+	x.host.cycles.Active.Store(run.NewActiveSet(3, active))
+	label := eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == "assigned_pod/label" })]
+	locked := func(work func()) time.Duration {
+		waitedBefore := waited(b, x.versions)
+		queue.Lock()
+		defer queue.Unlock()
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		begun, began := threadTime(b), time.Now()
+		work()
+		worked, passed := threadTime(b)-begun, time.Since(began)
+		return min(worked+waited(b, x.versions)-waitedBefore, passed)
+	}
+	var longest time.Duration
+	timed.around = func(work func()) { longest = max(longest, locked(work)) }
 	took, before := make([]time.Duration, events), own
 	for i := range took {
 		after := new(*before)
 		for i%5 == 0 && x.host.desk.PutOff(pods[0]) != nil { // some events find the queue at rest
 			time.Sleep(20 * time.Millisecond)
 		}
+		if longest = 0; h.Sign { // the queue signs a pending pod that is updated, which is another event
+			timed.around(func() { x.plugin.SignPod(b.Context(), pods[i]) })
+		}
 		if h.Moves {
 			for _, pod := range pods {
-				x.plugin.host.desk.BeginAttempt(pod)
 				turnDown(pod)
 			}
+			timed.around(func() { h.moveAll(b, x.plugin, order, label, pods, before, after) })
+		} else {
+			rejectQueued(b, bounded, turnDown)
+			bounded.MoveAllToActiveOrBackoffQueue(logger, label.event(), before, after, nil)
 		}
-		waitedBefore := waited(b, x.versions)
-		queue.Lock()
-		runtime.LockOSThread()
-		begun, began := threadTime(b), time.Now()
-		if h.Sign { // the queue signs the pod that an event is about
-			x.plugin.SignPod(b.Context(), pods[i])
-		}
-		for _, pod := range pods {
-			said, err := hint(x.host.world.Logger, pod, before, after)
-			if h.Updates && err == nil && said != fwk.Queue {
-				said, err = update(x.host.world.Logger, pod, before, after)
-			}
-			if err != nil {
-				b.Fatal(err)
-			}
-			if (said == fwk.Queue || h.Moves) && x.plugin.PreEnqueue(b.Context(), pod).IsSuccess() && h.Key {
-				order.PreEnqueue(b.Context(), pod)
-			}
-		}
-		worked, passed := threadTime(b)-begun, time.Since(began)
-		took[i] = min(worked+waited(b, x.versions)-waitedBefore, passed)
-		runtime.UnlockOSThread()
-		queue.Unlock()
-		before = after
+		took[i], before = longest, after
 	}
 	slices.Sort(took)
 	return took
+}
+
+// moveAll is Berth's part if another plugin's hint moves all pods. The queue's own part is ten times as much.
+func (h holding) moveAll(b *testing.B, plugin *Berth, order *QueueSort, row eventRow, pods []*v1.Pod, before, after any) {
+	hint, update := plugin.hint(row), plugin.hint(podUpdate)
+	for _, pod := range pods {
+		if said, _ := hint(plugin.host.world.Logger, pod, before, after); h.Updates && said != fwk.Queue {
+			_, _ = update(plugin.host.world.Logger, pod, before, after)
+		}
+		if plugin.PreEnqueue(b.Context(), pod).IsSuccess() && h.Key {
+			order.PreEnqueue(b.Context(), pod)
+		}
+	}
+}
+
+// timedQueue is a queue that has each event timed.
+type timedQueue struct {
+	upstream.SchedulingQueue
+	around func(work func())
+}
+
+func (q *timedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
+	q.around(func() { q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check) })
 }
 
 // waited is for how long the queue has waited for answers.
@@ -260,18 +289,6 @@ func waited(b *testing.B, versions []*run.Version) (sum time.Duration) {
 		sum += time.Duration(seconds * float64(time.Second))
 	}
 	return sum
-}
-
-// lockingHandle is a framework's handle that waits for the queue's lock, as Activate
-// does.
-type lockingHandle struct {
-	fwk.Handle
-	queue *sync.Mutex
-}
-
-func (h lockingHandle) Activate(klog.Logger, map[string]*v1.Pod) {
-	h.queue.Lock()
-	defer h.queue.Unlock()
 }
 
 // threadTime is the processor time that the thread has had. Other load doesn't count,

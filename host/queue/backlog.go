@@ -88,7 +88,7 @@ func (d *Desk) workOff() {
 			return
 		}
 		slices.SortFunc(pods, func(a, b *v1.Pod) int {
-			return cmp.Or(cmp.Compare(corev1.PodPriority(b), corev1.PodPriority(a)), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
+			return cmp.Or(byPriority(a, b), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
 		})
 		for _, pod := range pods {
 			if e := d.entity(pod); inLine[e] == nil {
@@ -107,6 +107,9 @@ func (d *Desk) workOff() {
 		time.Sleep(time.Millisecond) // the queue is for others, too
 	}
 }
+
+// byPriority puts the highest first.
+func byPriority(a, b *v1.Pod) int { return cmp.Compare(corev1.PodPriority(b), corev1.PodPriority(a)) }
 
 // take takes the pods, which are good until the next time. If there are none and nothing else is
 // left to do, nobody works them off from now on.

@@ -260,6 +260,7 @@ func (d *Desk) convene(of sender) {
 	s.await() // to list the pods takes time, too
 	helped, unsure := d.helped(of, d.Hearings.next(of), s)
 	s.leave()
+	slices.SortStableFunc(helped, byPriority) // the scheduler begins with the first that are back
 	d.TryAgain(of.policy, helped)
 	d.Waker.wakeInTurn(unsure)
 	time.AfterFunc(hearingDelay, func() { d.convene(of) })

@@ -38,6 +38,7 @@ type records struct {
 	next int
 
 	groups map[fwk.EntityKey]int // how many pods of each are gated
+	alone  map[*v1.Pod]queued    // see alone.go
 }
 
 // rejection is a pod's record.
@@ -49,6 +50,7 @@ type rejection struct {
 	group *fwk.EntityKey // in which it counts as gated
 	tries int            // attempts that are known of
 	tried time.Time
+	alone *v1.Pod // its key in records.alone, if it has one
 }
 
 // A pod that was tried waits for backoffBase before it is tried again, then twice as
@@ -68,7 +70,7 @@ func (r *rejections) Clear(pod *v1.Pod) {
 		if now.Sub(rec.tried) >= backoffBase { // a group's attempt may begin often
 			rec.tries++
 		}
-		x.count(rec, nil)
+		x.free(rec)
 		rec.pod, rec.by, rec.gated, rec.tried = pod, nil, false, now
 	}
 }
@@ -89,7 +91,7 @@ func (x *records) of(pod *v1.Pod) *rejection {
 		return nil
 	}
 	if x.pods == nil {
-		x.pods, x.groups = map[types.UID]*rejection{}, map[fwk.EntityKey]int{}
+		x.pods, x.groups, x.alone = map[types.UID]*rejection{}, map[fwk.EntityKey]int{}, map[*v1.Pod]queued{}
 	}
 	rec := &rejection{pod: pod, tries: 1, tried: time.Now()}
 	x.pods[pod.UID] = rec
@@ -130,11 +132,15 @@ func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 		rec.by = []*run.Entry{e}
 	}
 	rec.pod, rec.at, rec.gated = pod, r.moment.Load(), true
-	x.count(rec, group)
+	x.free(rec)
+	if rec.alone, x.alone[pod] = pod, nil; group != nil {
+		rec.group = group
+		x.groups[*group]++
+	}
 }
 
-// count has a record, if there is one, count as gated in a group, or with nil in none.
-func (x *records) count(rec *rejection, group *fwk.EntityKey) {
+// free has a record, if there is one, count as gated in no group, and as not waiting for policies alone.
+func (x *records) free(rec *rejection) {
 	if rec == nil {
 		return
 	}
@@ -143,9 +149,8 @@ func (x *records) count(rec *rejection, group *fwk.EntityKey) {
 			delete(x.groups, *old)
 		}
 	}
-	if rec.group = group; group != nil {
-		x.groups[*group]++
-	}
+	delete(x.alone, rec.alone)
+	rec.group, rec.alone = nil, nil
 }
 
 // GatesGroupOf says whether a policy gates any pod of the pod's group, and thereby all.
@@ -186,7 +191,7 @@ func (r *rejections) Ungate(uid types.UID) {
 	if rec == nil || !rec.gated {
 		return
 	}
-	x.count(rec, nil)
+	x.free(rec)
 	if rec.by, rec.gated = nil, false; rec.tries == 0 {
 		delete(x.pods, uid)
 	}
@@ -221,7 +226,7 @@ func (rec *rejection) has(e *run.Entry) bool { return slices.Contains(rec.by, e)
 func (r *rejections) Forget(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
-	x.count(x.pods[uid], nil)
+	x.free(x.pods[uid])
 	delete(x.pods, uid)
 }
 
@@ -229,7 +234,7 @@ func (r *rejections) Forget(uid types.UID) {
 func (r *rejections) Drop(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
-	x.count(x.pods[uid], nil)
+	x.free(x.pods[uid])
 	delete(x.pods, uid)
 	if _, known := x.gone[uid]; known {
 		return
