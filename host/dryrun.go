@@ -84,7 +84,7 @@ func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
 	}
 	logger := klog.FromContext(q.ctx)
 	state := q.state.Clone()
-	defer run.StateOf(state).Try().End()
+	defer q.host.try(state)()
 	copies := map[string]fwk.NodeInfo{t.node.Node().Name: t.node.Snapshot()}
 	for _, p := range t.remove {
 		if err := ctx.Err(); err != nil {
@@ -107,4 +107,19 @@ func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
 		}
 	}
 	return q.handle.RunFilterPluginsWithNominatedPods(q.ctx, state, q.pod, copies[t.node.Node().Name])
+}
+
+// try begins a trial with a copy of a state. If a policy has no time for it, the pod is tried again when it has.
+func (h *Host) try(state fwk.CycleState) (end func()) {
+	cs := run.StateOf(state)
+	if cs == nil {
+		return func() {}
+	}
+	trial := cs.Try()
+	return func() {
+		trial.End()
+		if wait := cs.OutOfTime(); wait > 0 {
+			h.desk.WakeAfter(wait, cs.Pod)
+		}
+	}
 }

@@ -6,17 +6,25 @@ import (
 	"context"
 
 	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
+	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// Wrap gives a scheduler what no plugin can do: see wrapped and boundedQueue. It is called before the
+// Wrap gives a scheduler what no plugin can do: see wrapped, trying and boundedQueue. It is called before the
 // scheduler runs.
 func Wrap(h *Host, s *scheduler.Scheduler) {
 	for name, f := range s.Profiles {
+		for _, p := range f.EnqueueExtensions() {
+			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
+				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}
+			}
+		}
 		s.Profiles[name] = &wrapped{f, &h.cycles, len(f.Extenders()) == 0 && enables(f.ListPlugins().Filter, Name)}
 	}
 	s.SchedulingQueue = boundQueue(h, s.SchedulingQueue)
@@ -58,4 +66,16 @@ func (f *wrapped) TotalBatchedPods() int64 {
 		return b.TotalBatchedPods()
 	}
 	return 0
+}
+
+// trying is kube-scheduler's own preemption. It copies the state for each node that it tries, and doesn't say when
+// it is done with a copy. A few hundred copies would fill a policy's memory.
+type trying struct {
+	preemption.Interface
+	host *Host
+}
+
+func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) ([]*v1.Pod, int, *fwk.Status) {
+	defer t.host.try(state)()
+	return t.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 }

@@ -179,6 +179,8 @@ type filtering struct {
 	asked     int  // how often it was
 }
 
+func (f *filtering) EnqueueExtensions() []fwk.EnqueueExtensions { return nil }
+
 func (f *filtering) Extenders() []fwk.Extender { return f.extenders }
 
 func (f *filtering) ListPlugins() *config.Plugins {

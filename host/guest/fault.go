@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/clip"
@@ -38,8 +39,9 @@ type Fault struct {
 	// Foreign says that a pod of another namespace is the cause. The attempt is repeated whatever the
 	// failure policy, or a tenant could turn the policy off for others.
 	Foreign bool
-	Strict  bool   // no failure policy lets the pod go on without the policy
-	Panic   string // the line in which a Go guest said why it ends, or ""
+	Strict  bool          // no failure policy lets the pod go on without the policy
+	Wait    time.Duration // until there is time for the call, if that was lacking
+	Panic   string        // the line in which a Go guest said why it ends, or ""
 }
 
 // Error is one line, with what a panic said.

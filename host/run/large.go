@@ -52,6 +52,17 @@ func (l *largePods) admits(c *world.Scene) bool {
 	return l.took <= l.Most
 }
 
+// OutOfTime is how long it takes until all policies have time to simulate preemption for the cycle's pod; 0 if none has
+// refused that.
+func (cs *CycleState) OutOfTime() (wait time.Duration) {
+	for _, cp := range cs.Policies {
+		if f := cp.failed.Load(); f != nil && f.Strict {
+			wait = max(wait, f.Wait)
+		}
+	}
+	return wait
+}
+
 // inTime does work that is repeated for many nodes, if there is time for it. The work is about
 // so many ordinary views. For an ordinary pod that preempts nobody there is always time.
 func (t *Talk) inTime(views int, work func() error) error {
@@ -60,6 +71,7 @@ func (t *Talk) inTime(views int, work func() error) error {
 	}
 	if !t.large.admits(t.scene) {
 		f := guest.Unfit(errLarge)
+		f.Wait = t.large.Wait(t.scene.Pod.Namespace, time.Now())
 		f.Strict = t.trying // without the policy, pods would be evicted from a node that it rejects
 		return t.fail(f)
 	}

@@ -103,4 +103,7 @@ func TestSpentShareKeepsRule(t *testing.T) {
 	if s := cs.Change(abi.RemovePod, other, ni, -1); s.Code() != fwk.Error {
 		t.Errorf("want no further victim, got %v", s)
 	}
+	if got, want := cs.OutOfTime(), time.Duration(float64(time.Hour-LargeTime)/LargeShare); got < want-time.Minute {
+		t.Errorf("want the pod tried again after %v, got %v", want, got)
+	}
 }

@@ -177,10 +177,7 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.preempts = cs.preempts || p == abi.RemovePod || cs.origin == nil // a group's preemption makes no copies
-	if !cs.preempts && !cs.changed {
-		cs.noteNominated(ni.Node().Name)
-	}
+	cs.changes(p, ni.Node().Name)
 	cs.changed, cs.whole = true, nil
 	cs.note(pod, ni, by)
 	for i, cp := range cs.Policies {

@@ -3,6 +3,8 @@
 package run
 
 import (
+	"slices"
+
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -16,10 +18,8 @@ type Trial struct{ copies locked.Value[[]*CycleState] }
 
 // Try begins a trial with a new copy.
 func (cs *CycleState) Try() *Trial {
-	if cs == nil {
-		return nil
-	}
-	new(Trial).add(cs).preempts = true
+	new(Trial).add(cs)
+	cs.preempts, cs.tries = true, true
 	return cs.trial
 }
 
@@ -33,18 +33,38 @@ func (t *Trial) add(cs *CycleState) *CycleState {
 }
 
 // End has the policies free what they copied.
-func (t *Trial) End() {
+func (t *Trial) End() { t.keep(0) }
+
+// keep frees all copies but the first n.
+func (t *Trial) keep(n int) {
 	if t == nil {
 		return
 	}
-	copies := *t.copies.RLock()
-	t.copies.RUnlock()
-	for _, cs := range copies {
+	copies := t.copies.Lock()
+	done := slices.Clone((*copies)[n:])
+	*copies = (*copies)[:n]
+	t.copies.Unlock()
+	for _, cs := range done {
 		for i, owned := range cs.owned {
 			if owned {
 				cs.Part(i).free()
 			}
 		}
+	}
+}
+
+// changes is called before AddPod or RemovePod changes a state. A search for victims has a copy made for
+// nominated pods each time that it has changed its own state. The last of these is of no more use then.
+func (cs *CycleState) changes(p abi.Point, node string) {
+	switch {
+	case cs.trial == nil && cs.origin == nil && cs.Group != 0: // a group's preemption changes the states of its pods
+		cs.Try()
+	case cs.tries:
+		cs.trial.keep(1)
+	case p == abi.RemovePod || cs.origin == nil:
+		cs.preempts = true
+	case !cs.preempts && !cs.changed:
+		cs.noteNominated(node)
 	}
 }
 
@@ -63,8 +83,7 @@ func (cs *CycleState) noteNominated(node string) {
 }
 
 // Filtered says that all plugins are done with a node. The framework copies the state for each node that has
-// nominated pods, in anybody's attempt, and a few hundred copies would fill a policy's memory. Those
-// that DefaultPreemption makes stay until the cycle ends: it doesn't come through host.Wrap.
+// nominated pods, in anybody's attempt, and a few hundred copies would fill a policy's memory.
 func (cs *CycleState) Filtered(ni fwk.NodeInfo) {
 	if cs == nil || !cs.copies.Load() {
 		return

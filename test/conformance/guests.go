@@ -45,6 +45,7 @@ const (
 	strictBudgets  = "strict-budgets" // examples/strict-budgets
 	toleration     = "toleration"     // examples/preemption-toleration
 	witness        = "witness"
+	hoarder        = "hoarder"
 	stamper        = "stamper" // the soak's
 )
 
@@ -67,6 +68,7 @@ var builds = map[string]func() ([]byte, error){
 	strictBudgets:  buildPackage("examples/strict-budgets", ""),
 	toleration:     buildPackage("examples/preemption-toleration", ""),
 	witness:        buildOnce("witness", ""),
+	hoarder:        buildOnce("hoarder", ""),
 	stamper:        buildPackage("test/soak/guests/stamper", ""),
 }
 

@@ -50,3 +50,22 @@ func testIsolation(t *testing.T, e Engine) {
 		})
 	}
 }
+
+// testCopies has kube-scheduler's own preemption copy a state for each node, and for each victim next to a nominated
+// pod. Either copies together are larger than the policy's memory.
+func testCopies(t *testing.T, e Engine) {
+	const many = 700
+	w := e.NewWorld(t, Setting{})
+	name := w.Load(Policy{Name: "hoarder", Module: goGuest(t, hoarder)})
+	w.AddNodes(node("full", "a", 1))
+	w.Nominate(pod("nominated").Priority(10).Obj(), "full")
+	for i := range many {
+		own := fmt.Sprint("n", i)
+		w.AddNodes(node(own, "a", 1))
+		w.AddPods(pod("on-"+own).Node(own).Obj(), pod(fmt.Sprint("victim-", i)).Node("full").Obj())
+	}
+	nominated, evicted, s := postFiltered(w, pod("p").Priority(10).Obj(), 3)
+	if nominated != "full" || len(evicted) != 3 || w.instances(name) != 0 {
+		t.Errorf("want 3 pods evicted from node full and no new instance, got %q, %v, %v instances: %v", nominated, evicted, w.instances(name), s)
+	}
+}
