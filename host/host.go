@@ -254,7 +254,7 @@ func (h *Host) podChanged(before, after any) {
 	case old.Spec.NodeName == "" && pod.Spec.NodeName != "":
 		h.keys.forget(pod.UID)
 		h.desk.Retries.Forget(pod.UID)
-		h.desk.Rejections.Ungate(pod.UID) // if somebody else bound it, it gates its group no more
+		h.desk.Rejections.Forget(pod.UID) // somebody else may have bound it
 	}
 }
 

@@ -72,7 +72,7 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 	}
 	alone := make([]*v1.Pod, 0, many)
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, func(pod *v1.Pod) bool {
-		if q.desk.Rejections.Alone(pod) {
+		if q.desk.Rejections.PassedOver(pod) {
 			alone = append(alone, pod)
 			return false
 		}
@@ -94,8 +94,9 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 	if q.forget(pod.Pod.UID) && !queue.InGroup(pod.Pod) {
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
 	}
-	alone := len(pod.UnschedulablePlugins) == 1 && pod.UnschedulablePlugins.Has(Name) && len(pod.PendingPlugins) == 0
-	q.desk.Rejections.Queued(pod, alone && !queue.InGroup(pod.Pod))
+	if by := pod.UnschedulablePlugins; len(by) == 1 && by.Has(Name) && len(pod.PendingPlugins) == 0 && !queue.InGroup(pod.Pod) {
+		q.desk.Rejections.WaitsAlone(pod.Pod, pod)
+	}
 	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, pod, cycle)
 }
 
@@ -116,6 +117,7 @@ func (q *boundedQueue) Done(uid types.UID) {
 }
 
 func (q *boundedQueue) forget(uid types.UID) (ended bool) {
+	q.desk.Rejections.Popped(uid)
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
 	ended = f.ended.Has(uid)

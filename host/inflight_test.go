@@ -90,12 +90,15 @@ func TestPassedOver(t *testing.T) {
 		pods          int
 		others        []string // plugins that rejected them, too
 		gated         bool     // by another plugin, since
+		small         int      // of the pods are in a namespace of their own
 		event         fwk.ClusterEvent
 		check         upstream.PreEnqueueCheck
 		atOnce, later int
 	}{
 		"few":                {pods: many - 1, event: nodeAdded, atOnce: many - 1, later: many - 1},
 		"many":               {pods: many, event: nodeAdded, later: many},
+		"a small namespace":  {pods: many, small: queue.MaxWalked / 2, event: nodeAdded, atOnce: queue.MaxWalked / 2, later: many},
+		"beyond its part":    {pods: many, small: queue.MaxWalked/2 + 1, event: nodeAdded, later: many},
 		"some are left out":  {pods: many, event: nodeAdded, check: func(p *v1.Pod) bool { return p.Name != "p0" }, later: many - 1},
 		"of no interest":     {pods: many, event: claimAdded},
 		"a wildcard":         {pods: many, event: framework.EventUnschedulableTimeout, atOnce: many, later: many},
@@ -114,6 +117,9 @@ func TestPassedOver(t *testing.T) {
 			for i := range c.pods {
 				pod := hosttest.Pod(fmt.Sprint("p", i))
 				pod.Spec.SchedulerName, pods[pod.Name] = "berth", pod
+				if i < c.small {
+					pod.Namespace = "small"
+				}
 				q.Add(t.Context(), pod)
 			}
 			rejectQueued(t, q, func(pod *v1.Pod) { h.desk.Rejections.Add(pod, e) }, c.others...)
@@ -134,6 +140,12 @@ func TestPassedOver(t *testing.T) {
 				return len(q.PodsInActiveQ()) == c.later, nil
 			}); err != nil {
 				t.Errorf("want %d pods moved in the end, got %d", c.later, len(q.PodsInActiveQ()))
+			}
+			for _, pod := range pods {
+				q.Done(pod.UID)
+			}
+			if n := h.desk.Rejections.CountAlone(); n > 0 {
+				t.Errorf("want no pod counted that has left the queue, got %d", n)
 			}
 		})
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
@@ -40,6 +41,7 @@ type holding struct {
 	Field      int  // of podFields
 	Entries    int  // that each pod that waits has there
 	Tenants    int  // whose pods these are
+	Small      bool // nine more tenants have as many pods as the queue doesn't pass over
 	Updates    bool // podUpdateEvents
 	Moves      bool // another plugin's hint moves all pods, which were tried since the last event
 }
@@ -114,9 +116,9 @@ var signerGuest = sync.OnceValues(func() (*guestModule, error) { return loadGues
 func randomHolding(r *rand.Rand) holding {
 	return holding{
 		How: r.IntN(len(hows)), Policies: 1 << r.IntN(4), Hint: r.IntN(2) == 0, Gate: r.IntN(4) > 0,
-		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)], Moves: r.IntN(4) > 0,
+		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)], Moves: r.IntN(2) == 0,
 		Tenants: []int{1, 100}[r.IntN(2)], Key: r.IntN(2) == 0, Sign: r.IntN(2) == 0, Field: r.IntN(len(podFields)),
-		Updates: r.IntN(2) == 0,
+		Updates: r.IntN(2) == 0, Small: r.IntN(2) == 0,
 	}
 }
 
@@ -175,7 +177,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	}
 	x := newCluster(b, settings{wasm: readsAll(queueingGuest), fields: fields, policies: h.Policies})
 	defer x.close()
-	queue := &sync.Mutex{}
+	lock := &sync.Mutex{}
 	entries := make([]*run.Entry, len(x.versions))
 	for i, v := range x.versions {
 		v.Points = [64]bool{abi.Filter: true, abi.QueueingHint: h.Hint, abi.PreEnqueue: h.Gate, abi.QueueKey: h.Key}
@@ -202,7 +204,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	defer stop()
 	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order)}, klog.Background()
 	bounded := boundQueue(x.host, timed)
-	x.host.world.Handle = lockingHandle{lock: queue, queue: timed}
+	x.host.world.Handle = lockingHandle{lock: lock, queue: timed}
 	turnDown := func(pod *v1.Pod) {
 		x.host.desk.BeginAttempt(pod)
 		for _, e := range entries {
@@ -212,6 +214,9 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	for i := range pods {
 		pods[i] = hosttest.ClusterPod("x", fmt.Sprint("p-", i))
 		pods[i].Namespace = fmt.Sprint("tenant-", i%h.Tenants)
+		if h.Small && i < 9*(queue.MaxWalked/(9+h.Tenants)) {
+			pods[i].Namespace = fmt.Sprint("small-", i%9)
+		}
 		pods[i].Labels, pods[i].Annotations, pods[i].Spec = template.Labels, template.Annotations, template.Spec
 		if pods[i].Spec.SchedulerName = "berth"; !h.Moves {
 			timed.Add(ctx, pods[i])
@@ -221,8 +226,8 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	label := eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == "assigned_pod/label" })]
 	locked := func(work func()) time.Duration {
 		waitedBefore := waited(b, x.versions)
-		queue.Lock()
-		defer queue.Unlock()
+		lock.Lock()
+		defer lock.Unlock()
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		begun, began := threadTime(b), time.Now()

@@ -3,31 +3,73 @@
 package queue
 
 import (
+	"cmp"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
 
 // For each event the queue goes through all pods that wait, under its lock. That takes 2 µs for each, and 7 µs for
-// one that moves, whatever the hints do. So it passes over the pods that wait for policies alone, if these are more
+// one that moves, whatever the hints do. So it passes over pods that wait for policies alone, if these are more
 // than MaxMoved, and the policies have a hearing about them. [measured: queue_lock_ms]
 //
-// They are found by the address of the queue's pod: by UID it takes four times as long.
+// Others may overtake such a pod. Each namespace therefore has an equal part of MaxWalked, and one that stays within
+// it isn't passed over, however many pods others have.
+const MaxWalked = 128
 
-// queued is the queue's entry of a pod that only policies rejected; nil for a pod that a policy gates.
-type queued *framework.QueuedPodInfo
+// loners are the pods that wait for policies alone.
+type loners struct {
+	pods   map[*v1.Pod]loner // as the queue has them: by UID it takes four times as long
+	counts map[string]*int   // by namespace
+}
 
-// Queued notes the entry with which a pod goes back to the queue, and whether only policies rejected it.
-func (r *rejections) Queued(info *framework.QueuedPodInfo, alone bool) {
+type loner struct {
+	entry *framework.QueuedPodInfo // the queue's; nil if a policy gates the pod
+	count *int                     // its namespace's
+}
+
+// put notes the pod of a record, if a policy has turned it down.
+func (l *loners) put(rec *rejection, pod *v1.Pod, entry *framework.QueuedPodInfo) {
+	if l.drop(rec); rec == nil || len(rec.by) == 0 {
+		return
+	}
+	if l.pods == nil {
+		l.pods, l.counts = map[*v1.Pod]loner{}, map[string]*int{}
+	}
+	count := cmp.Or(l.counts[pod.Namespace], new(int))
+	*count++
+	rec.alone, l.pods[pod], l.counts[pod.Namespace] = pod, loner{entry, count}, count
+}
+
+func (l *loners) drop(rec *rejection) {
+	if rec == nil || rec.alone == nil {
+		return
+	}
+	count := l.pods[rec.alone].count
+	if *count--; *count == 0 {
+		delete(l.counts, rec.alone.Namespace)
+	}
+	delete(l.pods, rec.alone)
+	rec.alone = nil
+}
+
+// WaitsAlone notes that only policies keep a pod waiting: they rejected it, and it goes back to the queue
+// with an entry, or without one they gate it.
+func (r *rejections) WaitsAlone(pod *v1.Pod, entry *framework.QueuedPodInfo) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
-	rec := x.pods[info.Pod.UID]
-	if x.free(rec); alone && rec != nil && len(rec.by) > 0 {
-		rec.alone, x.alone[info.Pod] = info.Pod, info
-	}
+	x.alone.put(x.pods[pod.UID], pod, entry)
+}
+
+// Popped notes that a pod has left the queue.
+func (r *rejections) Popped(uid types.UID) {
+	x := r.records.Lock()
+	defer r.records.Unlock()
+	x.alone.drop(x.pods[uid])
 }
 
 // Updated notes that the queue has another version of a pod.
@@ -35,24 +77,24 @@ func (r *rejections) Updated(pod *v1.Pod) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
 	if rec := x.pods[pod.UID]; rec != nil && rec.alone != nil {
-		info := x.alone[rec.alone]
-		delete(x.alone, rec.alone)
-		rec.pod, rec.alone, x.alone[pod] = pod, pod, info
+		rec.pod = pod
+		x.alone.put(rec, pod, x.alone.pods[rec.alone].entry)
 	}
 }
 
-// Alone says whether a pod of the queue waits for policies and for no other plugin. The queue's lock must be held: its
-// entry says whether a plugin has gated it since.
-func (r *rejections) Alone(pod *v1.Pod) bool {
-	info, alone := r.records.RLock().alone[pod]
-	r.records.RUnlock()
-	return alone && (info == nil || info.GatingPlugin == "")
+// PassedOver says whether the queue is to pass over a pod. Its lock must be held: the entry says whether
+// a plugin has gated the pod since.
+func (r *rejections) PassedOver(pod *v1.Pod) bool {
+	all := &r.records.RLock().alone
+	defer r.records.RUnlock()
+	l, alone := all.pods[pod]
+	return alone && *l.count*len(all.counts) > MaxWalked && (l.entry == nil || l.entry.GatingPlugin == "")
 }
 
-// CountAlone is how many pods may wait for policies alone.
+// CountAlone is how many pods wait for policies alone.
 func (r *rejections) CountAlone() int {
 	defer r.records.RUnlock()
-	return len(r.records.RLock().alone)
+	return len(r.records.RLock().alone.pods)
 }
 
 // HearOfAll is Hear for pods that the queue has passed over, and isn't called under its lock. None moves at once.

@@ -38,7 +38,7 @@ type records struct {
 	next int
 
 	groups map[fwk.EntityKey]int // how many pods of each are gated
-	alone  map[*v1.Pod]queued    // see alone.go
+	alone  loners
 }
 
 // rejection is a pod's record.
@@ -91,7 +91,7 @@ func (x *records) of(pod *v1.Pod) *rejection {
 		return nil
 	}
 	if x.pods == nil {
-		x.pods, x.groups, x.alone = map[types.UID]*rejection{}, map[fwk.EntityKey]int{}, map[*v1.Pod]queued{}
+		x.pods, x.groups = map[types.UID]*rejection{}, map[fwk.EntityKey]int{}
 	}
 	rec := &rejection{pod: pod, tries: 1, tried: time.Now()}
 	x.pods[pod.UID] = rec
@@ -132,8 +132,7 @@ func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 		rec.by = []*run.Entry{e}
 	}
 	rec.pod, rec.at, rec.gated = pod, r.moment.Load(), true
-	x.free(rec)
-	if rec.alone, x.alone[pod] = pod, nil; group != nil {
+	if x.free(rec); group != nil {
 		rec.group = group
 		x.groups[*group]++
 	}
@@ -149,8 +148,8 @@ func (x *records) free(rec *rejection) {
 			delete(x.groups, *old)
 		}
 	}
-	delete(x.alone, rec.alone)
-	rec.group, rec.alone = nil, nil
+	rec.group = nil
+	x.alone.drop(rec)
 }
 
 // GatesGroupOf says whether a policy gates any pod of the pod's group, and thereby all.
