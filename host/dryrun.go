@@ -82,9 +82,12 @@ func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
 	if s := q.cs.Statuses.Get(t.node.Node().Name); s.Code() == fwk.UnschedulableAndUnresolvable {
 		return s.Clone()
 	}
-	logger := klog.FromContext(q.ctx)
 	state := q.state.Clone()
-	defer q.host.try(state)()
+	return q.host.try(state, func() *fwk.Status { return q.fitsWithout(ctx, state, t) })
+}
+
+func (q *postFilter) fitsWithout(ctx context.Context, state fwk.CycleState, t trial) *fwk.Status {
+	logger := klog.FromContext(q.ctx)
 	copies := map[string]fwk.NodeInfo{t.node.Node().Name: t.node.Snapshot()}
 	for _, p := range t.remove {
 		if err := ctx.Err(); err != nil {
@@ -109,17 +112,17 @@ func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
 	return q.handle.RunFilterPluginsWithNominatedPods(q.ctx, state, q.pod, copies[t.node.Node().Name])
 }
 
-// try begins a trial with a copy of a state. If a policy has no time for it, the pod is tried again when it has.
-func (h *Host) try(state fwk.CycleState) (end func()) {
+// try searches for victims with a copy of a state, which is freed then. If a policy has no time for that, the pod is
+// tried again when it has. No further search begins: the framework would log an error for each.
+func (h *Host) try(state fwk.CycleState, search func() *fwk.Status) *fwk.Status {
 	cs := run.StateOf(state)
-	if cs == nil {
-		return func() {}
+	if refused, _ := cs.OutOfTime(); refused != nil {
+		return refused
 	}
-	trial := cs.Try()
-	return func() {
-		trial.End()
-		if wait := cs.OutOfTime(); wait > 0 {
-			h.desk.WakeAfter(wait, cs.Pod)
-		}
+	defer cs.Try().End()
+	status := search()
+	if _, wait := cs.OutOfTime(); wait > 0 {
+		h.desk.Waker.WakeSpaced(wait, cs.Pod)
 	}
+	return status
 }

@@ -75,7 +75,10 @@ type trying struct {
 	host *Host
 }
 
-func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) ([]*v1.Pod, int, *fwk.Status) {
-	defer t.host.try(state)()
-	return t.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
+func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) (chosen []*v1.Pod, violations int, status *fwk.Status) {
+	status = t.host.try(state, func() *fwk.Status {
+		chosen, violations, status = t.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
+		return status
+	})
+	return chosen, violations, status
 }

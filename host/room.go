@@ -157,9 +157,7 @@ func (h *Host) makesRoomLater(cp *run.CyclePolicy, pods ...*v1.Pod) *fwk.Status 
 	if wait == 0 {
 		return nil
 	}
-	for _, p := range pods {
-		h.desk.WakeAfter(wait, p)
-	}
+	h.desk.Waker.WakeSpaced(wait, pods...)
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
 }
 

@@ -29,8 +29,12 @@ func (s *Shares) TookSince(namespace string, begun time.Time) { s.Took(namespace
 
 // Wait is how long it takes until there is time for a namespace again; 0 if there is now.
 func (s *Shares) Wait(namespace string, now time.Time) time.Duration {
-	most := s.Most.Seconds()
-	return max(s.of(namespace).wait(now, most, s.Share), s.all.wait(now, 3*most, 2*s.Share))
+	return max(s.OwnWait(namespace, now), s.all.wait(now, 3*s.Most.Seconds(), 2*s.Share))
+}
+
+// OwnWait is Wait, whatever others did.
+func (s *Shares) OwnWait(namespace string, now time.Time) time.Duration {
+	return s.of(namespace).wait(now, s.Most.Seconds(), s.Share)
 }
 
 // Spent says whether a namespace has used up its own time, whatever others did.

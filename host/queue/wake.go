@@ -47,6 +47,7 @@ type agenda struct {
 	turn     time.Time // of the next pod in line; zero without any
 	line     line[types.UID]
 	inLine   map[types.UID]bool
+	spaced   map[string]time.Time // by namespace: the next free time of WakeSpaced
 }
 
 // duePod is when to wake a pod: for one reason soon, for another later. Zero is
@@ -74,7 +75,7 @@ func newWaker(d *Desk) *waker {
 		waiting: d.Rejections.waiting,
 		find:    d.findPending,
 		kick:    make(chan struct{}, 1),
-		Agenda:  agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}},
+		Agenda:  agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}, spaced: map[string]time.Time{}},
 	}
 }
 
@@ -149,6 +150,29 @@ func (w *waker) wakeLater(d time.Duration, pod *v1.Pod) {
 	at := time.Now().Add(d)
 	w.plan(func(a *agenda) time.Time {
 		a.Pods[pod.UID] = duePod{pod: pod, soon: a.Pods[pod.UID].soon, Later: at}
+		return at
+	})
+}
+
+// wakeSpace is the time between two pods of a namespace that had to wait for its share of time. Only a few fit into
+// what it has got back, and all others would be tried in vain again and again, which nobody pays for.
+const wakeSpace = 250 * time.Millisecond
+
+// WakeSpaced is WakeAfter for a pod, or the pods of a group, that waits for such a share. One that is
+// due already keeps its place.
+func (w *waker) WakeSpaced(d time.Duration, pods ...*v1.Pod) {
+	at, namespace := time.Now().Add(d), pods[0].Namespace
+	w.plan(func(a *agenda) time.Time {
+		if due := a.Pods[pods[0].UID].Later; !due.IsZero() {
+			return due
+		}
+		if at.Before(a.spaced[namespace]) {
+			at = a.spaced[namespace]
+		}
+		a.spaced[namespace] = at.Add(wakeSpace)
+		for _, pod := range pods {
+			a.Pods[pod.UID] = duePod{pod: pod, soon: a.Pods[pod.UID].soon, Later: at}
+		}
 		return at
 	})
 }
@@ -248,6 +272,7 @@ func (w *waker) flush(now time.Time) time.Time {
 // takeDue takes out the pods that are due, and what is due for policies.
 func (a *agenda) takeDue(now time.Time) (map[types.UID]*v1.Pod, map[string]duePolicy) {
 	pods, policies := map[types.UID]*v1.Pod{}, map[string]duePolicy{}
+	maps.DeleteFunc(a.spaced, func(_ string, free time.Time) bool { return isDue(free, now) })
 	for uid, p := range a.Pods {
 		if !isDue(p.soon, now) && !isDue(p.Later, now) {
 			continue

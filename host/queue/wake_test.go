@@ -201,3 +201,22 @@ type wakingHandle struct {
 func (h wakingHandle) Activate(_ klog.Logger, pods map[string]*v1.Pod) {
 	h.w.activate(slices.Collect(maps.Values(pods)))
 }
+
+// Pods that wait for their namespace's share of time come back one by one, and delay no other namespace.
+func TestWakeSpaced(t *testing.T) {
+	w := newWaker(&Desk{})
+	for _, name := range []string{"a/0", "a/1", "a/0", "a/2", "b/0"} {
+		pod := hosttest.Pod(name)
+		pod.Namespace = name[:1]
+		w.WakeSpaced(time.Minute, pod)
+	}
+	now := time.Now().Add(time.Minute)
+	for i, want := range []int{2, 1, 1, 0} {
+		if due, _ := w.Agenda.takeDue(now.Add(time.Duration(i) * wakeSpace)); len(due) != want {
+			t.Errorf("turn %d: want %d pods, got %d", i, want, len(due))
+		}
+	}
+	if len(w.Agenda.spaced) > 0 {
+		t.Errorf("want the namespaces forgotten, got %v", w.Agenda.spaced)
+	}
+}

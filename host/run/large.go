@@ -6,6 +6,8 @@ import (
 	"errors"
 	"time"
 
+	fwk "k8s.io/kube-scheduler/framework"
+
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/world"
@@ -52,15 +54,15 @@ func (l *largePods) admits(c *world.Scene) bool {
 	return l.took <= l.Most
 }
 
-// OutOfTime is how long it takes until all policies have time to simulate preemption for the cycle's pod; 0 if none has
-// refused that.
-func (cs *CycleState) OutOfTime() (wait time.Duration) {
-	for _, cp := range cs.Policies {
-		if f := cp.failed.Load(); f != nil && f.Strict {
-			wait = max(wait, f.Wait)
+// OutOfTime is the status of preemption for the cycle's pod if a policy has had no time for it, else nil. wait is
+// until there is time for another attempt.
+func (cs *CycleState) OutOfTime() (_ *fwk.Status, wait time.Duration) {
+	for i := 0; cs != nil && i < len(cs.Policies); i++ {
+		if f := cs.Policies[i].failed.Load(); f != nil && f.Strict {
+			return cs.Policies[i].OnFault(f.Point, f), f.Wait
 		}
 	}
-	return wait
+	return nil, 0
 }
 
 // inTime does work that is repeated for many nodes, if there is time for it. The work is about
@@ -71,7 +73,7 @@ func (t *Talk) inTime(views int, work func() error) error {
 	}
 	if !t.large.admits(t.scene) {
 		f := guest.Unfit(errLarge)
-		f.Wait = t.large.Wait(t.scene.Pod.Namespace, time.Now())
+		f.Wait = t.large.OwnWait(t.scene.Pod.Namespace, time.Now())
 		f.Strict = t.trying // without the policy, pods would be evicted from a node that it rejects
 		return t.fail(f)
 	}

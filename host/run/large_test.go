@@ -88,6 +88,7 @@ func TestLargeGroupGoesOn(t *testing.T) {
 func TestSpentShareKeepsRule(t *testing.T) {
 	x := newCluster(t, settings{nodes: 10, wasm: impurePools, fields: "failurePolicy: Ignore"})
 	x.versions[0].own.large.Took("default", time.Hour)
+	x.versions[0].own.large.Took("other", 10*time.Hour)
 	state, other := framework.NewCycleState(), hosttest.PodOn("", "evil", "other", nil)
 	x.plugin.PreFilter(t.Context(), state, hosttest.ClusterPod("a", "p"), x.nodes)
 	for place, want := range map[int]fwk.Code{0: fwk.Success, 9: StateOf(state).Filter(x.nodes[9]).Code()} {
@@ -103,7 +104,8 @@ func TestSpentShareKeepsRule(t *testing.T) {
 	if s := cs.Change(abi.RemovePod, other, ni, -1); s.Code() != fwk.Error {
 		t.Errorf("want no further victim, got %v", s)
 	}
-	if got, want := cs.OutOfTime(), time.Duration(float64(time.Hour-LargeTime)/LargeShare); got < want-time.Minute {
-		t.Errorf("want the pod tried again after %v, got %v", want, got)
+	want := time.Duration(float64(time.Hour-LargeTime) / LargeShare)
+	if s, got := cs.OutOfTime(); s.Code() != fwk.Error || (got-want).Abs() > time.Minute {
+		t.Errorf("want an error, and the pod tried again after %v; got %v, %v", want, s, got)
 	}
 }

@@ -18,6 +18,9 @@ type Trial struct{ copies locked.Value[[]*CycleState] }
 
 // Try begins a trial with a new copy.
 func (cs *CycleState) Try() *Trial {
+	if cs == nil {
+		return nil
+	}
 	new(Trial).add(cs)
 	cs.preempts, cs.tries = true, true
 	return cs.trial
