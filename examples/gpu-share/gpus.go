@@ -145,7 +145,7 @@ type reserved struct {
 func (p *gpuShare) look(node berth.Node, known *reserved) {
 	all := node.Resource(p.resource)
 	p.free, p.unsure = p.free[:0], 0
-	if all.Requested() > all.Allocatable() { // by pods that name their node, of which there may be any number
+	if all.Requested() > all.Allocatable() || all.Requested() < 0 { // by pods that name their node: any number, with any sum
 		return
 	}
 	for range min(all.Allocatable()/p.perGPU, maxGPUs) {

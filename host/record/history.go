@@ -11,6 +11,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/informers"
@@ -177,6 +178,10 @@ func outline(pod *v1.Pod) *v1.Pod {
 	requests := resourcehelper.PodRequests(view.Tamed(pod), resourcehelper.PodResourcesOptions{})
 	if len(requests) > view.MaxPodResources {
 		requests = v1.ResourceList{v1.ResourceCPU: *requests.Cpu(), v1.ResourceMemory: *requests.Memory()}
+	}
+	for name, q := range requests {
+		q.Add(resource.Quantity{Format: q.Format}) // which forgets its text: that may begin with a megabyte of zeros
+		requests[name] = q
 	}
 	p := &v1.Pod{
 		TypeMeta:   pod.TypeMeta,

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	fwk "k8s.io/kube-scheduler/framework"
 )
@@ -22,11 +23,23 @@ type refusals struct {
 	mu     sync.Mutex
 	all    []*fwk.Status // each in other words
 	places map[refusalKey]uint16
+	size   int // of the reasons of all, in bytes
 }
+
+// maxReasons is the most bytes of reasons that are kept of an attempt. A pod may request a thousand resources, which
+// NodeResourcesFit lists in another order for each node.
+const (
+	maxReasons = 1 << 20
+	notKept    = "reasons aren't recorded: the attempt has too many"
+)
 
 type refusalKey struct {
 	plugin, reasons string
 	code            fwk.Code
+}
+
+func keyOf(s *fwk.Status) refusalKey {
+	return refusalKey{s.Plugin(), strings.Join(s.Reasons(), "\n"), s.Code()}
 }
 
 func (r *refusals) note(slot uint32, s *fwk.Status) {
@@ -36,9 +49,17 @@ func (r *refusals) note(slot uint32, s *fwk.Status) {
 			return
 		}
 	}
-	key := refusalKey{s.Plugin(), strings.Join(s.Reasons(), "\n"), s.Code()}
+	key := keyOf(s)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.places[key] == 0 {
+		if size := len(key.reasons) + len(s.Reasons())*int(unsafe.Sizeof(Reason{})); r.size+size <= maxReasons {
+			r.size += size
+		} else {
+			s = fwk.NewStatus(s.Code(), notKept).WithPlugin(s.Plugin())
+			key = keyOf(s)
+		}
+	}
 	if r.places == nil {
 		r.places = map[refusalKey]uint16{}
 	}
