@@ -116,7 +116,7 @@ var signerGuest = sync.OnceValues(func() (*guestModule, error) { return loadGues
 func randomHolding(r *rand.Rand) holding {
 	return holding{
 		How: r.IntN(len(hows)), Policies: 1 << r.IntN(4), Hint: r.IntN(2) == 0, Gate: r.IntN(4) > 0,
-		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)], Moves: r.IntN(2) == 0,
+		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)],
 		Tenants: []int{1, 100}[r.IntN(2)], Key: r.IntN(2) == 0, Sign: r.IntN(2) == 0, Field: r.IntN(len(podFields)),
 		Updates: r.IntN(2) == 0, Small: r.IntN(2) == 0,
 	}
@@ -130,35 +130,43 @@ func (h holding) alike(r *rand.Rand) holding {
 	return h
 }
 
-// BenchmarkQueueLock searches for what holds the lock of kube-scheduler's queue for longest, for one event while 5,000 pods
-// wait that policies turned down. If another plugin moves them all, only Berth's part counts. It is processor time plus the waits for
-// answers, or the clock's where that says less, so that other load counts as little as possible.
+// BenchmarkQueueLock searches for what holds the lock of kube-scheduler's queue for longest, for one event while 5,000
+// pods wait that policies turned down. It is processor time plus the waits for answers, or the clock's where that
+// says less, so that other load counts as little as possible.
+//
+// A second search is for Berth's part if another plugin moves all pods. The queue's own part is over 30 ms then.
 func BenchmarkQueueLock(b *testing.B) {
 	metrics.Register() // or no wait would count
 	hosttest.TouchHeap(b)
 	own := hosttest.Pod("own")
 	own.Labels = manyLabels(118_000)
-	const tries = 60
 	for b.Loop() {
-		r := rand.New(rand.NewPCG(1, 2))
-		var worst time.Duration
-		var at holding
-		for i := range tries {
-			h := randomHolding(r)
-			if i > tries/3 {
-				h = at.alike(r)
+		for prefix, moves := range map[string]bool{"": false, "added-": true} {
+			took := worstHolding(b, own, moves).lock(b, own, 1000) // or two hiccups of the machine would be the 99th percentile
+			for name, i := range map[string]int{"p50-ms": len(took) / 2, "p99-ms": len(took) * 99 / 100, "max-ms": len(took) - 1} {
+				b.ReportMetric(took[i].Seconds()*1000, prefix+name)
 			}
-			took := h.lock(b, own, 10)
-			if t := took[len(took)-2]; t > worst { // the longest may be a hiccup, which would end the search
-				worst, at = t, h
-				b.Logf("%.1f ms: %+v", t.Seconds()*1000, h)
-			}
-		}
-		took := at.lock(b, own, 1000) // or two hiccups of the machine would be the 99th percentile
-		for name, i := range map[string]int{"p50-ms": len(took) / 2, "p99-ms": len(took) * 99 / 100, "max-ms": len(took) - 1} {
-			b.ReportMetric(took[i].Seconds()*1000, name)
 		}
 	}
+}
+
+func worstHolding(b *testing.B, own *v1.Pod, moves bool) (at holding) {
+	const tries = 60
+	r := rand.New(rand.NewPCG(1, 2))
+	var worst time.Duration
+	for i := range tries {
+		h := randomHolding(r)
+		if i > tries/3 {
+			h = at.alike(r)
+		}
+		h.Moves = moves
+		took := h.lock(b, own, 10)
+		if t := took[len(took)-2]; t > worst { // the longest may be a hiccup, which would end the search
+			worst, at = t, h
+			b.Logf("%.1f ms: %+v", t.Seconds()*1000, h)
+		}
+	}
+	return at
 }
 
 func manyLabels(n int) map[string]string {

@@ -19,7 +19,7 @@ import (
 //
 // Others may overtake such a pod. Each namespace therefore has an equal part of MaxWalked, and one that stays within
 // it isn't passed over, however many pods others have.
-const MaxWalked = 128
+const MaxWalked = 64
 
 // loners are the pods that wait for policies alone.
 type loners struct {
