@@ -122,7 +122,7 @@ func (h *Host) try(state fwk.CycleState, search func() *fwk.Status) *fwk.Status 
 	defer cs.Try().End()
 	status := search()
 	if _, wait := cs.OutOfTime(); wait > 0 {
-		h.desk.Waker.WakeSpaced(wait, cs.Pod)
+		h.desk.WakeSpaced(wait, cs.Pod)
 	}
 	return status
 }

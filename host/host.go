@@ -241,6 +241,7 @@ func (h *Host) forgetPod(uid types.UID) {
 	h.desk.Retries.Forget(uid)
 	h.ungated.take(uid)
 	h.desk.Questions.Forget(uid)
+	h.desk.Waker.CancelLater(uid)
 }
 
 // podChanged forgets a pod that was replaced during a gap in the watch, and the sort key of one that is bound.

@@ -81,6 +81,7 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 	if check != nil {
 		alone = slices.DeleteFunc(alone, func(pod *v1.Pod) bool { return !check(pod) })
 	}
+	alone = slices.Clone(alone) // hearings keep it, and most of its room may be unused
 	for _, row := range q.events {
 		if framework.MatchClusterEvents(row.event(), event) {
 			q.desk.HearOfAll(alone, row.name, before, after, row.interests)
@@ -117,7 +118,7 @@ func (q *boundedQueue) Done(uid types.UID) {
 }
 
 func (q *boundedQueue) forget(uid types.UID) (ended bool) {
-	q.desk.Rejections.Popped(uid)
+	q.desk.Rejections.AttemptEnded(uid)
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
 	ended = f.ended.Has(uid)

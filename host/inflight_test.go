@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
@@ -100,12 +102,13 @@ func TestPassedOver(t *testing.T) {
 		"a small namespace":  {pods: many, small: queue.MaxWalked / 2, event: nodeAdded, atOnce: queue.MaxWalked / 2, later: many},
 		"beyond its part":    {pods: many, small: queue.MaxWalked/2 + 1, event: nodeAdded, later: many},
 		"some are left out":  {pods: many, event: nodeAdded, check: func(p *v1.Pod) bool { return p.Name != "p0" }, later: many - 1},
-		"of no interest":     {pods: many, event: claimAdded},
+		"not read":           {pods: many, event: fwk.ClusterEvent{Resource: fwk.AssignedPod, ActionType: fwk.Add}},
+		"not registered":     {pods: many, event: claimAdded},
 		"a wildcard":         {pods: many, event: framework.EventUnschedulableTimeout, atOnce: many, later: many},
 		"rejected by others": {pods: many, others: []string{"Claims"}, event: claimAdded, atOnce: many, later: many},
 		"gated by others":    {pods: many, gated: true, event: claimAdded, atOnce: many, later: many},
 	} {
-		t.Run(name, func(t *testing.T) {
+		inBubble(t, name, func(t *testing.T) {
 			e, other := runtest.Entry(runtest.Version(t, "p", "", abi.Filter)), &claims{}
 			h, b, _ := testHost(e)
 			h.gate.release()
@@ -136,10 +139,9 @@ func TestPassedOver(t *testing.T) {
 				t.Errorf("want %d pods moved at once, got %d", c.atOnce, got)
 			}
 			handle.lock.Unlock()
-			if err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, time.Minute, false, func(context.Context) (bool, error) {
-				return len(q.PodsInActiveQ()) == c.later, nil
-			}); err != nil {
-				t.Errorf("want %d pods moved in the end, got %d", c.later, len(q.PodsInActiveQ()))
+			time.Sleep(time.Minute)
+			if got := len(q.PodsInActiveQ()); got != c.later {
+				t.Errorf("want %d pods moved in the end, got %d", c.later, got)
 			}
 			for _, pod := range pods {
 				q.Done(pod.UID)
@@ -149,6 +151,16 @@ func TestPassedOver(t *testing.T) {
 			}
 		})
 	}
+}
+
+// inBubble runs a subtest with a clock of its own.
+func inBubble(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			t.Cleanup(func() { time.Sleep(time.Minute) }) // until all have seen that the context has ended
+			test(t)
+		})
+	})
 }
 
 // upstreamQueue is kube-scheduler's queue with a profile's plugins, without back-off.
@@ -169,7 +181,9 @@ func upstreamQueue(ctx context.Context, t testing.TB, b *Berth, order *QueueSort
 			return fwk.Queue, nil
 		}})
 	}
-	return upstream.NewTestQueue(ctx, order.Less, upstream.WithPodInitialBackoffDuration(0), upstream.WithPodMaxBackoffDuration(0),
+	return upstream.NewPriorityQueue(order.Less, informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0),
+		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, ctx.Done())), // as the scheduler's
+		upstream.WithPodInitialBackoffDuration(0), upstream.WithPodMaxBackoffDuration(0),
 		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"berth": hints}),
 		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"berth": gates}))
 }

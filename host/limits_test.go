@@ -72,7 +72,7 @@ var callLimits = []limit{
 	{"objects of one namespace with events that wait for `queueing_hint`. With more, rejected pods are tried again one by one.", queue.MaxHappenings, "", "", "maxHappenings", "host/queue/hearing_test.go TestHearing"},
 	{"pods that enter the queue at once, per priority. A pod counts once per matching policy. Other pods follow.", queue.ServedAtOnce, "", "", "ServedAtOnce", "host/queue/backlog_test.go TestBacklog"},
 	{"pods that one event returns to the queue at once. Others follow.", queue.MaxMoved, "", "", "maxMoved", "host/hints_test.go TestMoves"},
-	{"pods that an event returns at once if more wait only for policies. Each namespace has an equal part. All pods of a namespace with more follow a moment later.", queue.MaxWalked, "", "", "maxWalked", "host/inflight_test.go TestPassedOver"},
+	{"pods that an event returns at once if over 256 pods wait only for policies. Each namespace has an equal part. If a namespace exceeds its part, all its pods return a moment later.", queue.MaxWalked, "", "", "maxWalked", "host/inflight_test.go TestPassedOver"},
 	{"time for `queueing_hint` to answer these events, including waits. The remaining pods are tried again one by one.", queue.HearingMost, "", "", "hearingMost", "host/queue/tenant_test.go TestHearingGivesUp"},
 	{"pods that a policy returns to the queue early, at once", queue.EarlyBurst, "", "", "early.burst", "host/queue/hearing_test.go TestTryAgain"},
 	{"pods that a policy returns to the queue early, per second", queue.EarlySecond, "", "", "early.perSecond", "host/queue/hearing_test.go TestTryAgain"},

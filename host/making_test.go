@@ -240,3 +240,13 @@ func TestProtectedDecoy(t *testing.T) {
 		cs.End()
 	}
 }
+
+// A pod that waits for its turn to make room isn't kept once it is deleted.
+func TestDeletedPodLosesItsTurn(t *testing.T) {
+	h, _, _ := testHost()
+	pod := hosttest.Pod("p")
+	h.desk.WakeSpaced(time.Hour, pod)
+	if h.podGone(pod); len(h.desk.Waker.Agenda.Pods) > 0 {
+		t.Error("want the pod forgotten")
+	}
+}

@@ -41,7 +41,7 @@ type holding struct {
 	Field      int  // of podFields
 	Entries    int  // that each pod that waits has there
 	Tenants    int  // whose pods these are
-	Small      bool // nine more tenants have as many pods as the queue doesn't pass over
+	Small      bool // nine more tenants have as many pods as the queue doesn't pass over: none among a hundred
 	Updates    bool // podUpdateEvents
 	Moves      bool // another plugin's hint moves all pods, which were tried since the last event
 }

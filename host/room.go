@@ -157,7 +157,7 @@ func (h *Host) makesRoomLater(cp *run.CyclePolicy, pods ...*v1.Pod) *fwk.Status 
 	if wait == 0 {
 		return nil
 	}
-	h.desk.Waker.WakeSpaced(wait, pods...)
+	h.desk.WakeSpaced(wait, pods...)
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
 }
 

@@ -16,9 +16,9 @@ import (
 // For each event the queue goes through all pods that wait, under its lock. That takes 2 µs for each, and 7 µs for
 // one that moves, whatever the hints do. So it passes over pods that wait for policies alone, if these are more
 // than MaxMoved, and the policies have a hearing about them. [measured: queue_lock_ms]
-//
-// Others may overtake such a pod. Each namespace therefore has an equal part of MaxWalked, and one that stays within
-// it isn't passed over, however many pods others have.
+
+// MaxWalked is how many of these pods the queue still goes through, since others may overtake a pod that it passes
+// over. Each namespace has an equal part. One that stays within it isn't passed over, however many pods others have.
 const MaxWalked = 64
 
 // loners are the pods that wait for policies alone.
@@ -58,15 +58,15 @@ func (l *loners) drop(rec *rejection) {
 }
 
 // WaitsAlone notes that only policies keep a pod waiting: they rejected it, and it goes back to the queue
-// with an entry, or without one they gate it.
+// with an entry, or without one they gate it. The queue passes over a group if it passes over each of its pods.
 func (r *rejections) WaitsAlone(pod *v1.Pod, entry *framework.QueuedPodInfo) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
 	x.alone.put(x.pods[pod.UID], pod, entry)
 }
 
-// Popped notes that a pod has left the queue.
-func (r *rejections) Popped(uid types.UID) {
+// AttemptEnded notes that a pod doesn't wait, unless WaitsAlone follows.
+func (r *rejections) AttemptEnded(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
 	x.alone.drop(x.pods[uid])
@@ -91,7 +91,7 @@ func (r *rejections) PassedOver(pod *v1.Pod) bool {
 	return alone && *l.count*len(all.counts) > MaxWalked && (l.entry == nil || l.entry.GatingPlugin == "")
 }
 
-// CountAlone is how many pods wait for policies alone.
+// CountAlone is how many pods wait for policies alone, or have moved and weren't tried since.
 func (r *rejections) CountAlone() int {
 	defer r.records.RUnlock()
 	return len(r.records.RLock().alone.pods)

@@ -49,6 +49,6 @@ func (r *Retries) Forget(uid types.UID) bool {
 // Passed begins anew for a pod that is no longer gated for a fault: nothing has to wake it.
 func (d *Desk) Passed(r *Retries, uid types.UID) {
 	if r.Forget(uid) {
-		d.Waker.cancelLater(uid)
+		d.Waker.CancelLater(uid)
 	}
 }

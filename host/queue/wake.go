@@ -156,18 +156,25 @@ func (w *waker) wakeLater(d time.Duration, pod *v1.Pod) {
 
 // wakeSpace is the time between two pods of a namespace that had to wait for its share of time. Only a few fit into
 // what it has got back, and all others would be tried in vain again and again, which nobody pays for.
-const wakeSpace = 250 * time.Millisecond
+// The line is no longer than longestSpaced, after which the queue tries any pod again.
+const (
+	wakeSpace     = 250 * time.Millisecond
+	longestSpaced = 5 * time.Minute
+)
 
 // WakeSpaced is WakeAfter for a pod, or the pods of a group, that waits for such a share. One that is
 // due already keeps its place.
-func (w *waker) WakeSpaced(d time.Duration, pods ...*v1.Pod) {
-	at, namespace := time.Now().Add(d), pods[0].Namespace
-	w.plan(func(a *agenda) time.Time {
+func (d *Desk) WakeSpaced(wait time.Duration, pods ...*v1.Pod) {
+	at, namespace := time.Now().Add(wait), pods[0].Namespace
+	d.Waker.plan(func(a *agenda) time.Time {
 		if due := a.Pods[pods[0].UID].Later; !due.IsZero() {
 			return due
 		}
-		if at.Before(a.spaced[namespace]) {
-			at = a.spaced[namespace]
+		switch free := a.spaced[namespace]; {
+		case free.After(at.Add(longestSpaced)):
+			return free
+		case free.After(at):
+			at = free
 		}
 		a.spaced[namespace] = at.Add(wakeSpace)
 		for _, pod := range pods {
@@ -177,8 +184,8 @@ func (w *waker) WakeSpaced(d time.Duration, pods ...*v1.Pod) {
 	})
 }
 
-// cancelLater takes back a wakeLater.
-func (w *waker) cancelLater(uid types.UID) {
+// CancelLater takes back WakeAfter and WakeSpaced.
+func (w *waker) CancelLater(uid types.UID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	due, ok := w.Agenda.Pods[uid]

@@ -91,9 +91,9 @@ func TestWaker(t *testing.T) {
 			h.desk.WakeAfter(3*time.Second, hosttest.Pod("a"))
 			h.desk.WakeAfter(3*time.Second, hosttest.Pod("b"))
 			h.desk.Wake(hosttest.Pod("b"))
-			h.desk.Waker.cancelLater("a")
-			h.desk.Waker.cancelLater("b")
-			h.desk.Waker.cancelLater("never known")
+			h.desk.Waker.CancelLater("a")
+			h.desk.Waker.CancelLater("b")
+			h.desk.Waker.CancelLater("never known")
 		}, []string{"100ms [b]"}},
 		"nobody": {func(h *host) { name(h, "r", "none") }, nil},
 	} {
@@ -204,11 +204,13 @@ func (h wakingHandle) Activate(_ klog.Logger, pods map[string]*v1.Pod) {
 
 // Pods that wait for their namespace's share of time come back one by one, and delay no other namespace.
 func TestWakeSpaced(t *testing.T) {
-	w := newWaker(&Desk{})
+	d := &Desk{}
+	w := newWaker(d)
+	d.Waker = w
 	for _, name := range []string{"a/0", "a/1", "a/0", "a/2", "b/0"} {
 		pod := hosttest.Pod(name)
 		pod.Namespace = name[:1]
-		w.WakeSpaced(time.Minute, pod)
+		d.WakeSpaced(time.Minute, pod)
 	}
 	now := time.Now().Add(time.Minute)
 	for i, want := range []int{2, 1, 1, 0} {
@@ -218,5 +220,11 @@ func TestWakeSpaced(t *testing.T) {
 	}
 	if len(w.Agenda.spaced) > 0 {
 		t.Errorf("want the namespaces forgotten, got %v", w.Agenda.spaced)
+	}
+	for i := range 5000 {
+		d.WakeSpaced(0, hosttest.Pod(fmt.Sprint(i)))
+	}
+	if line := time.Until(w.Agenda.spaced["default"]); line > longestSpaced+wakeSpace {
+		t.Errorf("want a line of at most %v, got %v", longestSpaced, line)
 	}
 }

@@ -180,6 +180,7 @@ func outline(pod *v1.Pod) *v1.Pod {
 		requests = v1.ResourceList{v1.ResourceCPU: *requests.Cpu(), v1.ResourceMemory: *requests.Memory()}
 	}
 	for name, q := range requests {
+		q = q.DeepCopy()
 		q.Add(resource.Quantity{Format: q.Format}) // which forgets its text: that may begin with a megabyte of zeros
 		requests[name] = q
 	}

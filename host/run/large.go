@@ -38,14 +38,17 @@ type largePods struct {
 // attemptID is that of a pod group, or else of a pod's cycle.
 type attemptID struct{ group, cycle uint64 }
 
+func attemptOf(c *world.Scene) attemptID {
+	if c.Group == 0 {
+		return attemptID{cycle: c.ID}
+	}
+	return attemptID{group: c.Group}
+}
+
 // admits says whether there is time for a call. The share is looked at only as an attempt begins: else many
 // pods would each get a part of the time that they need, and none would be placed.
 func (l *largePods) admits(c *world.Scene) bool {
-	id := attemptID{group: c.Group}
-	if c.Group == 0 {
-		id.cycle = c.ID
-	}
-	if id != l.attempt {
+	if id := attemptOf(c); id != l.attempt {
 		if l.Spent(c.Pod.Namespace) {
 			return false
 		}
@@ -55,7 +58,7 @@ func (l *largePods) admits(c *world.Scene) bool {
 }
 
 // OutOfTime is the status of preemption for the cycle's pod if a policy has had no time for it, else nil. wait is
-// until there is time for another attempt.
+// until there is time for another attempt, or 0 if that wouldn't help.
 func (cs *CycleState) OutOfTime() (_ *fwk.Status, wait time.Duration) {
 	for i := 0; cs != nil && i < len(cs.Policies); i++ {
 		if f := cs.Policies[i].failed.Load(); f != nil && f.Strict {
@@ -73,7 +76,9 @@ func (t *Talk) inTime(views int, work func() error) error {
 	}
 	if !t.large.admits(t.scene) {
 		f := guest.Unfit(errLarge)
-		f.Wait = t.large.OwnWait(t.scene.Pod.Namespace, time.Now())
+		if t.large.attempt != attemptOf(t.scene) { // else it was let in, and would take too long again
+			f.Wait = t.large.OwnWait(t.scene.Pod.Namespace, time.Now())
+		}
 		f.Strict = t.trying // without the policy, pods would be evicted from a node that it rejects
 		return t.fail(f)
 	}

@@ -52,7 +52,7 @@ func testIsolation(t *testing.T, e Engine) {
 }
 
 // testCopies has kube-scheduler's own preemption copy a state for each node, and for each victim next to a nominated
-// pod. Either copies together are larger than the policy's memory.
+// pod. Each of the two sets of copies is larger than the policy's memory.
 func testCopies(t *testing.T, e Engine) {
 	const many = 700
 	w := e.NewWorld(t, Setting{})
