@@ -52,7 +52,7 @@ func (r *room) make(t roomTalk) roomEnd {
 	makes := func(cp *run.CyclePolicy) bool { return cp.Version != nil && cp.Points[r.point] }
 	if first := slices.IndexFunc(r.cs.Policies, makes); first >= 0 {
 		cp := r.cs.Policies[first]
-		if wait := r.host.makesRoomLater(cp, r.cs.Subjects()...); wait != nil {
+		if wait := r.host.makesRoomLater(cp, r.cs.About()); wait != nil {
 			return roomEnd{status: r.cs.Refuse(cp, wait)} // which costs nothing, or many such attempts would use up everybody's time
 		}
 		defer r.host.making.TookSince(r.cs.About().Namespace, time.Now()) // with the check of victims: tenants write the budgets
@@ -152,12 +152,12 @@ func (r *room) begin(plan *evictor.Preemption, verdict guest.Verdict) *fwk.Statu
 //
 // The wait ends the chain with failurePolicy Ignore, too. Otherwise tenants could use up the time
 // to have DefaultPreemption evict the pods that a policy protects.
-func (h *Host) makesRoomLater(cp *run.CyclePolicy, pods ...*v1.Pod) *fwk.Status {
-	wait := h.making.Wait(pods[0].Namespace, time.Now())
+func (h *Host) makesRoomLater(cp *run.CyclePolicy, pod *v1.Pod) *fwk.Status {
+	wait := h.making.Wait(pod.Namespace, time.Now())
 	if wait == 0 {
 		return nil
 	}
-	h.desk.WakeSpaced(wait, pods...)
+	h.desk.WakeSpaced(wait, pod)
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
 }
 

@@ -162,12 +162,15 @@ const (
 	longestSpaced = 5 * time.Minute
 )
 
-// WakeSpaced is WakeAfter for a pod, or the pods of a group, that waits for such a share. One that is
-// due already keeps its place.
-func (d *Desk) WakeSpaced(wait time.Duration, pods ...*v1.Pod) {
-	at, namespace := time.Now().Add(wait), pods[0].Namespace
+// WakeSpaced is WakeAfter for a pod that waits for such a share. One that is due already keeps its place. A
+// group isn't woken: it always returns by itself, after a back-off that grows with its size, as its attempts do.
+func (d *Desk) WakeSpaced(wait time.Duration, pod *v1.Pod) {
+	if InGroup(pod) {
+		return
+	}
+	at, namespace := time.Now().Add(wait), pod.Namespace
 	d.Waker.plan(func(a *agenda) time.Time {
-		if due := a.Pods[pods[0].UID].Later; !due.IsZero() {
+		if due := a.Pods[pod.UID].Later; !due.IsZero() {
 			return due
 		}
 		switch free := a.spaced[namespace]; {
@@ -177,9 +180,7 @@ func (d *Desk) WakeSpaced(wait time.Duration, pods ...*v1.Pod) {
 			at = free
 		}
 		a.spaced[namespace] = at.Add(wakeSpace)
-		for _, pod := range pods {
-			a.Pods[pod.UID] = duePod{pod: pod, soon: a.Pods[pod.UID].soon, Later: at}
-		}
+		a.Pods[pod.UID] = duePod{pod: pod, soon: a.Pods[pod.UID].soon, Later: at}
 		return at
 	})
 }

@@ -14,10 +14,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
+	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -212,6 +215,10 @@ func TestWakeSpaced(t *testing.T) {
 		pod.Namespace = name[:1]
 		d.WakeSpaced(time.Minute, pod)
 	}
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	member := hosttest.Pod("returns by itself")
+	member.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
+	d.WakeSpaced(time.Minute, member)
 	now := time.Now().Add(time.Minute)
 	for i, want := range []int{2, 1, 1, 0} {
 		if due, _ := w.Agenda.takeDue(now.Add(time.Duration(i) * wakeSpace)); len(due) != want {
