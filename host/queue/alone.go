@@ -23,7 +23,7 @@ const MaxWalked = 64
 
 // loners are the pods that wait for policies alone.
 type loners struct {
-	pods   map[*v1.Pod]loner // as the queue has them: by UID it takes four times as long
+	pods   map[*v1.Pod]loner // as the queue has them: by UID it takes about three times as long
 	counts map[string]*int   // by namespace
 }
 
