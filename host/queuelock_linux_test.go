@@ -273,8 +273,12 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 func (h holding) moveAll(b *testing.B, plugin *Berth, order *QueueSort, row eventRow, pods []*v1.Pod, before, after any) {
 	hint, update := plugin.hint(row), plugin.hint(podUpdate)
 	for _, pod := range pods {
-		if said, _ := hint(plugin.host.world.Logger, pod, before, after); h.Updates && said != fwk.Queue {
-			_, _ = update(plugin.host.world.Logger, pod, before, after)
+		said, err := hint(plugin.host.world.Logger, pod, before, after)
+		if h.Updates && err == nil && said != fwk.Queue {
+			_, err = update(plugin.host.world.Logger, pod, before, after)
+		}
+		if err != nil {
+			b.Fatal(err)
 		}
 		if plugin.PreEnqueue(b.Context(), pod).IsSuccess() && h.Key {
 			order.PreEnqueue(b.Context(), pod)

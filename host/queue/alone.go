@@ -3,7 +3,6 @@
 package queue
 
 import (
-	"cmp"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -40,9 +39,13 @@ func (l *loners) put(rec *rejection, pod *v1.Pod, entry *framework.QueuedPodInfo
 	if l.pods == nil {
 		l.pods, l.counts = map[*v1.Pod]loner{}, map[string]*int{}
 	}
-	count := cmp.Or(l.counts[pod.Namespace], new(int))
+	count := l.counts[pod.Namespace]
+	if count == nil {
+		count = new(int)
+		l.counts[pod.Namespace] = count
+	}
 	*count++
-	rec.alone, l.pods[pod], l.counts[pod.Namespace] = pod, loner{entry, count}, count
+	rec.alone, l.pods[pod] = pod, loner{entry, count}
 }
 
 func (l *loners) drop(rec *rejection) {
