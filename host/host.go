@@ -93,7 +93,7 @@ type Host struct {
 	gate       gate
 	holds      hold.Holds
 	evictor    *evictor.Evictor
-	making     pace.Shares // that all policies took to make room; for the scheduling goroutine
+	making     pace.Turns // that all policies took to make room; for the scheduling goroutine
 	keys       sortKeys
 	awake      run.Awake
 	shadow     *shadow.Observer
@@ -126,7 +126,7 @@ func New(options Options) *Host {
 	h.cycles.Init(&h.world, h.desk.TurnedDown, h.holds.Drop)
 	h.desk.Open(&h.world, &h.cycles)
 	h.holds.Open(Name, &h.world, &h.cycles, around{h})
-	h.making = pace.Shares{Most: run.StepTime, Share: run.MakingShare}
+	h.making.Shares = pace.Shares{Most: run.StepTime, Share: run.MakingShare}
 	h.evictor = evictor.New(h.desk.Activate)
 	return h
 }

@@ -29,8 +29,12 @@ func (s *Shares) TookSince(namespace string, begun time.Time) { s.Took(namespace
 
 // Wait is how long it takes until there is time for a namespace again; 0 if there is now.
 func (s *Shares) Wait(namespace string, now time.Time) time.Duration {
-	return max(s.OwnWait(namespace, now), s.all.wait(now, 3*s.Most.Seconds(), 2*s.Share))
+	most, share := s.ofAll()
+	return max(s.OwnWait(namespace, now), s.all.wait(now, most, share))
 }
+
+// ofAll is Most, in seconds, and Share for all namespaces together.
+func (s *Shares) ofAll() (most, share float64) { return 3 * s.Most.Seconds(), 2 * s.Share }
 
 // OwnWait is Wait, whatever others did.
 func (s *Shares) OwnWait(namespace string, now time.Time) time.Duration {
@@ -45,7 +49,8 @@ func (s *Shares) Spent(namespace string) bool {
 
 // HalfUsed says whether half of what all have together is used.
 func (s *Shares) HalfUsed(now time.Time) bool {
-	return s.all.Spent(now, 3*s.Most.Seconds()/2, 2*s.Share)
+	most, share := s.ofAll()
+	return s.all.Spent(now, most/2, share)
 }
 
 func (s *Shares) of(namespace string) *Budget {
