@@ -58,11 +58,15 @@ func (r *room) make(t roomTalk) roomEnd {
 		defer r.host.making.TookSince(r.cs.About().Namespace, time.Now()) // with the check of victims: tenants write the budgets
 	}
 	var reasons []string
+	refusing := r.host.evictor.Refusing(r.cs.Subjects())
 	for i, cp := range r.cs.Policies {
 		if !makes(cp) {
 			continue
 		}
-		plan, verdict, f := r.decide(t, i)
+		plan, verdict, f := r.decide(t, i, refusing)
+		if plan == nil && f == nil && r.tried && len(refusing) > 0 { // nothing else helps
+			plan, verdict, f = r.decide(t, i, nil)
+		}
 		switch {
 		case r.ctx.Err() != nil:
 			return roomEnd{status: fwk.AsStatus(r.ctx.Err())}
@@ -87,17 +91,17 @@ func (r *room) make(t roomTalk) roomEnd {
 // maxRounds is how often a policy is asked in one attempt at most.
 const maxRounds = 4
 
-// decide asks one policy and checks its victims. If disruption budgets protect some, it is asked again, and its
-// dry runs then keep the pods of these namespaces. Else one protected pod that a policy likes best as a
-// victim would stop all preemption. If that leads to nothing, the verdict is the first refusal.
-func (r *room) decide(t roomTalk, i int) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
+// decide asks one policy and checks its victims. Its dry runs keep the pods of spared namespaces. If disruption
+// budgets protect some victims, it is asked again with their namespaces spared, too. Else one protected
+// pod that a policy likes best as a victim would stop all preemption. If that leads to nothing, the verdict is the first refusal.
+func (r *room) decide(t roomTalk, i int, spared []string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
 	cp, part := r.cs.Policies[i], r.cs.Part(i)
 	talk, err := t.conversation(cp)
 	if err != nil {
 		return nil, guest.Verdict{}, part.Blame(r.point, err)
 	}
 	talk.Part, talk.Point, talk.Begun = part, r.point, time.Now()
-	r.spared, r.tried = sets.New[string](), false
+	r.spared, r.tried = sets.New(spared...), false
 	var refused guest.Verdict
 	for round := 1; ; round++ {
 		verdict, reply, intents, f := talk.Run(r.ctx)
@@ -153,7 +157,7 @@ func (r *room) begin(plan *evictor.Preemption, verdict guest.Verdict) *fwk.Statu
 // The wait ends the chain with failurePolicy Ignore, too. Otherwise tenants could use up the time
 // to have DefaultPreemption evict the pods that a policy protects.
 func (h *Host) makesRoomLater(cp *run.CyclePolicy, pod *v1.Pod) *fwk.Status {
-	wait := h.making.Wait(pod.Namespace, time.Now())
+	wait := h.making.Take(pod.Namespace, time.Now())
 	if wait == 0 {
 		return nil
 	}

@@ -28,6 +28,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -115,6 +116,7 @@ type record struct {
 	working     bool                               // evictions are under way
 	open        bool                               // its pods may be tried
 	failed      string                             // why an eviction failed
+	refusing    sets.Set[string]                   // the namespaces where that happened, also in the preemptions just before
 }
 
 // New returns an Evictor. activate moves pods to the active queue.
@@ -137,7 +139,7 @@ func (e *Evictor) Close() {
 
 // Start begins a preemption and returns at once. From now on its pods are held.
 func (e *Evictor) Start(p *Preemption) {
-	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, working: true}
+	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
 		if v.Violates != "" || v.Unchecked {
@@ -147,6 +149,7 @@ func (e *Evictor) Start(p *Preemption) {
 	e.budgets.spend(p)
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	r.refusing.Insert(e.refusing(p.Pods, 1)...)
 	for _, pod := range p.Pods {
 		e.records[pod.UID] = r
 	}
@@ -226,6 +229,7 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 	switch result.how {
 	case failed:
 		r.failed = "evict " + r.About(v.Pod, ": "+result.err.Error(), " failed")
+		r.refusing.Insert(v.Pod.Namespace)
 		delete(r.left, v.Pod.UID)
 		delete(r.seen, v.Pod.UID) // it is there to stay
 	case gone, cancelled:
@@ -316,6 +320,23 @@ func (e *Evictor) Knows(uid types.UID) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.records[uid] != nil
+}
+
+// Refusing are the namespaces in which victims of some pods couldn't be evicted, once that has happened twice in a row.
+// Their owners may have seen to it, with a pod that is too large to be changed.
+func (e *Evictor) Refusing(pods []*v1.Pod) []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.refusing(pods, 2)
+}
+
+func (e *Evictor) refusing(pods []*v1.Pod, failures int) []string {
+	for _, pod := range pods {
+		if r := e.records[pod.UID]; r != nil && e.failures[r.UID] >= failures {
+			return sets.List(r.refusing)
+		}
+	}
+	return nil
 }
 
 // Remaining is the number of preemptors' victims that a snapshot still holds:

@@ -307,6 +307,25 @@ func TestFailureBackoff(t *testing.T) {
 	}
 }
 
+// One failure may be the API server's. After more, the namespaces of all are named, until an eviction works.
+func TestRefusing(t *testing.T) {
+	s := newStage(t)
+	s.evictor.retry = time.Millisecond
+	s.fails("delete", 3)
+	for i, want := range []string{"", "0 1", "0 1 2", ""} {
+		a := testPod("a", "n1", 1)
+		a.Namespace = fmt.Sprint(i)
+		if err := errors.Join(s.client.Tracker().Add(a), s.informers.Core().V1().Pods().Informer().GetStore().Add(a)); err != nil {
+			t.Fatal(err)
+		}
+		p := s.preempt("n1", Victim{Pod: a, Node: "n1"})
+		s.until("the preemptor", func() bool { return len(s.activated) == i+1 })
+		if got := strings.Join(s.evictor.Refusing(p.Pods), " "); got != want {
+			t.Errorf("eviction %d: want %q, got %q", i, want, got)
+		}
+	}
+}
+
 // Nominations of lower priority to any node of the preemption are taken back,
 // others stay.
 func TestNominations(t *testing.T) {

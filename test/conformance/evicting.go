@@ -74,6 +74,20 @@ func testRunningPostFilter(t *testing.T, e Engine) {
 			t.Errorf("want an event, got\n%s", w.Events.all())
 		}
 	})
+	t.Run("a victim that can't be evicted", func(t *testing.T) {
+		w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: objects(node("n1", "a", 1), node("n2", "a", 1))})
+		w.Load(room(t, "room", "{}", ""))
+		for _, p := range []*v1.Pod{pod("stays").Namespace("evil").Priority(1).Req(cpus(1)).Obj(), pod("low").Priority(2).Req(cpus(1)).Obj()} {
+			w.Create(p)
+			w.Bound(p)
+		}
+		w.react("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+			return a.GetNamespace() == "evil", nil, errors.New("request is too large")
+		})
+		high := pod("high").Priority(10).Req(cpus(1)).Obj()
+		w.Create(high)
+		w.Bound(high)
+	})
 	t.Run("a victim that waits in Permit", func(t *testing.T) {
 		w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: objects(node("n1", "a", 1))})
 		w.Load(room(t, "room", "{how: all, node: n1}", ""))
