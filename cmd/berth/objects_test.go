@@ -41,6 +41,7 @@ spec:
   - name: load
     prometheus: {url: "https://prometheus.example", query: up, label: key, bearerTokenFile: token}
 `))
+	limited := writeTemp(t, "policy.yaml", []byte(policyHead+"spec: {config: {limit: 85}, dataSets: [{name: load, nodeMetrics: {}}]}"))
 	answer := writeTemp(t, "answer.json", []byte(`{"status": "success", "data": {"resultType": "vector", "result": [
 		{"metric": {"key": "b/cpu"}, "value": [1, "9000"]}, {"metric": {"key": "b/memory"}, "value": [1, "1000"]}]}}`))
 	for _, test := range []struct {
@@ -49,10 +50,10 @@ spec:
 		results    map[string]map[string]int
 		note       string
 	}{
-		{"node metrics", reads, []string{loadAware}, map[string]map[string]int{
+		{"node metrics", reads, []string{loadAware, "--policy", limited}, map[string]map[string]int{
 			"filter": {"success": 1, "unschedulable_and_unresolvable": 1}, "score": {"success": 1},
 		}, ""},
-		{"none measured", strings.Split(reads, "---")[0], []string{loadAware}, map[string]map[string]int{
+		{"none measured", strings.Split(reads, "---")[0], []string{loadAware, "--policy", limited}, map[string]map[string]int{
 			"filter": {"success": 2}, "score": {"success": 2},
 		}, "note: - has no objects of nodes.v1beta1.metrics.k8s.io, which the policy reads"},
 		{"an answer of Prometheus", reads, []string{loadAware, "--policy", queried, "--data", "load=" + answer}, map[string]map[string]int{

@@ -40,6 +40,16 @@ func (g gpus) take(from set, each int64) {
 	}
 }
 
+// have says whether each of some GPUs has so much free.
+func (g gpus) have(s set, each int64) bool {
+	for i, free := range g {
+		if s>>i&1 == 1 && free < each {
+			return false
+		}
+	}
+	return true
+}
+
 // first are the first n GPUs that have so much free, or none.
 func (g gpus) first(n, each int64) (s set) {
 	for i, free := range g {
@@ -108,9 +118,14 @@ func parseSet(text string) (s set) {
 func (p *gpuShare) each(want int64) int64  { return min(want, p.perGPU) }
 func (p *gpuShare) count(want int64) int64 { return max(0, want-1)/p.perGPU + 1 }
 
+// annotatedPod is a pod that is placed, or is to be.
+type annotatedPod interface {
+	Annotation(berth.Key) (string, bool)
+}
+
 // annotated are the GPUs in a pod's annotation. Users can edit it, so there are none unless it
 // names exactly as many of the node's GPUs as the share needs.
-func (p *gpuShare) annotated(pod berth.NodePod, share int64) set {
+func annotated[Pod annotatedPod](p *gpuShare, pod Pod, share int64) set {
 	text, _ := pod.Annotation(index)
 	if len(text) > len("63,")*len(p.free) {
 		return 0
@@ -157,7 +172,7 @@ func (p *gpuShare) look(node berth.Node, known *reserved) {
 	binding := false
 	for pod := range node.Pods().All() {
 		if share := pod.Requests().Get(p.resource); share > 0 {
-			s := p.annotated(pod, share)
+			s := annotated(p, pod, share)
 			p.free.take(s, p.each(share))
 			binding = binding || s == 0
 		}
@@ -175,7 +190,7 @@ func (p *gpuShare) identify(node berth.Node, known *reserved) {
 	var fresh []string
 	unstarted := map[string]bool{}
 	for pod := range node.Pods().All() {
-		if share := pod.Requests().Get(p.resource); share <= 0 || p.annotated(pod, share) != 0 {
+		if share := pod.Requests().Get(p.resource); share <= 0 || annotated(p, pod, share) != 0 {
 			continue
 		}
 		uid := strings.Clone(pod.UID())
@@ -202,7 +217,7 @@ func (p *gpuShare) identify(node berth.Node, known *reserved) {
 func (p *gpuShare) lookAtBinding(node berth.Node, known *reserved) {
 	for pod := range node.Pods().All() {
 		share := pod.Requests().Get(p.resource)
-		if share <= 0 || p.annotated(pod, share) != 0 {
+		if share <= 0 || annotated(p, pod, share) != 0 {
 			continue
 		}
 		s := set(0)

@@ -20,7 +20,7 @@ var index = berth.NewSymbol(indexKey)
 var policy = berth.Policy{
 	Name:    "gpu-share",
 	Version: "1.0.0",
-	Reads:   []berth.Section{berth.PodResources, berth.NodeResources, berth.NodePodAnnotation(indexKey)},
+	Reads:   []berth.Section{berth.PodResources, berth.PodAnnotation(indexKey), berth.NodeResources, berth.NodePodAnnotation(indexKey)},
 	Pure:    true,
 	Actions: []berth.Action{berth.ActionPatch},
 }
@@ -120,7 +120,7 @@ func (p *gpuShare) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth
 		return uneven
 	}
 	p.look(node, nil)
-	if p.free.fitting(p.each(want)) < p.count(want) {
+	if p.free.fitting(p.each(want)) < p.count(want) || !p.free.have(annotated(p, pod, want), p.each(want)) {
 		return full
 	}
 	return nil
@@ -158,6 +158,9 @@ func (p *gpuShare) NormalizeScore(_ *berth.Cycle, _ berth.Pod, scores []int64) *
 
 // Reserve chooses the pod's GPUs. Another instance or version of the policy may have given GPUs to a
 // pod that is still being bound. The choice must be right whichever these are.
+//
+// A pod that has the annotation already, as after a failed binding, keeps those GPUs: until
+// it is bound, the node shows the pod with them.
 func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	want := pod.Resource(p.resource).Request()
 	if want == 0 {
@@ -171,13 +174,22 @@ func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *bert
 	p.look(node, r)
 	p.free.take(^set(0), p.unsure)
 	chosen, _ := p.choose(want, node.Resource(berth.CPU).Free()-pod.Resource(berth.CPU).Request())
+	kept := annotated(p, pod, want)
+	if kept != 0 {
+		chosen = kept
+	}
+	if !p.free.have(chosen, p.each(want)) {
+		chosen = 0
+	}
 	if chosen == 0 && p.unsure > 0 {
 		return unknown
 	} else if chosen == 0 {
 		return full
 	}
-	r.last = &claim{gpus: chosen, namespace: pod.Namespace()}
-	c.SetState(r.last)
+	x := &claim{gpus: chosen, namespace: pod.Namespace()}
+	if c.SetState(x); kept == 0 {
+		r.last = x
+	}
 	return nil
 }
 

@@ -213,6 +213,28 @@ func TestREADME(t *testing.T) {
 	}
 }
 
+// A pod whose binding has failed is counted on the GPUs of its annotation, so it gets no others.
+func TestStaleAnnotation(t *testing.T) {
+	const noRoom = "unschedulable: no GPU of the node has room for the pod"
+	h, stale := berthtest.New(t, &policy, &gpuShare{}, nil), pod("stale", 0, 1000).Annotation(indexKey, "2")
+	taken := node("n", 3, on("2", 600))
+	if filtered, reserved := h.Filter(stale, taken)[0].String(), given(t, h, stale, taken); filtered != noRoom || reserved != noRoom {
+		t.Errorf("want no other GPU, got %q and %q", filtered, reserved)
+	}
+	if got := given(t, h, stale, node("n", 3)); got != "2" {
+		t.Errorf("want GPU 2, got %q", got)
+	}
+}
+
+// Pods that name their node can request so much that the sum wraps around.
+func TestWrappedSum(t *testing.T) {
+	h := berthtest.New(t, &policy, &gpuShare{}, nil)
+	n := node("n", 2, pod("a", 0, 1<<62), pod("b", 0, 1<<62))
+	if got := h.Filter(pod("p", 0, 1), n)[0].Code; got != berthtest.Unschedulable {
+		t.Errorf("want no room, got %v", got)
+	}
+}
+
 // A pod that drops its annotation isn't mistaken for the pod that is being bound.
 func TestDroppedAnnotation(t *testing.T) {
 	h := berthtest.New(t, &policy, &gpuShare{}, nil)

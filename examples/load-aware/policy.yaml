@@ -16,4 +16,3 @@ spec:
     intervalSeconds: 15
   config:
     margin: 10
-    limit: 85

@@ -69,7 +69,7 @@ func (p *numa) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Sta
 	case !report.Exists():
 		return noReport
 	}
-	if _, ok := best(zonesOf(report), needs, node); !ok {
+	if _, ok := best(zonesOf(report), needs, node, c.Now()); !ok {
 		return noZone
 	}
 	return nil
@@ -86,7 +86,7 @@ func (p *numa) Score(c *berth.Cycle, pod berth.Pod, node berth.Node) (int64, *be
 	if s != nil || !report.Exists() {
 		return 0, s
 	}
-	left, ok := best(zonesOf(report), needs, node)
+	left, ok := best(zonesOf(report), needs, node, c.Now())
 	if !ok || left.allocatable <= 0 {
 		return 0, nil
 	}
@@ -164,10 +164,10 @@ func amount(resource string, quantity berth.Object) int64 {
 }
 
 // best is the CPU of the zone that holds the pod with the least left over.
-func best(zones []zone, needs []need, node berth.Node) (left has, ok bool) {
+func best(zones []zone, needs []need, node berth.Node, now berth.Time) (left has, ok bool) {
 	var cpu int64
 	for i, n := range needs {
-		needs[i].amount += unreported(zones, n, node)
+		needs[i].amount += unreported(zones, n, node, now)
 		if n.name == "cpu" {
 			cpu = needs[i].amount
 		}
@@ -191,19 +191,27 @@ func (z zone) holds(needs []need, all []zone) bool {
 	return true
 }
 
+// reportTime is how long after its start a pod is in the report for sure. What is missing then isn't taken from a zone:
+// the CPUs of containers with fractions aren't, even if their sum is whole.
+const reportTime = 5 * 60 * berth.Second
+
 // unreported is what the node's pods take of a resource and the report doesn't count yet.
 // Which zone the node will take it from isn't known, so it is missing in each.
-func unreported(zones []zone, n need, node berth.Node) int64 {
-	var sum int64
+func unreported(zones []zone, n need, node berth.Node, now berth.Time) int64 {
+	var sum, young int64
 	for pod := range node.Pods().All() {
 		if request := pod.Requests().Get(n.resource); request > 0 && fromZone(n.name, request, guaranteed(pod)) {
-			sum += min(request, 1<<48) // no overflow: a pod that names its node can request any amount
+			request = min(request, 1<<48) // no overflow: a pod that names its node can request any amount
+			sum += request
+			if started := pod.Started(); started == 0 || now.Sub(started) < reportTime {
+				young += request
+			}
 		}
 	}
 	for _, z := range zones {
 		sum -= z[n.name].allocatable - z[n.name].available
 	}
-	return max(sum, 0)
+	return max(min(sum, young), 0)
 }
 
 func main() {}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -38,6 +39,7 @@ func TestFilter(t *testing.T) {
 	onlyCPU := report(map[string]any{"name": "node-0", "type": "Node", "resources": []any{resource("cpu", 8, 5)}})
 	gpus := report(numaNode("node-0", "8", "100"), map[string]any{"name": "node-1", "type": "Node", "resources": []any{resource("cpu", "8", "2"), resource("memory", "100", "100"), resource(gpu, "4", "1")}})
 	burstable := func(name string) *berthtest.PodBuilder { return berthtest.Pod("default", name).Request("cpu", 9000) }
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	tests := []struct {
 		name   string
 		config map[string]any
@@ -59,6 +61,8 @@ func TestFilter(t *testing.T) {
 		{"too many devices", nil, burstable("p").Request(gpu, 2), gpus, nil, noZone},
 		{"CPUs away from the device", nil, exclusive("p", 4000, 50).Request(gpu, 1), gpus, nil, noZone},
 		{"a pod that isn't reported yet", nil, exclusive("p", 7000, 50), whole, []*berthtest.PodBuilder{exclusive("there", 2000, 10)}, noZone},
+		{"one that has just started", nil, exclusive("p", 7000, 50), whole, []*berthtest.PodBuilder{exclusive("there", 2000, 10).Started(now.Add(-time.Minute))}, noZone},
+		{"one that never gets into the report", nil, exclusive("p", 7000, 50), whole, []*berthtest.PodBuilder{exclusive("there", 8000, 10).Started(now.Add(-time.Hour))}, "success"},
 		{"a pod that is", nil, exclusive("p", 5000, 50), two, []*berthtest.PodBuilder{exclusive("there", 8000, 50)}, "success"},
 		{"one whose request overflows", nil, exclusive("p", 1000, 50), whole, []*berthtest.PodBuilder{exclusive("there", 1000, 1<<63-1)}, noZone},
 		{"a burstable one", nil, exclusive("p", 7000, 50), whole, []*berthtest.PodBuilder{burstable("there")}, "success"},
@@ -70,6 +74,7 @@ func TestFilter(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			h := berthtest.New(t, &policy, &numa{}, test.config)
+			h.SetNow(now)
 			h.SetObject(topologies, "", "n", test.report)
 			if got := h.Filter(test.pod, berthtest.Node("n").Pod(test.on...))[0].String(); got != test.want {
 				t.Errorf("want %q, got %q", test.want, got)

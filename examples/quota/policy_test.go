@@ -272,6 +272,27 @@ func TestLoanTakenOnce(t *testing.T) {
 	}
 }
 
+// A second pod that counts on a victim, and then gives up, doesn't undo its eviction.
+func TestLoanStaysTaken(t *testing.T) {
+	h, blue := newHost(t, map[string]map[string]any{"evil": spec("10", ""), "blue": spec("9", "")}), pods("blue", 10)
+	var nodes []*berthtest.NodeBuilder
+	for i, p := range blue {
+		nodes = append(nodes, node(strconv.Itoa(i)).Allocatable("cpu", 1000).Pod(p))
+	}
+	for i, try := range []struct {
+		pod           string
+		node, victims int
+	}{{"first", 0, 1}, {"second", 0, 1}, {"second", 1, 0}, {"third", 1, 0}} {
+		taker := pod("evil", try.pod)
+		c := h.Cycle(taker)
+		c.PreFilter(nodes...)
+		if got := c.PostFilter(berthtest.Fits(taker), nodes[try.node]).Victims; len(got) != try.victims {
+			t.Errorf("attempt %d: want %d victims, got %v", i, try.victims, got)
+		}
+		c.End()
+	}
+}
+
 // A pod that fits a node's free resources evicts no borrowers, whatever else keeps it from the node.
 func TestTakesOnlyWhatItLacks(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "blue": spec("0", "")})

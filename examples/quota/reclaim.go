@@ -84,7 +84,9 @@ func (p *elastic) remember(pod berth.Pod, own quota, node string, victims []bert
 	}
 	p.claims[x.uid] = x
 	for _, v := range victims {
-		p.chosen[v.UID] = x
+		if p.chosen[v.UID] == nil { // the first eviction goes on, whatever becomes of this claim
+			p.chosen[v.UID] = x
+		}
 	}
 }
 

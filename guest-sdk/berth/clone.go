@@ -12,6 +12,9 @@ import (
 // the call: in PostFilter over questions. IDs in it are good in this instance.
 func (n Node) Clone() Node { return Node{cloneRecord(n.rec)} }
 
+// Size is how many bytes Clone takes. Whoever creates pods on the node decides that, up to a MiB.
+func (n Node) Size() int { return int(u32(n.rec, abi.RecordSizeField)) }
+
 // Clone is the pod in memory of the policy's own, as Node.Clone is.
 func (p Pod) Clone() Pod { return Pod{cloneRecord(p.rec)} }
 

@@ -10,8 +10,9 @@
 // A type implements those of [Filterer], [Prioritizer] and [Preempter] that the
 // extender's configuration had verbs for.
 //
-// Two things differ. An extender is asked about the nodes that passed all of the
+// Three things differ. An extender is asked about the nodes that passed all of the
 // scheduler's filters, this one about every node of the cluster, before them: a
-// verdict about one node mustn't depend on which others are in the list. And
-// nodes are [berth.Node], of which the policy declares the parts it reads.
+// verdict about one node mustn't depend on which others are in the list.
+// Nodes are [berth.Node], of which the policy declares the parts it reads. And a
+// list has at most 12 MiB of them: each further node comes in a list of its own.
 package extender

@@ -2,7 +2,11 @@
 
 package extender
 
-import "github.com/berth-scheduler/berth/guest-sdk/berth"
+import (
+	"strings"
+
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
+)
 
 // Plugin is a plugin with the points of the verbs that an extender has. Config
 // and Configured of the extender are the plugin's. It panics if there is no verb.
@@ -75,9 +79,14 @@ func (c config) Configured() error {
 	return nil
 }
 
+// maxGathered is how many bytes the nodes of one list may take. Users decide how large nodes are,
+// and could otherwise fill the policy's memory.
+const maxGathered = 12 << 20
+
 // gathered is the list of nodes that a verb gets, filled chunk by chunk.
 type gathered struct {
 	args     Args
+	size     int // of its nodes
 	verdicts map[string]*berth.Status
 	scores   map[string]int64
 }
@@ -86,11 +95,33 @@ type gathered struct {
 // scheduler tries what would be without a pod.
 func (g *gathered) Clone() berth.State { return g }
 
-// add takes a node. Views go with their call, so the node is copied.
-func (g *gathered) add(node berth.Node) {
+// question asks a verb about nodes, and notes its answer.
+type question func(*gathered, *Args) *berth.Status
+
+// add takes a node. Views go with their call, so the node is copied. If the list has no
+// room for it, the verb is asked about this node alone.
+func add(c *berth.Cycle, pod berth.Pod, node berth.Node, ask question) *berth.Status {
+	g, _ := berth.StateOf[*gathered](c)
+	if g.size+node.Size() > maxGathered {
+		return ask(g, &Args{Pod: pod, NodeNames: []string{node.Name()}, Nodes: []berth.Node{node}})
+	}
 	copied := node.Clone()
+	g.size += node.Size()
 	g.args.Nodes = append(g.args.Nodes, copied)
 	g.args.NodeNames = append(g.args.NodeNames, copied.Name())
+	return nil
+}
+
+// finish asks the verb about the list.
+func finish(c *berth.Cycle, pod berth.Pod, ask question) *berth.Status {
+	g, _ := berth.StateOf[*gathered](c)
+	args := g.args
+	args.Pod, g.args, g.size = pod, Args{}, 0
+	return ask(g, &args)
+}
+
+func newGathered() *gathered {
+	return &gathered{verdicts: map[string]*berth.Status{}, scores: map[string]int64{}}
 }
 
 // filter is the verb at PreFilter and Filter.
@@ -101,37 +132,33 @@ var unlisted = berth.Unschedulable("the extender doesn't list the node")
 
 // PreFilterBegin starts the list of nodes.
 func (filter) PreFilterBegin(c *berth.Cycle, _ berth.Pod) *berth.Status {
-	c.SetState(&gathered{})
+	c.SetState(newGathered())
 	return nil
 }
 
 // PreFilterNode adds a node to it.
-func (filter) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	g, _ := berth.StateOf[*gathered](c)
-	g.add(node)
-	return nil
+func (f filter) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
+	return add(c, pod, node, f.ask)
 }
 
 // PreFilterEnd asks the extender about all of them.
 func (f filter) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	g, _ := berth.StateOf[*gathered](c)
-	g.args.Pod = pod
-	result := f.verb.Filter(&g.args)
-	g.args = Args{}
+	return finish(c, pod, f.ask)
+}
+
+func (f filter) ask(g *gathered, args *Args) *berth.Status {
+	result := f.verb.Filter(args)
 	if result.Error != "" {
 		return berth.Error(result.Error)
 	}
-	g.verdicts = map[string]*berth.Status{}
+	for _, node := range result.NodeNames {
+		g.verdicts[strings.Clone(node)] = nil
+	}
 	for node, reason := range result.FailedNodes {
-		g.verdicts[node] = berth.Unschedulable(reason)
+		g.verdicts[strings.Clone(node)] = berth.Unschedulable(strings.Clone(reason))
 	}
 	for node, reason := range result.FailedAndUnresolvableNodes {
-		g.verdicts[node] = berth.UnschedulableAndUnresolvable(reason)
-	}
-	for _, node := range result.NodeNames {
-		if _, failed := g.verdicts[node]; !failed {
-			g.verdicts[node] = nil
-		}
+		g.verdicts[strings.Clone(node)] = berth.UnschedulableAndUnresolvable(strings.Clone(reason))
 	}
 	return nil
 }
@@ -152,29 +179,27 @@ type prioritize struct{ verb Prioritizer }
 // PreScoreBegin starts the list of nodes that passed the filters.
 func (prioritize) PreScoreBegin(c *berth.Cycle, _ berth.Pod) *berth.Status {
 	if _, ok := berth.StateOf[*gathered](c); !ok {
-		c.SetState(&gathered{}) // filter began none
+		c.SetState(newGathered()) // filter began none
 	}
 	return nil
 }
 
 // PreScoreNode adds a node to it.
-func (prioritize) PreScoreNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	g, _ := berth.StateOf[*gathered](c)
-	g.add(node)
-	return nil
+func (p prioritize) PreScoreNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
+	return add(c, pod, node, p.ask)
 }
 
 // PreScoreEnd asks the extender about all of them.
 func (p prioritize) PreScoreEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	g, _ := berth.StateOf[*gathered](c)
-	g.args.Pod = pod
-	list := p.verb.Prioritize(&g.args)
-	g.args, g.scores = Args{}, make(map[string]int64, len(list))
-	for _, host := range list {
+	return finish(c, pod, p.ask)
+}
+
+func (p prioritize) ask(g *gathered, args *Args) *berth.Status {
+	for _, host := range p.verb.Prioritize(args) {
 		if host.Score < 0 || host.Score > MaxPriority {
 			return berth.Error("the extender's score is not 0 to 10")
 		}
-		g.scores[host.Host] = host.Score
+		g.scores[strings.Clone(host.Host)] = host.Score
 	}
 	return nil
 }

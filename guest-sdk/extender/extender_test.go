@@ -4,6 +4,7 @@ package extender_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -118,7 +119,7 @@ func TestVerbs(t *testing.T) {
 	extender.Plugin(struct{}{})
 }
 
-// The filter verb is one call about all nodes, whatever their number.
+// The filter verb is one call about all nodes.
 func TestFilter(t *testing.T) {
 	e := &filters{}
 	h := newHost(t, e)
@@ -135,6 +136,48 @@ func TestFilter(t *testing.T) {
 	}
 	if v := h.Cycle(berthtest.Pod("default", "p")).PreFilter(nodes("broken")...).Verdict; v.String() != "error: no answer today" {
 		t.Errorf("want the extender's error, got %v", v)
+	}
+}
+
+// measures takes each node, and notes the size of each list.
+type measures struct{ sizes []int }
+
+func (m *measures) Filter(args *extender.Args) *extender.FilterResult {
+	size := 0
+	for _, node := range args.Nodes {
+		size += node.Size()
+	}
+	m.sizes = append(m.sizes, size)
+	return &extender.FilterResult{NodeNames: args.NodeNames}
+}
+
+func (m *measures) Prioritize(args *extender.Args) (list extender.HostPriorityList) {
+	for _, name := range m.Filter(args).NodeNames {
+		list = append(list, extender.HostPriority{Host: name, Score: 1})
+	}
+	return list
+}
+
+// However large users make nodes, only so many are copied, and each gets its answer.
+func TestLargeNodes(t *testing.T) {
+	list := nodes(make([]string, 40)...)
+	for i, node := range list {
+		for j := range 1500 {
+			node.Pod(berthtest.Pod("evil", fmt.Sprintf("%0250d", i*1500+j)))
+		}
+	}
+	e, pod := &measures{}, berthtest.Pod("default", "p")
+	h := newHost(t, e)
+	for i, v := range h.Filter(pod, list...) {
+		if v.Code != berthtest.Success {
+			t.Errorf("node %d: want success, got %v", i, v)
+		}
+	}
+	if scores := h.Score(pod, list...); slices.Min(scores) != 10 {
+		t.Errorf("want each node scored, got %v", scores)
+	}
+	if most := slices.Max(e.sizes); most < 11<<20 || most > 12<<20 {
+		t.Errorf("want lists of up to 12 MiB, got %v", e.sizes)
 	}
 }
 
