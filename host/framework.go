@@ -25,7 +25,8 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}
 			}
 		}
-		s.Profiles[name] = &wrapped{f, &h.cycles, len(f.Extenders()) == 0 && enables(f.ListPlugins().Filter, Name)}
+		filters, scores := enables(f.ListPlugins().Filter, Name), enables(f.ListPlugins().Score, Name)
+		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
 	}
 	s.SchedulingQueue = boundQueue(h, s.SchedulingQueue)
 }
@@ -35,6 +36,7 @@ type wrapped struct {
 	framework.Framework
 	cycles  *run.Cycles
 	filters bool // policies do, and no extender after them
+	signs   bool // signatures have Berth's part
 }
 
 // RunFilterPluginsWithNominatedPods runs no other plugin on a node that a pure policy is known to

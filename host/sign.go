@@ -3,6 +3,7 @@
 package host
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -23,6 +25,9 @@ import (
 // signKey names Berth's part of a pod's batching signature.
 const signKey = "berth.dev/PodHash()"
 
+// setKey names the part that says for which set of policies a pod was signed. It can't be the key of a label.
+const setKey = "berth.dev/Policies()"
+
 // maxSigned is the most that a pod's template may have to be signed, in bytes: the hash
 // of so much takes about a millisecond.
 const maxSigned = 256 << 10
@@ -35,10 +40,12 @@ const maxSigned = 256 << 10
 // refuse; it can't make more pods alike. It runs under the queue's lock, so a pod that
 // takes long to sign isn't signed.
 func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fwk.Status) {
-	var keys []fwk.SignFragment
-	matched := false
-	var buf [8]*run.Entry
 	set := b.host.cycles.Active.Load()
+	if len(set.Entries) == 0 {
+		return nil, nil
+	}
+	keys, matched := []fwk.SignFragment{{Key: setKey, Value: strconv.FormatUint(set.Serial, 10)}}, false
+	var buf [8]*run.Entry
 	for _, e := range set.Matching(buf[:0], b.profile, pod) {
 		if e.Version == nil {
 			if e.Fail {
@@ -65,16 +72,31 @@ func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fw
 		}
 	}
 	if !matched && set.SelectsNamespaces { // a signature outlives a namespace's labels
-		return []fwk.SignFragment{{Key: signKey, Value: pod.Namespace}}, nil
+		return append(keys, fwk.SignFragment{Key: signKey, Value: pod.Namespace}), nil
 	}
 	if !matched {
-		return nil, nil
+		return keys, nil
 	}
 	hash, err := podHash(pod)
 	if err != nil {
 		return nil, fwk.AsStatus(err)
 	}
-	return append([]fwk.SignFragment{{Key: signKey, Value: hash}}, keys...), nil
+	return append(keys, fwk.SignFragment{Key: signKey, Value: hash}), nil
+}
+
+// current is a signature if it was made for the active policies, else nil. The queue signs a pod only when the pod
+// changes. Pods that were equal before a policy came would share its scores, whatever their namespaces.
+func (f *wrapped) current(signature fwk.PodSignature) fwk.PodSignature {
+	set := f.cycles.Active.Load()
+	if signature == nil || !f.signs || len(set.Entries) == 0 || bytes.Contains(signature, fmt.Appendf(nil, `"%s":"%d"`, setKey, set.Serial)) {
+		return signature
+	}
+	return nil
+}
+
+// GetNodeHint names the next node of the last pod's ranking, if the pod is equal to that one.
+func (f *wrapped) GetNodeHint(ctx context.Context, pod *v1.Pod, signature fwk.PodSignature, state fwk.CycleState, cycle int64) string {
+	return f.Framework.GetNodeHint(ctx, pod, f.current(signature), state, cycle)
 }
 
 // slowToSign says whether podHash would take long. It doesn't ask for the whole pod's Size, which

@@ -26,7 +26,7 @@ func TestSignTemplate(t *testing.T) {
 	_, b, _ := testHost(runtest.Entry(v))
 	sign := func(name string) []fwk.SignFragment {
 		got, s := b.SignPod(t.Context(), hosttest.ClusterPod("web", name))
-		if !s.IsSuccess() || len(got) != 1 {
+		if !s.IsSuccess() || len(got) != 2 {
 			t.Fatalf("want a signature, got %v, %v", got, s)
 		}
 		return got

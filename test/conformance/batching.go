@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/host"
@@ -190,6 +191,27 @@ func testBatch(t *testing.T, e Engine) {
 		})
 	}
 }
+
+// testOldSignatures has two tenants' pods signed before there is a policy. One of them must not get the other's scores.
+func testOldSignatures(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Fit: true, Exact: true})
+	w.AddNodes(node("n1", "a", 1), node("n2", "a", 1), node("n3", "a", 1))
+	evil, victim := pod("p").Namespace("evil").Req(cpus(1)).Obj(), pod("p").Req(cpus(1)).Obj()
+	f := w.framework(evil)
+	first, second := f.SignPod(w.ctx, evil), f.SignPod(w.ctx, victim)
+	w.Load(Policy{Name: "pure", Module: goGuest(t, chameleonPure), Config: "{values: {n1: 10, n2: 50, n3: 90}}", Fields: inNamespace("evil")})
+	f.StoreScheduleResults(w.ctx, first, "", "n3", ranking{}, 1)
+	w.AddPods(pod("placed").Node("n3").Req(cpus(1)).Obj())
+	if hint := f.GetNodeHint(w.ctx, victim, second, w.Filter(victim, 0).State, 2); hint != "" {
+		t.Errorf("want no node of another tenant's ranking, got %s", hint)
+	}
+}
+
+// ranking has the node n2 next.
+type ranking struct{ framework.SortedScoredNodes }
+
+func (ranking) Len() int                  { return 1 }
+func (ranking) Pop() fwk.NodePluginScores { return fwk.NodePluginScores{Name: "n2"} }
 
 // batch schedules a pod for each of the nodes that are wanted, in a world of its own,
 // and returns how many were placed by the scores of another.

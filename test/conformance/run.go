@@ -104,6 +104,7 @@ var cases = []struct {
 	{"A flood of labels, and fair shares", testFairShareFlood},
 	{"Faults of a tenant", testTenantFaults},
 	{"Crashes of a tenant", testIsolation},
+	{"Signatures from before a policy", testOldSignatures},
 	{"Copies in preemption", testCopies},
 	{"Objects of a tenant, and preemption", testLargePreemption},
 	{"State that can't be copied", testStateless},
