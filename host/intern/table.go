@@ -218,7 +218,9 @@ func (t *Table) Since(n uint32) []string {
 }
 
 // internable is s as the table holds it.
-func internable(s string) string { return clip.Head(UTF8(s), abi.MaxInternBytes) }
+func internable(s string) string {
+	return clip.Head(UTF8(s[:min(len(s), abi.MaxInternBytes+utf8.UTFMax)]), abi.MaxInternBytes)
+}
 
 // UTF8 is s with U+FFFD for what isn't UTF-8. The API server doesn't check
 // every field of what clients send as protobuf.

@@ -141,8 +141,8 @@ func (v *Version) auditSamples(batch []sample, strings *intern.Table) {
 		if difference == nil {
 			difference = in.EndCycle(cycle)
 		}
-		if f, ok := guest.AsFault(difference); ok && f.Cause == guest.Fuel {
-			// The memo's answer may have had the fuel of a whole chunk, which a tenant's pod can be made to need.
+		if _, failed := guest.AsFault(difference); failed {
+			// The memo's answer may have had the fuel of a whole chunk, or more free memory. A tenant's pod can be made to need that.
 			pod := batch[i].pod
 			if rest := slices.DeleteFunc(batch[:once], func(s sample) bool { return slices.Equal(s.pod, pod) }); len(rest) > 0 {
 				_ = in.Close()

@@ -102,31 +102,37 @@ type inquest struct {
 	reading world.Reading
 }
 
-// find is a namespace with whose pods the policy fails on a node, although it works without them.
+// find is a namespace with whose pods the policy fails on a node, although it works without them. Only
+// nodes on which it fails are taken apart: large pods on other ones would use up the time.
 func (q *inquest) find(nodes []fwk.NodeInfo, hidden neighbours) (namespace, node string) {
-	defer func() {
-		if q.inst != nil {
-			_ = q.inst.Close()
-		}
-	}()
+	defer q.close()
 	own, until := q.scene.Pod.Namespace, time.Now().Add(inquestTime)
+	ready := func() bool { return time.Now().Before(until) && q.start() == nil && q.inst.GC() == nil }
 	for _, ni := range slices.Backward(nodes) {
+		if hidden.on(q.point, ni) {
+			ni = view.WithPods(ni, func(pod *v1.Pod) bool { return !hidden.hide(q.point, pod) })
+		}
 		others := sets.New[string]()
 		for _, pi := range ni.GetPods() {
-			if pod := pi.GetPod(); pod.Namespace != own && !hidden.hide(q.point, pod) {
-				others.Insert(pod.Namespace)
-			}
+			others.Insert(pi.GetPod().Namespace)
 		}
-		if len(others) == 0 {
+		if others.Delete(own); len(others) == 0 {
 			continue
 		}
+		if !ready() {
+			return "", ""
+		}
+		if !q.fails(ni) {
+			continue
+		}
+		q.close()
 		without := view.WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace == own })
 		without.AddPod(q.scene.Pod) // a policy that fails on any pod is broken by itself
-		if q.start() != nil || q.fails(without) {
+		if !ready() || q.fails(without) {
 			return "", ""
 		}
 		for _, other := range sets.List(others) {
-			if time.Now().After(until) || q.inst.GC() != nil {
+			if !ready() {
 				return "", ""
 			}
 			if q.fails(view.WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace == own || pod.Namespace == other })) {
@@ -135,6 +141,13 @@ func (q *inquest) find(nodes []fwk.NodeInfo, hidden neighbours) (namespace, node
 		}
 	}
 	return "", ""
+}
+
+func (q *inquest) close() {
+	if q.inst != nil {
+		_ = q.inst.Close()
+		q.inst = nil
+	}
 }
 
 func (q *inquest) start() (err error) {

@@ -83,6 +83,25 @@ func TestNeighbours(t *testing.T) {
 	}
 }
 
+// Pods that take long to copy, on other nodes, don't keep the search from finding the cause.
+func TestNeighbourBehindDecoys(t *testing.T) {
+	x, decoy := neighbourhood(t, "Fail"), hosttest.PodOn("", "evil", "decoy", nil)
+	for i := range 50_000 {
+		claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: fmt.Sprint(i)}
+		decoy.Spec.Volumes = append(decoy.Spec.Volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}})
+	}
+	for _, ni := range x.nodes[1:] {
+		info, _ := framework.NewPodInfo(decoy)
+		ni := ni.(*framework.NodeInfo)
+		ni.Pods = append(ni.Pods, slices.Repeat([]fwk.PodInfo{info}, 50)...)
+	}
+	x.place(0, "evil", "filter")
+	_, _ = x.schedule(hosttest.PodOn("", "victim", "p", nil), 20, 1)
+	if got := x.versions[0].tenants(); got != "fails on placed pods of namespaces: evil" {
+		t.Errorf("want the cause found, got %q", got)
+	}
+}
+
 func TestNeighbourInPreemption(t *testing.T) {
 	x := neighbourhood(t, "Fail")
 	without := x.nodes[0].Snapshot()

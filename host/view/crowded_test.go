@@ -110,6 +110,9 @@ func TestMadeUpAddresses(t *testing.T) {
 	usual, own := pod("victim", ""), pod("victim", "10.0.0.1")
 	shared := record(pod("evil", "10.0.0.1"), pod("evil", "10.0.0.2"), usual, own)
 	alone := record(usual, own)
+	if long := record(pod("other", strings.Repeat("x", maxAddress+1)), usual, own); !bytes.Equal(long, shared) {
+		t.Errorf("a long address: want it left out as in %x, got %x", shared, long)
+	}
 	if Incomplete(alone) != 0 {
 		t.Error("the victim's own node: want all ports, got it marked incomplete")
 	}

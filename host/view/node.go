@@ -153,12 +153,18 @@ type hostPort struct {
 	port             int32
 }
 
+// maxAddress is longer than any IP address. The API server takes a megabyte, which would be read with each change of the node.
+const maxAddress = 64
+
 // addresses interns the host addresses of pods, each within the share of its pod's namespace. Those
 // without room are missing.
 func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
 	ids := map[string]uint32{}
 	for _, p := range pods {
 		for _, port := range util.GetHostPorts(p.GetPod()) {
+			if len(port.HostIP) > maxAddress {
+				continue
+			}
 			if id, ok := e.strings.IDOf(p.GetPod().Namespace, port.HostIP); ok {
 				ids[port.HostIP] = id
 			}
@@ -174,6 +180,10 @@ func (e *Encoder) nodePorts(ni fwk.NodeInfo) {
 	}
 	ports := e.ports[:0]
 	for ip, list := range used {
+		if len(ip) > maxAddress {
+			e.lacks(abi.NodePorts)
+			continue
+		}
 		for p := range list {
 			ports = append(ports, hostPort{ip: ip, protocol: p.Protocol, port: p.Port})
 		}
