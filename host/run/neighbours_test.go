@@ -90,12 +90,12 @@ func TestNeighbourBehindDecoys(t *testing.T) {
 		claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: fmt.Sprint(i)}
 		decoy.Spec.Volumes = append(decoy.Spec.Volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}})
 	}
-	for _, ni := range x.nodes[1:] {
+	for _, ni := range x.nodes[9:] {
 		info, _ := framework.NewPodInfo(decoy)
 		ni := ni.(*framework.NodeInfo)
 		ni.Pods = append(ni.Pods, slices.Repeat([]fwk.PodInfo{info}, 50)...)
 	}
-	x.place(0, "evil", "filter")
+	x.place(8, "evil", "filter")
 	_, _ = x.schedule(hosttest.PodOn("", "victim", "p", nil), 20, 1)
 	if got := x.versions[0].tenants(); got != "fails on placed pods of namespaces: evil" {
 		t.Errorf("want the cause found, got %q", got)
