@@ -26,7 +26,7 @@ type room struct {
 	cs    *run.CycleState
 	point abi.Point
 
-	spared sets.Set[string] // namespaces whose pods stay where they are in dry runs; see decide
+	spared sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
 	tried  bool             // the policy has asked for one
 }
 
@@ -58,15 +58,11 @@ func (r *room) make(t roomTalk) roomEnd {
 		defer r.host.making.TookSince(r.cs.About().Namespace, time.Now()) // with the check of victims: tenants write the budgets
 	}
 	var reasons []string
-	refusing := r.host.evictor.Refusing(r.cs.Subjects())
 	for i, cp := range r.cs.Policies {
 		if !makes(cp) {
 			continue
 		}
-		plan, verdict, f := r.decide(t, i, refusing)
-		if plan == nil && f == nil && r.tried && len(refusing) > 0 { // nothing else helps
-			plan, verdict, f = r.decide(t, i, nil)
-		}
+		plan, verdict, f := r.search(t, i)
 		switch {
 		case r.ctx.Err() != nil:
 			return roomEnd{status: fwk.AsStatus(r.ctx.Err())}
@@ -88,19 +84,30 @@ func (r *room) make(t roomTalk) roomEnd {
 	return roomEnd{status: fwk.NewStatus(fwk.Unschedulable, reasons...), passed: true}
 }
 
-// maxRounds is how often a policy is asked in one attempt at most.
+// search asks one policy. If victims couldn't be evicted before, it first looks for others.
+func (r *room) search(t roomTalk, i int) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
+	begun := time.Now()
+	for _, spared := range r.host.evictor.Refusing(r.cs.Subjects()) {
+		if plan, verdict, f := r.decide(t, i, begun, spared); plan != nil || f != nil || !r.tried || time.Since(begun) > run.StepTime/2 {
+			return plan, verdict, f
+		}
+	}
+	return r.decide(t, i, begun, nil)
+}
+
+// maxRounds is how often a policy is asked in one search at most.
 const maxRounds = 4
 
-// decide asks one policy and checks its victims. Its dry runs keep the pods of spared namespaces. If disruption
+// decide asks one policy and checks its victims. Its dry runs keep the spared pods. If disruption
 // budgets protect some victims, it is asked again with their namespaces spared, too. Else one protected
 // pod that a policy likes best as a victim would stop all preemption. If that leads to nothing, the verdict is the first refusal.
-func (r *room) decide(t roomTalk, i int, spared []string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
+func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
 	cp, part := r.cs.Policies[i], r.cs.Part(i)
 	talk, err := t.conversation(cp)
 	if err != nil {
 		return nil, guest.Verdict{}, part.Blame(r.point, err)
 	}
-	talk.Part, talk.Point, talk.Begun = part, r.point, time.Now()
+	talk.Part, talk.Point, talk.Begun = part, r.point, begun
 	r.spared, r.tried = sets.New(spared...), false
 	var refused guest.Verdict
 	for round := 1; ; round++ {
@@ -137,7 +144,7 @@ func (r *room) decide(t roomTalk, i int, spared []string) (*evictor.Preemption, 
 
 // spares says whether a pod stays where it is in a dry run that is to be without it.
 func (r *room) spares(pod *v1.Pod) bool {
-	return r.spared.Has(pod.Namespace) && pod.DeletionTimestamp == nil
+	return r.spared.HasAny(pod.Namespace, string(pod.UID)) && pod.DeletionTimestamp == nil
 }
 
 // begin starts the evictions of a plan, and says so.

@@ -28,7 +28,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -116,7 +115,7 @@ type record struct {
 	working     bool                               // evictions are under way
 	open        bool                               // its pods may be tried
 	failed      string                             // why an eviction failed
-	refusing    sets.Set[string]                   // the namespaces where that happened, also in the preemptions just before
+	refusing    map[types.UID]string               // those victims and their namespaces, also of the preemptions just before
 }
 
 // New returns an Evictor. activate moves pods to the active queue.
@@ -139,7 +138,7 @@ func (e *Evictor) Close() {
 
 // Start begins a preemption and returns at once. From now on its pods are held.
 func (e *Evictor) Start(p *Preemption) {
-	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
+	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: map[types.UID]string{}, working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
 		if v.Violates != "" || v.Unchecked {
@@ -149,7 +148,7 @@ func (e *Evictor) Start(p *Preemption) {
 	e.budgets.spend(p)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r.refusing.Insert(e.refusing(p.Pods, 1)...)
+	maps.Copy(r.refusing, e.refusing(p.Pods, 1))
 	for _, pod := range p.Pods {
 		e.records[pod.UID] = r
 	}
@@ -229,7 +228,7 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 	switch result.how {
 	case failed:
 		r.failed = "evict " + r.About(v.Pod, ": "+result.err.Error(), " failed")
-		r.refusing.Insert(v.Pod.Namespace)
+		r.refusing[v.Pod.UID] = v.Pod.Namespace
 		delete(r.left, v.Pod.UID)
 		delete(r.seen, v.Pod.UID) // it is there to stay
 	case gone, cancelled:
@@ -322,18 +321,25 @@ func (e *Evictor) Knows(uid types.UID) bool {
 	return e.records[uid] != nil
 }
 
-// Refusing are the namespaces in which victims of some pods couldn't be evicted, once that has happened twice in a row.
-// Their owners may have seen to it, with a pod that is too large to be changed.
-func (e *Evictor) Refusing(pods []*v1.Pod) []string {
+// Refusing is what to leave alone once evictions for some pods have failed twice in a row: the victims' namespaces, or
+// else at least their UIDs. An owner can make a pod too large to be changed.
+func (e *Evictor) Refusing(pods []*v1.Pod) [][]string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.refusing(pods, 2)
+	var namespaces, uids []string
+	for uid, namespace := range e.refusing(pods, 2) {
+		namespaces, uids = append(namespaces, namespace), append(uids, string(uid))
+	}
+	if uids == nil {
+		return nil
+	}
+	return [][]string{namespaces, uids}
 }
 
-func (e *Evictor) refusing(pods []*v1.Pod, failures int) []string {
+func (e *Evictor) refusing(pods []*v1.Pod, failures int) map[types.UID]string {
 	for _, pod := range pods {
 		if r := e.records[pod.UID]; r != nil && e.failures[r.UID] >= failures {
-			return sets.List(r.refusing)
+			return r.refusing
 		}
 	}
 	return nil

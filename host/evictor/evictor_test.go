@@ -307,20 +307,24 @@ func TestFailureBackoff(t *testing.T) {
 	}
 }
 
-// One failure may be the API server's. After more, the namespaces of all are named, until an eviction works.
+// One failure may be the API server's. After more, all victims are named, until an eviction works.
 func TestRefusing(t *testing.T) {
 	s := newStage(t)
 	s.evictor.retry = time.Millisecond
 	s.fails("delete", 3)
-	for i, want := range []string{"", "0 1", "0 1 2", ""} {
-		a := testPod("a", "n1", 1)
+	for i, want := range []string{"[]", "[[0 1] [a0 a1]]", "[[0 1 2] [a0 a1 a2]]", "[]"} {
+		a := testPod(fmt.Sprint("a", i), "n1", 1)
 		a.Namespace = fmt.Sprint(i)
 		if err := errors.Join(s.client.Tracker().Add(a), s.informers.Core().V1().Pods().Informer().GetStore().Add(a)); err != nil {
 			t.Fatal(err)
 		}
 		p := s.preempt("n1", Victim{Pod: a, Node: "n1"})
 		s.until("the preemptor", func() bool { return len(s.activated) == i+1 })
-		if got := strings.Join(s.evictor.Refusing(p.Pods), " "); got != want {
+		lists := s.evictor.Refusing(p.Pods)
+		for _, list := range lists {
+			slices.Sort(list)
+		}
+		if got := fmt.Sprint(lists); got != want {
 			t.Errorf("eviction %d: want %q, got %q", i, want, got)
 		}
 	}

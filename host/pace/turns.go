@@ -24,15 +24,18 @@ func (t *Turns) Take(namespace string, now time.Time) time.Duration {
 	if wait := t.OwnWait(namespace, now); wait > 0 {
 		return wait
 	}
+	most, share := t.ofAll()
 	if t.owed[namespace] {
-		delete(t.owed, namespace)
-		return 0
+		wait := t.all.wait(now, most+t.Most.Seconds(), share) // many may come together
+		if wait == 0 {
+			delete(t.owed, namespace)
+		}
+		return wait
 	}
 	place := slices.Index(t.line, namespace)
 	if place < 0 {
 		place, t.line = len(t.line), append(t.line, namespace)
 	}
-	most, share := t.ofAll()
 	left := min(float64(place)*turnTime.Seconds()*share, most/2) // for those before it
 	if wait := t.all.wait(now, most-left, share); wait > 0 {
 		return wait

@@ -53,3 +53,24 @@ func TestTurns(t *testing.T) {
 		})
 	}
 }
+
+// Turns that many namespaces have saved up aren't all taken at once.
+func TestSavedTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}
+		turns.Take("first", time.Now())
+		turns.Took("first", time.Minute)
+		for i := range 100 {
+			turns.Take(fmt.Sprint(i), time.Now())
+		}
+		time.Sleep(time.Hour)
+		turns.Take("last", time.Now())
+		taken := 0
+		for ; taken < 100 && turns.Take(fmt.Sprint(taken), time.Now()) == 0; taken++ {
+			turns.Took(fmt.Sprint(taken), turns.Most)
+		}
+		if taken != 4 {
+			t.Errorf("want 4 turns at once, got %d", taken)
+		}
+	})
+}

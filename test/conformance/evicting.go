@@ -50,6 +50,22 @@ func (w *World) deletions() (n int) {
 	return n
 }
 
+// unevictable has the best victim refuse each change. The next best is in a namespace.
+func unevictable(t *testing.T, e Engine, namespace string) {
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: objects(node("n1", "a", 1), node("n2", "a", 1))})
+	w.Load(room(t, "room", "{}", ""))
+	for _, p := range []*v1.Pod{pod("stays").Namespace("evil").Priority(1).Req(cpus(1)).Obj(), pod("low").Namespace(namespace).Priority(2).Req(cpus(1)).Obj()} {
+		w.Create(p)
+		w.Bound(p)
+	}
+	w.react("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		return a.(clienttesting.PatchAction).GetName() == "stays", nil, errors.New("request is too large")
+	})
+	high := pod("high").Priority(10).Req(cpus(1)).Obj()
+	w.Create(high)
+	w.Bound(high)
+}
+
 // testRunningPostFilter has policies make room in a running scheduler.
 func testRunningPostFilter(t *testing.T, e Engine) {
 	t.Run("victims on two nodes", func(t *testing.T) { victimsOnTwoNodes(t, e) })
@@ -74,20 +90,9 @@ func testRunningPostFilter(t *testing.T, e Engine) {
 			t.Errorf("want an event, got\n%s", w.Events.all())
 		}
 	})
-	t.Run("a victim that can't be evicted", func(t *testing.T) {
-		w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: objects(node("n1", "a", 1), node("n2", "a", 1))})
-		w.Load(room(t, "room", "{}", ""))
-		for _, p := range []*v1.Pod{pod("stays").Namespace("evil").Priority(1).Req(cpus(1)).Obj(), pod("low").Priority(2).Req(cpus(1)).Obj()} {
-			w.Create(p)
-			w.Bound(p)
-		}
-		w.react("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
-			return a.GetNamespace() == "evil", nil, errors.New("request is too large")
-		})
-		high := pod("high").Priority(10).Req(cpus(1)).Obj()
-		w.Create(high)
-		w.Bound(high)
-	})
+	for _, namespace := range []string{"evil", "other"} {
+		t.Run("a victim that can't be evicted, and one of "+namespace, func(t *testing.T) { unevictable(t, e, namespace) })
+	}
 	t.Run("a victim that waits in Permit", func(t *testing.T) {
 		w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: objects(node("n1", "a", 1))})
 		w.Load(room(t, "room", "{how: all, node: n1}", ""))
