@@ -254,10 +254,7 @@ func (w *Writer) any(at int, v any, keep Keep, where place, depth int) error {
 	return w.value(at, x, nil, keep, where, depth)
 }
 
-var (
-	rawType      = reflect.TypeFor[runtime.RawExtension]()
-	quantityType = reflect.TypeFor[resource.Quantity]()
-)
+var quantityType = reflect.TypeFor[resource.Quantity]()
 
 // value writes what has a Go type. of is known for fields of structs.
 func (w *Writer) value(at int, v reflect.Value, of *value.TypeReflectCacheEntry, keep Keep, where place, depth int) error {
@@ -330,10 +327,8 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 		of = value.TypeReflectEntryOf(v.Type())
 	}
 	if of.CanConvertToUnstructured() {
-		if v.Type() == rawType {
-			if err := w.pay(int64(v.Field(0).Len()) * fuel.Raw); err != nil {
-				return err
-			}
+		if err := w.pay(textOf(v) * fuel.Raw); err != nil {
+			return err
 		}
 		return w.converted(at, v, of, keep, where, depth)
 	}
@@ -378,6 +373,16 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 	clear(w.fields[first:])
 	w.fields = w.fields[:first]
 	return nil
+}
+
+// textOf is how many bytes a struct with a JSON form of its own has to be parsed for it. A percentage may have a million.
+func textOf(v reflect.Value) (n int64) {
+	for i := range v.NumField() {
+		if f := v.Field(i); f.Kind() == reflect.String || f.Kind() == reflect.Slice {
+			n += int64(f.Len())
+		}
+	}
+	return n
 }
 
 // converted writes what has a JSON form of its own: times, for example.

@@ -24,7 +24,7 @@ func whole(q *resource.Quantity) int64 {
 	if v, ok := q.AsInt64(); ok {
 		return v
 	}
-	if v, out := beyond(q, q.AsApproximateFloat64(), &wholeRange); out {
+	if v, out := beyond(q, approximate(q), &wholeRange); out {
 		return v
 	}
 	return q.Value()
@@ -32,7 +32,7 @@ func whole(q *resource.Quantity) int64 {
 
 // milli is whole of q in thousandths.
 func milli(q *resource.Quantity) int64 {
-	if v, out := beyond(q, q.AsApproximateFloat64()*1000, &milliRange); out {
+	if v, out := beyond(q, approximate(q)*1000, &milliRange); out {
 		return v
 	}
 	return q.MilliValue()

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -16,7 +17,19 @@ import (
 // seconds. Views have 64 bits for it, so it is as good as any other above wildFrom.
 const wildFrom = 1e30
 
-func wild(q *resource.Quantity) bool { return math.Abs(q.AsApproximateFloat64()) > wildFrom }
+func wild(q *resource.Quantity) bool { return math.Abs(approximate(q)) > wildFrom }
+
+// approximate is AsApproximateFloat64, which would copy a million digits. No method of a quantity
+// says without allocating whether it has such digits.
+func approximate(q *resource.Quantity) float64 {
+	if long := !reflect.ValueOf(q).Elem().Field(digitsField).IsZero(); long && q.AsDec().UnscaledBig().BitLen() > 256 {
+		return math.Inf(q.Sign())
+	}
+	return q.AsApproximateFloat64()
+}
+
+// digitsField is where a quantity has its value if that doesn't fit 64 bits. TestMillionDigits checks it.
+const digitsField = 1
 
 // Tamed is a pod whose requests and limits can be added up quickly: the pod itself, or a copy
 // that shares all else with it.
