@@ -109,6 +109,7 @@ var callLimits = []limit{
 	{"time that a pod waits for evicted pods", evictor.LongestWait, "", "", "held for longer", "host/evictor/evictor_test.go TestHoldBounded"},
 	{"nodes in one call", run.MaxChunk, "", badResult, "nodes: want at most 64, got 65", "test/conformance/postfilter.go testPostFilterFaults"},
 	{"sets of nodes for one pod group", maxPlacements, "", badResult, "placements: want at most 256, got 257", "host/placement_test.go TestReadPlacements"},
+	{"sets of nodes for a pod group, multiplied by those of the groups around it", maxNested, "", "", "maxNested", "host/placement_test.go TestNestedPlacements"},
 	{"logged failures and log lines of a policy, at once", fleet.LogBurst, "", "berth_faults_total", "logBurst", "host/fleet/log_test.go TestLogStorm"},
 	{"logged failures and log lines of a policy, per second", fleet.LogsSecond, "", "berth_faults_total", "Policy fault", "host/fleet/log_test.go TestLogStorm"},
 	{"events that a policy causes, at once", world.EventBurst, "", "berth_policy_events_total", "eventBurst", "host/leftout_test.go TestLeftOutStorm"},

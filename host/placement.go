@@ -58,7 +58,7 @@ func (p *BerthPlacement) GeneratePlacements(ctx context.Context, state fwk.PodGr
 			p.host.desk.Rejections.Clear(pod)
 		}
 		for i, cp := range cs.Policies {
-			result, status := generate(cs, i, parent)
+			result, status := generate(cs, i, state, parent)
 			if status.Code() == fwk.Unschedulable || result != nil && len(result.Placements) == 0 {
 				p.host.desk.TurnedDown(cs.Cycle, cp)
 			}
@@ -72,7 +72,7 @@ func (p *BerthPlacement) GeneratePlacements(ctx context.Context, state fwk.PodGr
 
 // generate asks one policy: about the group, then about the nodes of the parent placement. It
 // is nil if the policy skips, which it may do early.
-func generate(cs *run.CycleState, i int, parent *fwk.Placement) (result *fwk.GeneratePlacementsResult, _ *fwk.Status) {
+func generate(cs *run.CycleState, i int, state fwk.PodGroupCycleState, parent *fwk.Placement) (result *fwk.GeneratePlacementsResult, _ *fwk.Status) {
 	status := cs.Ask(i, abi.GeneratePlacements, func(t *run.Talk) (*fwk.Status, error) {
 		arg, err := cs.GroupArg(nil)
 		if err == nil {
@@ -89,6 +89,9 @@ func generate(cs *run.CycleState, i int, parent *fwk.Placement) (result *fwk.Gen
 		if err != nil {
 			return nil, guest.Wrong("%w", err)
 		}
+		if err := nest(state, len(placements)); err != nil {
+			return nil, cs.Unshown(err)
+		}
 		result = &fwk.GeneratePlacementsResult{Placements: placements}
 		return nil, nil
 	})
@@ -98,6 +101,35 @@ func generate(cs *run.CycleState, i int, parent *fwk.Placement) (result *fwk.Gen
 // maxPlacements is how many sets of nodes a policy may propose: the group is
 // simulated on each.
 const maxPlacements = 256
+
+// maxNested is how often a pod may be simulated for what policies propose. A group within another
+// is simulated on each of its own sets for each set of that one.
+const maxNested = 1024
+
+const nestedKey fwk.StateKey = "berth-placements"
+
+// nested is that number for the pods of a group.
+type nested int
+
+// Clone is the number.
+func (n nested) Clone() fwk.StateData { return n }
+
+// nest notes that a policy proposes n sets of nodes for a group, unless these are too many with those around it.
+func nest(state fwk.PodGroupCycleState, n int) error {
+	for around := state.GetParentPlacementCycleState(); around != nil && around.GetPodGroupSchedulingCycle() != nil; {
+		group := around.GetPodGroupSchedulingCycle()
+		if outer, err := group.Read(nestedKey); err == nil {
+			n *= int(outer.(nested))
+			break
+		}
+		around = group.GetParentPlacementCycleState()
+	}
+	if n > maxNested {
+		return fmt.Errorf("placements: want at most %d, multiplied by those of the groups around it, got %d", maxNested, n)
+	}
+	state.Write(nestedKey, nested(n))
+	return nil
+}
 
 // placementKeys are the keys of a proposed placement.
 var placementKeys = []abi.KeyInfo{{Key: "name", Type: "string", Required: true}, {Key: "nodes", Type: "list of strings", Required: true}}

@@ -88,7 +88,7 @@ func TestTable(t *testing.T) {
 			}
 		case what == 2:
 			n.static = random.IntN(2) == 0
-			n.verdict, n.hasVerdict = random.Uint32N(3)*(maxVerdicts/2+8), true
+			n.verdict, n.hasVerdict = random.Uint32N(3)*(maxBytes/verdictBytes+8), true
 			if a.PutVerdict(slot, n.version, n.verdict, n.static); n.verdict != 0 {
 				n.score, n.hasScore = 0, false
 			}

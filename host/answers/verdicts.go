@@ -15,9 +15,9 @@ import (
 // OtherReasons stands for the reasons of a policy that gives too many.
 const OtherReasons = "other reasons"
 
-// maxVerdicts is how many different verdicts have a number at a time. A policy
-// has a handful; one that makes its reasons up fills the table.
-const maxVerdicts = 1 << 12
+// maxBytes is how much the verdicts may take that have a number at a time. A policy has a handful. One that
+// makes its reasons up fills the table, and each pod that waits for approval keeps the table of its attempt.
+const maxBytes = 256 << 10
 
 // maxSeen is how many are known without a look at their texts, and verdictBytes what one takes
 // in addition to its texts.
@@ -32,7 +32,8 @@ type Verdicts struct {
 	// Grew is told how many bytes more the table takes. It may be nil.
 	Grew func(bytes int)
 
-	list atomic.Pointer[[]guest.Verdict]
+	list  atomic.Pointer[[]guest.Verdict]
+	bytes atomic.Int64
 
 	mu   sync.Mutex // guards what follows
 	ids  map[string]uint32
@@ -55,7 +56,7 @@ func NewVerdicts() *Verdicts {
 func (t *Verdicts) At(n uint32) guest.Verdict { return (*t.list.Load())[n] }
 
 // Crowded says whether it is time for a new table.
-func (t *Verdicts) Crowded() bool { return len(*t.list.Load()) > maxVerdicts/2 }
+func (t *Verdicts) Crowded() bool { return t.bytes.Load() > maxBytes/2 }
 
 // Number is a verdict's number. Where the table is full it is that of the code
 // with the policy's other reasons, and false.
@@ -71,7 +72,7 @@ func (t *Verdicts) Number(v guest.Verdict, policy string) (uint32, bool) {
 	}
 	n, ok := t.find(v)
 	switch {
-	case !ok && len(*t.list.Load()) >= maxVerdicts:
+	case !ok && t.bytes.Load() >= maxBytes:
 		v.Reasons = []string{policy + ": " + OtherReasons}
 		if n, ok = t.find(v); !ok {
 			n = t.add(v)
@@ -98,8 +99,10 @@ func (t *Verdicts) add(v guest.Verdict) uint32 {
 	list = append(list, v)
 	t.list.Store(&list)
 	key := verdictKey(v)
-	if t.ids[key] = n; t.Grew != nil {
-		t.Grew(verdictBytes + 2*len(key))
+	size := verdictBytes + 2*len(key)
+	t.ids[key] = n
+	if t.bytes.Add(int64(size)); t.Grew != nil {
+		t.Grew(size)
 	}
 	return n
 }

@@ -12,10 +12,11 @@ import (
 
 // A policy that makes its reasons up doesn't fill the table of verdicts.
 func TestVerdictNumbers(t *testing.T) {
+	const size, maxVerdicts = 1 << 10, maxBytes>>10 + 1 // with Success
 	table := NewVerdicts()
 	numbers := map[uint32]bool{}
 	for i := range 3 * maxVerdicts {
-		v := guest.Verdict{Code: abi.Unschedulable, Reasons: []string{fmt.Sprint("p: ", i)}}
+		v := guest.Verdict{Code: abi.Unschedulable, Reasons: []string{fmt.Sprintf("%*d", (size-verdictBytes)/2-len("unschedulable "), i)}}
 		n, ok := table.Number(v, "p")
 		if ok != (i < maxVerdicts-1) {
 			t.Fatalf("verdict %d: want a number while there is room, got %t", i, ok)

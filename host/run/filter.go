@@ -261,7 +261,7 @@ func (cp *CyclePolicy) keepVerdict(slot uint32, view uint64, r *guest.Result, j 
 	said, whole := cp.bound(r.Verdicts[j])
 	n, ok := cp.known.verdicts.Number(said, cp.Name)
 	cp.known.keepVerdict(slot, view, n, ok && whole && said.Code != abi.Error && len(r.Intents) == 0, r.Static)
-	return said
+	return cp.known.verdicts.At(n) // the scheduler keeps it for each node, and said has texts of its own
 }
 
 // filterScratch evaluates a node info that isn't the snapshot's, or a state
@@ -284,7 +284,8 @@ func (t *Talk) filterScratch(ni fwk.NodeInfo) (guest.Verdict, *guest.Fault) {
 	if err != nil {
 		return guest.Verdict{}, t.charge(err)
 	}
-	return t.Cp.bounded(t.Result.Verdicts[0]), nil
+	n, _ := t.Cp.known.verdicts.Number(t.Cp.bounded(t.Result.Verdicts[0]), t.Name)
+	return t.Cp.known.verdicts.At(n), nil
 }
 
 const (
