@@ -17,7 +17,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/berth-scheduler/berth/host/engine"
 )
@@ -123,6 +126,34 @@ func TestCompileMemory(t *testing.T) {
 		t.Errorf("want the children to take at most %d bytes together, got %d", most, peak)
 	}
 	t.Logf("%d MiB at most, %s", peak>>20, l.take())
+}
+
+// A module that needs all memory waits while others are loaded, but not without end.
+func TestLargeModuleGivesWay(t *testing.T) {
+	for others, want := range map[int]time.Duration{0: quietTime, 20: 8 * quietTime, 200: DefaultTime} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &Cache{opts: Options{MemoryBytes: 100, Time: DefaultTime}, memory: semaphore.NewWeighted(100)}
+			share := func(bytes int64) {
+				release, err := c.Share(t.Context(), bytes)
+				if err != nil {
+					t.Error(err)
+				}
+				release()
+			}
+			var wg sync.WaitGroup
+			defer wg.Wait()
+			wg.Go(func() {
+				for range others {
+					time.Sleep(310 * time.Millisecond)
+					share(50)
+				}
+			})
+			begun := time.Now()
+			if share(100); time.Since(begun) != want {
+				t.Errorf("%d others: want a wait of %v, got %v", others, want, time.Since(begun))
+			}
+		})
+	}
 }
 
 // What works on modules in this process has the children's memory, not more beside it.

@@ -106,12 +106,13 @@ const halves = 2
 func (c *Cache) runChildren(ctx context.Context, wasm []byte, opts engine.CompileOptions, dir string) (took time.Duration, memory int64, err error) {
 	for shares := int64(1); shares <= halves; shares++ {
 		most := c.opts.MemoryBytes * shares / halves
-		if err := c.memory.Acquire(ctx, most); err != nil {
-			return took, memory, fmt.Errorf("compile: %w", err)
+		var release func()
+		if release, err = c.Share(ctx, most); err != nil {
+			return took, memory, err
 		}
 		var again time.Duration
 		again, memory, err = c.runChild(ctx, wasm, opts, dir, most)
-		c.memory.Release(most)
+		release()
 		took += again
 		var limit *LimitError
 		if !errors.As(err, &limit) || limit.result != TooLarge {

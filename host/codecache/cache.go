@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -84,6 +85,7 @@ type Cache struct {
 	target string
 	temp   bool
 	memory *semaphore.Weighted // of MemoryBytes
+	modest atomic.Uint64       // how often half of it or less was asked for
 
 	mu   sync.Mutex
 	busy map[string]*sync.Mutex // by entry; they stay: one a module

@@ -11,6 +11,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // containerShare is the part of the container's memory that working on modules may take. The
@@ -34,10 +35,30 @@ func (c *Cache) Share(ctx context.Context, bytes int64) (release func(), err err
 		c.observe(Event{Result: TooLarge})
 		return nil, c.memoryError()
 	}
+	if bytes > c.opts.MemoryBytes/halves {
+		c.giveWay(ctx)
+	} else {
+		c.modest.Add(1)
+	}
 	if err := c.memory.Acquire(ctx, bytes); err != nil {
 		return nil, fmt.Errorf("compile: %w", err)
 	}
 	return func() { c.memory.Release(bytes) }, nil
+}
+
+// quietTime is how long after one module the next is expected, while many are loaded.
+const quietTime = time.Second
+
+// giveWay waits while other modules are loaded, for as long as one may be compiled at most. All would wait
+// for one that takes most of the memory, and might miss the deadline of the scheduler's start.
+func (c *Cache) giveWay(ctx context.Context) {
+	for until := time.Now().Add(c.opts.Time); ctx.Err() == nil && time.Now().Before(until); {
+		before := c.modest.Load()
+		if time.Sleep(quietTime); c.modest.Load() == before && c.memory.TryAcquire(c.opts.MemoryBytes) {
+			c.memory.Release(c.opts.MemoryBytes)
+			return
+		}
+	}
 }
 
 // containerBytes is the memory limit of this process's control groups, of either

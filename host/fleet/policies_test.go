@@ -105,6 +105,10 @@ func TestDecisions(t *testing.T) {
 			[]input{good("a", ""), told("a", pinned, false)},
 			good("a", "weight: 2"), "a", "changed a; next a; replaced a; grace a; report",
 		},
+		"an update is taken back before it is loaded": {
+			[]input{good("a", "mode: Shadow"), told("a", "mode: Shadow", false)},
+			good("a", "weight: 2"), "", "changed a; err policy.yaml: spec.mode: want a version that decides nothing, got one that decides; report",
+		},
 		"it is deleted at once":        {[]input{good("a", "")}, tell(nil), "a off", "changed a; load a"},
 		"it is deleted during a load":  {[]input{good("a", ""), tell(nil)}, good("a", "weight: 2"), "a off", "changed a; next a; replaced a; report"},
 		"its deletion was overtaken":   {[]input{good("a", "")}, tell(recreated), "a off", "changed a; load a"},

@@ -25,6 +25,27 @@ func (h *host) hear(pod *v1.Pod, event string, before, after any) {
 	h.desk.Hear(h.cycles.Active.Load().Entries, pod, event, before, after, func(*run.Version) bool { return true })
 }
 
+// Of the pods that a hearing helps, those of the highest priority come back first.
+func TestHearingByPriority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := runtest.Entry(runtest.Version(t, "p", "", abi.Filter))
+		h, _ := testHost(e)
+		w := &woken{start: time.Now()}
+		h.world.Handle = wakingHandle{w: w}
+		var pods []*v1.Pod
+		for i := range lateBatch + 1 {
+			pod := hosttest.Pod(fmt.Sprint("p", i))
+			pod.Spec.Priority, pods = new(int32(i)), append(pods, pod)
+			h.desk.Rejections.Gate(pod, e)
+		}
+		h.desk.HearOfAll(pods, "node/add", nil, &v1.Node{}, func(*run.Version) bool { return true })
+		time.Sleep(time.Minute)
+		if synctest.Wait(); len(w.calls) != 2 || w.calls[1] != "10ms [p0]" {
+			t.Errorf("want the lowest priority last, got %v", w.calls)
+		}
+	})
+}
+
 // A policy hears of all that happened at once; the pods that it helps are woken, none
 // is lost.
 func TestHearing(t *testing.T) {

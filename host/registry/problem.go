@@ -15,11 +15,16 @@ import (
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
+
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // queries are those of URLs in a text. Registries send their clients to storage with a
 // signature in the URL, which is as good as a password.
 var queries = regexp.MustCompile(`\?[^\s"]+`)
+
+// maxProblem is how many bytes of an error are kept. It may repeat a header, and is logged at each try.
+const maxProblem = 512
 
 // problem puts an error of a registry into our words. What the registry writes itself
 // isn't repeated: the reader may be another person than the one who may ask it.
@@ -46,5 +51,5 @@ func problem(repo *remote.Repository, err error) error {
 	case errors.As(err, &request):
 		err = request.Err
 	}
-	return fmt.Errorf("%s: %s", host, queries.ReplaceAllString(err.Error(), "?..."))
+	return fmt.Errorf("%s: %s", host, queries.ReplaceAllString(clip.Dotted(err.Error(), maxProblem), "?..."))
 }

@@ -296,6 +296,10 @@ func TestLies(t *testing.T) {
 			w.Header().Set("Content-Type", ocispec.MediaTypeImageManifest)
 			w.Header().Set("Content-Length", fmt.Sprint(maxManifest+1))
 		}, true, "want a manifest of at most 1048576 bytes, got 1048577"},
+		{"a long header", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Docker-Content-Digest", strings.Repeat("x", 1<<20))
+			_, _ = w.Write(module)
+		}, false, "xxx..."},
 		{"an error with a secret", func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusInternalServerError)
 			_, _ = w.Write([]byte(`{"errors":[{"code":"UNKNOWN","message":"secret"}]}`))

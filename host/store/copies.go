@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/klog/v2"
+
+	"github.com/berth-scheduler/berth/host/source"
 )
 
 // pendingCopy is what is wanted for a key and not written yet.
@@ -288,7 +291,7 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 			err = nil
 		}
 	}
-	if permanent(err) {
+	if permanent(err) || errors.Is(err, source.ErrUnread) {
 		// An older version must not come back in its place.
 		if err := ignoreNotFound(s.client.Delete(ctx, name, metav1.DeleteOptions{})); err != nil {
 			return err

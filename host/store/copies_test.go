@@ -68,6 +68,19 @@ func TestCopySurvivesRestart(t *testing.T) {
 	}
 }
 
+// The version before doesn't stay the last good one while the module of the next can't be read again.
+func TestUnreadSuccessor(t *testing.T) {
+	f := start(t, fake.NewClientset())
+	f.SetLeading(true)
+	f.save(version(keyP, "u", "a"))
+	next := version(keyP, "u", "b")
+	next.Module, next.Read = nil, func(context.Context) ([]byte, error) { return nil, source.ErrUnread }
+	f.Save(next)
+	if err := f.writeCopy(f.ctx, keyP); err == nil || len(f.load()) > 0 {
+		t.Errorf("want an error and no last good version, got %v and %d", err, len(f.load()))
+	}
+}
+
 func TestSaveReplacesInPlace(t *testing.T) {
 	f := start(t, fake.NewClientset())
 	f.SetLeading(true)
