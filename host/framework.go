@@ -25,7 +25,8 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}
 			}
 		}
-		filters, scores := enables(f.ListPlugins().Filter, Name), enables(f.ListPlugins().Score, Name)
+		plugins := f.ListPlugins()
+		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
 		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
 	}
 	s.SchedulingQueue = boundQueue(h, s.SchedulingQueue)
@@ -37,6 +38,8 @@ type wrapped struct {
 	cycles  *run.Cycles
 	filters bool // policies do, and no extender after them
 	signs   bool // signatures have Berth's part
+
+	unsigned bool // the signature of the pod that is tried doesn't count; for the scheduling goroutine
 }
 
 // RunFilterPluginsWithNominatedPods runs no other plugin on a node that a pure policy is known to

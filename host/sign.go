@@ -15,6 +15,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/queue"
@@ -40,13 +41,15 @@ const maxSigned = 256 << 10
 // refuse; it can't make more pods alike. It runs under the queue's lock, so a pod that
 // takes long to sign isn't signed.
 func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fwk.Status) {
-	set := b.host.cycles.Active.Load()
-	if len(set.Entries) == 0 {
-		return nil, nil
-	}
-	keys, matched := []fwk.SignFragment{{Key: setKey, Value: strconv.FormatUint(set.Serial, 10)}}, false
+	var keys []fwk.SignFragment
+	matched := false
 	var buf [8]*run.Entry
-	for _, e := range set.Matching(buf[:0], b.profile, pod) {
+	set := b.host.cycles.Active.Load()
+	matching := set.Matching(buf[:0], b.profile, pod)
+	if len(matching) > 0 {
+		keys = append(keys, fwk.SignFragment{Key: setKey, Value: strconv.FormatUint(set.Serial, 10)})
+	}
+	for _, e := range matching {
 		if e.Version == nil {
 			if e.Fail {
 				return nil, fwk.NewStatus(fwk.Unschedulable, e.Name+": "+e.Reason)
@@ -84,19 +87,29 @@ func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fw
 	return append(keys, fwk.SignFragment{Key: signKey, Value: hash}), nil
 }
 
-// current is a signature if it was made for the active policies, else nil. The queue signs a pod only when the pod
+// outdated says whether policies match a pod that wasn't signed for them. The queue signs a pod only when the pod
 // changes. Pods that were equal before a policy came would share its scores, whatever their namespaces.
-func (f *wrapped) current(signature fwk.PodSignature) fwk.PodSignature {
+func (f *wrapped) outdated(pod *v1.Pod, signature fwk.PodSignature) bool {
+	var buf [8]*run.Entry
 	set := f.cycles.Active.Load()
-	if signature == nil || !f.signs || len(set.Entries) == 0 || bytes.Contains(signature, fmt.Appendf(nil, `"%s":"%d"`, setKey, set.Serial)) {
-		return signature
-	}
-	return nil
+	return signature != nil && f.signs && len(set.Matching(buf[:0], f.ProfileName(), pod)) > 0 &&
+		!bytes.Contains(signature, fmt.Appendf(nil, `"%s":"%d"`, setKey, set.Serial))
 }
 
 // GetNodeHint names the next node of the last pod's ranking, if the pod is equal to that one.
 func (f *wrapped) GetNodeHint(ctx context.Context, pod *v1.Pod, signature fwk.PodSignature, state fwk.CycleState, cycle int64) string {
-	return f.Framework.GetNodeHint(ctx, pod, f.current(signature), state, cycle)
+	if f.unsigned = f.outdated(pod, signature); f.unsigned {
+		signature = nil
+	}
+	return f.Framework.GetNodeHint(ctx, pod, signature, state, cycle)
+}
+
+// StoreScheduleResults keeps the ranking of the pod that GetNodeHint was called for, for equal pods.
+func (f *wrapped) StoreScheduleResults(ctx context.Context, signature fwk.PodSignature, hinted, chosen string, others framework.SortedScoredNodes, cycle int64) {
+	if f.unsigned {
+		signature = nil
+	}
+	f.Framework.StoreScheduleResults(ctx, signature, hinted, chosen, others, cycle)
 }
 
 // slowToSign says whether podHash would take long. It doesn't ask for the whole pod's Size, which

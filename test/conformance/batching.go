@@ -200,6 +200,7 @@ func testOldSignatures(t *testing.T, e Engine) {
 	f := w.framework(evil)
 	first, second := f.SignPod(w.ctx, evil), f.SignPod(w.ctx, victim)
 	w.Load(Policy{Name: "pure", Module: goGuest(t, chameleonPure), Config: "{values: {n1: 10, n2: 50, n3: 90}}", Fields: inNamespace("evil")})
+	f.GetNodeHint(w.ctx, evil, first, w.Filter(evil, 0).State, 1)
 	f.StoreScheduleResults(w.ctx, first, "", "n3", ranking{}, 1)
 	w.AddPods(pod("placed").Node("n3").Req(cpus(1)).Obj())
 	if hint := f.GetNodeHint(w.ctx, victim, second, w.Filter(victim, 0).State, 2); hint != "" {
