@@ -116,13 +116,11 @@ func (n nested) Clone() fwk.StateData { return n }
 
 // nest notes that a policy proposes n sets of nodes for a group, unless these are too many with those around it.
 func nest(state fwk.PodGroupCycleState, n int) error {
-	for around := state.GetParentPlacementCycleState(); around != nil && around.GetPodGroupSchedulingCycle() != nil; {
-		group := around.GetPodGroupSchedulingCycle()
+	for group := run.ParentOf(state); group != nil; group = run.ParentOf(group) {
 		if outer, err := group.Read(nestedKey); err == nil {
 			n *= int(outer.(nested))
 			break
 		}
-		around = group.GetParentPlacementCycleState()
 	}
 	if n > maxNested {
 		return fmt.Errorf("placements: want at most %d, multiplied by those of the groups around it, got %d", maxNested, n)

@@ -173,13 +173,12 @@ func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *bert
 	}
 	p.look(node, r)
 	p.free.take(^set(0), p.unsure)
-	chosen, _ := p.choose(want, node.Resource(berth.CPU).Free()-pod.Resource(berth.CPU).Request())
+	var chosen set
 	kept := annotated(p, pod, want)
-	if kept != 0 {
+	if kept == 0 {
+		chosen, _ = p.choose(want, node.Resource(berth.CPU).Free()-pod.Resource(berth.CPU).Request())
+	} else if p.free.have(kept, p.each(want)) {
 		chosen = kept
-	}
-	if !p.free.have(chosen, p.each(want)) {
-		chosen = 0
 	}
 	if chosen == 0 && p.unsure > 0 {
 		return unknown

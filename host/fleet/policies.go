@@ -198,8 +198,10 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	old, before := s.current, s.name
 	newer, overtaken := p.pending[s.key]
 	rules := s.rules
-	if overtaken && next != nil && old != nil && s.forbids(old) == nil && s.forbids(next) != nil {
-		next, err = nil, s.forbids(next) // the update was taken back while it was loaded
+	if overtaken && next != nil && old != nil && s.forbids(old) == nil {
+		if why := s.forbids(next); why != nil { // the update was taken back while it was loaded
+			next, err = nil, why
+		}
 	}
 	s.off = overtaken && s.deletedBy(newer)
 	if s.heed(d); overtaken { // the last readable document may be neither of the two

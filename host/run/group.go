@@ -36,15 +36,20 @@ type groupRef struct{ *groupCycle }
 // Clone shares the group.
 func (r *groupRef) Clone() fwk.StateData { return r }
 
+// ParentOf is the state of the group that a group is part of; nil if there is none.
+func ParentOf(state fwk.PodGroupCycleState) fwk.PodGroupCycleState {
+	if placement := state.GetParentPlacementCycleState(); placement != nil {
+		return placement.GetPodGroupSchedulingCycle()
+	}
+	return nil
+}
+
 // rootOf finds the group that isn't part of another.
 func rootOf(state fwk.PodGroupCycleState) fwk.PodGroupCycleState {
-	for {
-		parent := state.GetParentPlacementCycleState()
-		if parent == nil || parent.GetPodGroupSchedulingCycle() == nil {
-			return state
-		}
-		state = parent.GetPodGroupSchedulingCycle()
+	for parent := ParentOf(state); parent != nil; parent = ParentOf(state) {
+		state = parent
 	}
+	return state
 }
 
 // groupOf finds the cycle of a group, or begins it. A simulation that looks for
