@@ -16,7 +16,7 @@ import (
 const OtherReasons = "other reasons"
 
 // maxBytes is how much the verdicts may take that have a number at a time. A policy has a handful. One that
-// makes its reasons up fills the table, and each pod that waits for approval keeps the table of its attempt.
+// makes its reasons up fills the table.
 const maxBytes = 256 << 10
 
 // maxSeen is how many are known without a look at their texts, and verdictBytes what one takes
@@ -27,12 +27,12 @@ const (
 )
 
 // Verdicts numbers verdicts, so that a cell of a Table can hold one. Number 0 is Success.
-// It only grows; any goroutine may use it.
+// It only grows; any goroutine may use it. The zero value is ready.
 type Verdicts struct {
 	// Grew is told how many bytes more the table takes. It may be nil.
 	Grew func(bytes int)
 
-	list  atomic.Pointer[[]guest.Verdict]
+	list  atomic.Pointer[[]guest.Verdict] // from number 1
 	bytes atomic.Int64
 
 	mu   sync.Mutex // guards what follows
@@ -45,15 +45,13 @@ type reasonsKey struct {
 	first *string
 }
 
-// NewVerdicts makes a list that holds Success only.
-func NewVerdicts() *Verdicts {
-	t := &Verdicts{ids: map[string]uint32{}, seen: map[reasonsKey]uint32{}}
-	t.list.Store(&[]guest.Verdict{{}})
-	return t
-}
-
 // At is the verdict of a number.
-func (t *Verdicts) At(n uint32) guest.Verdict { return (*t.list.Load())[n] }
+func (t *Verdicts) At(n uint32) guest.Verdict {
+	if n == 0 {
+		return guest.Verdict{}
+	}
+	return (*t.list.Load())[n-1]
+}
 
 // Crowded says whether it is time for a new table.
 func (t *Verdicts) Crowded() bool { return t.bytes.Load() > maxBytes/2 }
@@ -66,6 +64,10 @@ func (t *Verdicts) Number(v guest.Verdict, policy string) (uint32, bool) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.ids == nil {
+		t.ids, t.seen = map[string]uint32{}, map[reasonsKey]uint32{}
+		t.list.Store(new([]guest.Verdict))
+	}
 	quick := reasonsKey{v.Code, unsafe.SliceData(v.Reasons)}
 	if n, ok := t.seen[quick]; ok {
 		return n, true
@@ -94,9 +96,8 @@ func (t *Verdicts) find(v guest.Verdict) (uint32, bool) {
 }
 
 func (t *Verdicts) add(v guest.Verdict) uint32 {
-	list := *t.list.Load()
+	list := append(*t.list.Load(), v)
 	n := uint32(len(list))
-	list = append(list, v)
 	t.list.Store(&list)
 	key := verdictKey(v)
 	size := verdictBytes + 2*len(key)

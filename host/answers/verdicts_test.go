@@ -13,7 +13,7 @@ import (
 // A policy that makes its reasons up doesn't fill the table of verdicts.
 func TestVerdictNumbers(t *testing.T) {
 	const size, maxVerdicts = 1 << 10, maxBytes>>10 + 1 // with Success
-	table := NewVerdicts()
+	table := new(Verdicts)
 	numbers := map[uint32]bool{}
 	for i := range 3 * maxVerdicts {
 		v := guest.Verdict{Code: abi.Unschedulable, Reasons: []string{fmt.Sprintf("%*d", (size-verdictBytes)/2-len("unschedulable "), i)}}

@@ -242,7 +242,11 @@ type outcome map[string]string
 // from as many goroutines as given. It looks at so many nodes, from where the cycle
 // before stopped.
 func (x *cluster) schedule(pod *v1.Pod, look, goroutines int) (outcome, error) {
-	ctx, state := context.Background(), framework.NewCycleState()
+	return x.scheduleIn(framework.NewCycleState(), pod, look, goroutines)
+}
+
+func (x *cluster) scheduleIn(state fwk.CycleState, pod *v1.Pod, look, goroutines int) (outcome, error) {
+	ctx := context.Background()
 	if _, s := x.plugin.PreFilter(ctx, state, pod, x.nodes); !s.IsSuccess() {
 		return nil, s.AsError()
 	}

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"weak"
 
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -21,10 +23,13 @@ type CyclePolicy struct {
 	Blocked  *fwk.Status
 	Unfit    bool           // the pod can't be shown to it
 	filters  bool           // the version has Filter
-	known    opened         // what it answered
+	known    opened         // what it answered, until Reserve
 	group    *groupPart     // the same version in the cycle of the pod's group; nil if there is none
 	skip     bool           // PreFilter said Skip: no Filter, AddPod, RemovePod
 	rejected *guest.Verdict // PreFilter said Unschedulable without a state
+
+	hadRow weak.Pointer[row] // see forget
+	later  answers.Verdicts  // see forget
 
 	asked   [2]atomic.Uint32 // see askedAt
 	ended   atomic.Uint32    // calls of Filter that ended at this policy
@@ -82,6 +87,16 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 		cp.memo.open(&cp.known, c, shown, likely)
 		cp.chunk.begin(cp, abi.Filter)
 	}
+	if cp.known.row != nil {
+		cp.hadRow = cp.known.row.self
+	}
+}
+
+// forget drops the answers about nodes when the pod has one. The memo's limit counts only what the memo
+// has, and thousands of pods may wait for approval, or be simulated in a group. A group's preemption
+// may still filter.
+func (cp *CyclePolicy) forget() {
+	cp.known, cp.chunk.worked, cp.reasons = opened{verdicts: &cp.later}, nil, nil
 }
 
 // askedAt counts the nodes that weren't known at Filter, or at Score.
@@ -139,7 +154,7 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 		*t.turn.keeps--
 	}
 	delete(t.users.states, t.turn)
-	if row := cp.known.row; row != nil {
+	if row := cp.hadRow.Value(); row != nil {
 		row.looked.Store(uint32(cp.outlook.filtered.Sum()))
 	}
 	if (t.turn.started || known > 0) && t.turn.faults == 0 {

@@ -4,9 +4,14 @@ package run
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
+	"weak"
+
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
@@ -66,5 +71,50 @@ func TestAuditOverEpoch(t *testing.T) {
 	x.host.world.Closing.Wait()
 	if why := v.memo.whyOff(); why != "" || v.views.table() == table {
 		t.Errorf("want a new table, and the answers kept, got %q", why)
+	}
+}
+
+// Thousands of pods may wait for approval, or be simulated in a group. None keeps a table of strings,
+// or answers that the answer cache has dropped.
+func TestReservedKeepsNoAnswers(t *testing.T) {
+	group := framework.NewCycleState()
+	for name, state := range map[string]func() fwk.CycleState{
+		"waiting":   func() fwk.CycleState { return framework.NewCycleState() },
+		"simulated": func() fwk.CycleState { return groupState(group) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true, memo: 8})
+			v, pod, node := x.versions[0], hosttest.ClusterPod("a", "a"), x.nodes[0]
+			renew := func() {
+				s := v.lock()
+				defer s.unlock()
+				if err := s.newInstance(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				v.memo.rest()
+			}
+			renew()                   // the version's very first table stays
+			x.host.world.Sampling = 0 // an audit would keep its table for a while
+			waiting := state()
+			if _, err := x.scheduleIn(waiting, pod, 1, 1); err != nil {
+				t.Fatal(err)
+			}
+			verdicts, table := weak.Make(StateOf(waiting).Policies[0].known.verdicts), weak.Make(v.views.table())
+			if s := x.plugin.Reserve(t.Context(), waiting, pod, node.Node().Name); !s.IsSuccess() {
+				t.Fatal(s)
+			}
+			renew()
+			if _, err := x.scheduleIn(state(), pod, 1, 1); err != nil {
+				t.Fatal(err)
+			}
+			runtime.GC()
+			if verdicts.Value() != nil || table.Value() != nil {
+				t.Errorf("want nothing kept, got verdicts %t, strings %t", verdicts.Value() != nil, table.Value() != nil)
+			}
+			node.Node().Labels = nil
+			if got := x.plugin.Filter(t.Context(), waiting, pod, node.Snapshot()); !strings.Contains(got.Message(), "another pool") {
+				t.Errorf("want Filter to work still, got %v", got)
+			}
+		})
 	}
 }

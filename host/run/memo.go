@@ -95,7 +95,7 @@ func (m *memo) open(o *opened, c *world.Scene, x *views, likely *row) {
 	k := m.lock()
 	defer m.mu.Unlock()
 	if k.verdicts == nil || k.verdicts.Crowded() {
-		k.verdicts = answers.NewVerdicts()
+		k.verdicts = new(answers.Verdicts)
 	}
 	shown := x.lock()
 	defer x.mu.Unlock()
@@ -129,7 +129,7 @@ func (k *rowStore) find(c *world.Scene, shown *records, slots int, likely *row) 
 		k.used.MoveToFront(r.place)
 		return r
 	}
-	r = &row{Table: *answers.New(shown.versions, slots+slots/8), verdicts: answers.NewVerdicts(), memo: k.memo, key: string(shown.pod), strings: shown.strings, owner: c.Pod.Namespace}
+	r = &row{Table: *answers.New(shown.versions, slots+slots/8), verdicts: new(answers.Verdicts), memo: k.memo, key: string(shown.pod), strings: shown.strings, owner: c.Pod.Namespace}
 	size := rowBytes + len(r.key) + r.Bytes()
 	if !k.makeRoom(size, nil) {
 		return nil

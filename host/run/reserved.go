@@ -43,6 +43,7 @@ func (cs *CycleState) passReserve() {
 		if cp.Version == nil {
 			continue
 		}
+		cp.forget()
 		if cp.Points[abi.Unreserve] && !cp.Points[abi.Reserve] {
 			cp.undo.Store(true)
 		}

@@ -77,10 +77,14 @@ func (s *scoreStore) dropBefore(set *scoreSet) {
 	}
 }
 
-// dropOldest leaves a set without nodes, and its room to the next one.
+// dropOldest leaves a set without nodes and answers, and its room to the next one. Its cycle may go on for long.
 func (s *scoreStore) dropOldest() {
 	old := s.sets[s.oldest]
 	s.spare, old.room, old.slots, old.nodes = old.room, nil, nil, nil
+	for k := range old.policies {
+		ps := &old.policies[k]
+		ps.row, ps.chunk.worked, ps.raw = nil, nil, answers.Scores{}
+	}
 	delete(s.sets, s.oldest)
 	s.oldest++
 }
