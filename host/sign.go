@@ -70,8 +70,8 @@ func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fw
 		if status != nil {
 			return nil, status
 		}
-		if key != "" {
-			keys = append(keys, fwk.SignFragment{Key: signKey + "/" + e.Name, Value: key})
+		if key != "" { // the queue keeps a signature for each pending pod
+			keys = append(keys, fwk.SignFragment{Key: signKey + "/" + e.Name, Value: fmt.Sprintf("%x", sha256.Sum256([]byte(key)))})
 		}
 	}
 	if !matched && set.SelectsNamespaces { // a signature outlives a namespace's labels

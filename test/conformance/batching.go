@@ -86,6 +86,9 @@ func testBatching(t *testing.T, e Engine) {
 		if one, two := signed("one"), signed("two"); bytes.Equal(one, plain) || bytes.Equal(one, two) {
 			t.Errorf("want keys to tell pods apart, got %q, %q, %q", plain, one, two)
 		}
+		if got := len(signed("long")); got > len(plain)+200 {
+			t.Errorf("want little of a long key kept in the queue, got %d bytes instead of %d", got, len(plain))
+		}
 		for _, how := range []string{"refuse", "panic"} {
 			for _, failure := range []string{"Fail", "Ignore"} {
 				w.Load(say(how, failure))

@@ -41,6 +41,8 @@ func (s *signer) SignPod(_ *berth.Cycle, pod berth.Pod) (string, *berth.Status) 
 		}
 	case "nothing":
 		return "", nil
+	case "long":
+		return string(make([]byte, 32<<10)), nil
 	}
 	return "key of " + s.how, nil
 }
