@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,18 +54,28 @@ func (m *Manager) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// undecided is how many policies their sources told of that aren't Active or Failed yet.
 func (m *Manager) undecided() int {
 	defer m.policies.RUnlock()
-	return len(m.policies.RLock().unsettled)
+	return m.policies.RLock().undecided()
+}
+
+// undecided is how many policies their sources told of that aren't Active or Failed yet. Nobody waits for one that is off.
+func (p *policies) undecided() (n int) {
+	for key := range p.unsettled {
+		d := cmp.Or(p.pending[key], p.loading[key])
+		if off := p.off || d != nil && (d.Suspend || d.Policy != nil && d.Policy.Suspend); !off {
+			n++
+		}
+	}
+	return n
 }
 
 // Failed are the policies that couldn't be loaded, by name, and why.
 func (m *Manager) Failed() map[string]string {
 	defer m.policies.RUnlock()
-	failed := map[string]string{}
-	for _, s := range m.policies.RLock().known {
-		if s.outcome.State != store.Active && s.outcome.State != store.Suspended {
+	p, failed := m.policies.RLock(), map[string]string{}
+	for _, s := range p.known {
+		if s.outcome.State != store.Active && !s.off && !p.off {
 			failed[s.name] = s.outcome.message
 		}
 	}

@@ -175,6 +175,7 @@ func (m *Manager) Set(d source.Document) {
 		d.Err = err
 	}
 	m.change(func(p *policies) effects { return p.told(d.Key, &d, m.Scheduler.Waits()) })
+	m.tryGate() // it may turn off the policy that pods wait for
 }
 
 // Delete takes the news that a document is gone.
@@ -195,12 +196,15 @@ func (m *Manager) synced() {
 	m.tryGate()
 }
 
-// tryGate opens the start gate when every policy of the first lists is decided on.
+// tryGate opens the start gate when every policy of the first lists is decided on, or off.
 func (m *Manager) tryGate() {
+	if !m.Scheduler.Waits() {
+		return
+	}
 	p := m.policies.RLock()
-	ready := p.unsynced <= 0 && len(p.unsettled) == 0
+	ready := p.unsynced <= 0 && p.undecided() == 0
 	m.policies.RUnlock()
-	if ready && m.Scheduler.Waits() {
+	if ready {
 		m.Scheduler.Ready("policies are decided on")
 	}
 }

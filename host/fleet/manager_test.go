@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/klog/v2"
 
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
@@ -36,5 +37,19 @@ func TestRecreatedSource(t *testing.T) {
 	}
 	if copies := *m.copies.RLock(); len(copies) != 1 || copies[0].Key != "configmap/ns/q" {
 		t.Errorf("want the old source's last good copy forgotten, got %v", copies)
+	}
+}
+
+// No pod waits for a policy that is slow to load, once it is turned off.
+func TestOffHoldsNoPods(t *testing.T) {
+	m, scheduler := testManager(t, klog.Logger{})
+	scheduler.waits = true
+	d := source.Document{Key: "configmap/ns/p", Name: "p", Policy: hosttest.Policy(t, "p", "")}
+	if m.Set(d); !scheduler.waits || m.undecided() != 1 {
+		t.Fatal("want pods to wait for a policy that is loading")
+	}
+	d.Suspend = true
+	if m.Set(d); scheduler.waits || m.undecided() != 0 || len(m.Failed()) != 0 {
+		t.Errorf("want no wait and no failure, got a wait %t and %v", scheduler.waits, m.Failed())
 	}
 }
