@@ -88,7 +88,12 @@ func (r *room) make(t roomTalk) roomEnd {
 func (r *room) search(t roomTalk, i int) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
 	begun := time.Now()
 	for _, spared := range r.host.evictor.Refusing(r.cs.Subjects()) {
-		if plan, verdict, f := r.decide(t, i, begun, spared); plan != nil || f != nil || !r.tried || time.Since(begun) > run.StepTime/2 {
+		plan, verdict, f := r.decide(t, i, begun, spared)
+		late := time.Since(begun) > run.StepTime/2
+		if late && plan == nil { // or the search for any victims would never have its turn
+			r.host.evictor.Forgive(r.cs.Subjects())
+		}
+		if plan != nil || f != nil || !r.tried || late {
 			return plan, verdict, f
 		}
 	}

@@ -28,6 +28,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -158,35 +159,26 @@ func (e *Evictor) Start(p *Preemption) {
 	e.wg.Go(func() { e.run(r) })
 }
 
-// run evicts the victims of a preemption.
+// run evicts the victims of a preemption, first those of namespaces in which an eviction for its pods has failed.
 func (e *Evictor) run(r *record) {
 	if err := clearNominations(e.ctx, r.Preemption); err != nil {
 		r.Logger.Error(err, "Clear nominations", "policy", r.Policy)
 	}
-	namespace := r.Pods[0].Namespace
-	lane, leave := e.enter(namespace)
-	defer leave()
-	var (
-		wg      sync.WaitGroup
-		longest time.Duration
-	)
+	var longest time.Duration
+	var doubtful, others []Victim
+	refusing := sets.New(slices.Collect(maps.Values(r.refusing))...)
 	for _, v := range r.Victims {
-		longest = max(longest, grace(v.Pod))
-		slots := lane.others
-		if v.Pod.Namespace == namespace {
-			slots = lane.own
+		if longest = max(longest, grace(v.Pod)); refusing.Has(v.Pod.Namespace) {
+			doubtful = append(doubtful, v)
+		} else {
+			others = append(others, v)
 		}
-		wg.Go(func() {
-			select {
-			case slots <- struct{}{}:
-				defer func() { <-slots }()
-			case <-e.ctx.Done():
-				return
-			}
-			e.done(r, v, e.evict(e.ctx, r.Preemption, v))
-		})
 	}
-	wg.Wait()
+	if e.evictAll(r, doubtful); r.failed == "" {
+		e.evictAll(r, others)
+	} else { // they would go in vain, on one node after the other
+		e.leave(r, others)
+	}
 	if e.ctx.Err() != nil {
 		return
 	}
@@ -216,6 +208,41 @@ func (e *Evictor) run(r *record) {
 		})
 	default:
 		e.release(r)
+	}
+}
+
+// evictAll returns when the evictions of some victims have ended.
+func (e *Evictor) evictAll(r *record, victims []Victim) {
+	namespace := r.Pods[0].Namespace
+	lane, leave := e.enter(namespace)
+	defer leave()
+	var wg sync.WaitGroup
+	for _, v := range victims {
+		slots := lane.others
+		if v.Pod.Namespace == namespace {
+			slots = lane.own
+		}
+		wg.Go(func() {
+			select {
+			case slots <- struct{}{}:
+				defer func() { <-slots }()
+			case <-e.ctx.Done():
+				return
+			}
+			e.done(r, v, e.evict(e.ctx, r.Preemption, v))
+		})
+	}
+	wg.Wait()
+}
+
+// leave notes that some victims stay.
+func (e *Evictor) leave(r *record, victims []Victim) {
+	for _, v := range victims {
+		e.budgets.settle(r.Preemption, v, false)
+		e.mu.Lock()
+		delete(r.left, v.Pod.UID)
+		delete(r.seen, v.Pod.UID)
+		e.mu.Unlock()
 	}
 }
 
@@ -334,6 +361,17 @@ func (e *Evictor) Refusing(pods []*v1.Pod) [][]string {
 		return nil
 	}
 	return [][]string{namespaces, uids}
+}
+
+// Forgive has Refusing name nothing until another eviction for some pods fails.
+func (e *Evictor) Forgive(pods []*v1.Pod) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, pod := range pods {
+		if r := e.records[pod.UID]; r != nil && e.failures[r.UID] > 1 {
+			e.failures[r.UID] = 1
+		}
+	}
 }
 
 func (e *Evictor) refusing(pods []*v1.Pod, failures int) map[types.UID]string {

@@ -327,6 +327,36 @@ func TestRefusing(t *testing.T) {
 		if got := fmt.Sprint(lists); got != want {
 			t.Errorf("eviction %d: want %q, got %q", i, want, got)
 		}
+		if s.evictor.Forgive(p.Pods); s.evictor.Refusing(p.Pods) != nil {
+			t.Errorf("eviction %d: want nothing named once it is forgiven", i)
+		}
+	}
+}
+
+// A tenant has a pod on each node that can't be evicted. The pods of others go in vain on one node only.
+func TestRefusingFirst(t *testing.T) {
+	s := newStage(t)
+	s.evictor.retry = time.Millisecond
+	s.client.PrependReactor("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		return a.GetNamespace() == "evil", nil, errors.New("too large")
+	})
+	for i := range 3 {
+		node := fmt.Sprint("n", i)
+		stays, other := testPod("stays-"+node, node, 1), testPod("other-"+node, node, 1)
+		stays.Namespace = "evil"
+		for _, p := range []*v1.Pod{stays, other} {
+			if err := errors.Join(s.client.Tracker().Add(p), s.informers.Core().V1().Pods().Informer().GetStore().Add(p)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p := s.preempt(node, Victim{Pod: other, Node: node}, Victim{Pod: stays, Node: node})
+		s.until("the preemptor", func() bool { return len(s.activated) == i+1 })
+		if n := s.evictor.Remaining(p.Pods, func(string, types.UID) *v1.Pod { return other }); i > 0 && n != 0 {
+			t.Errorf("want no wait for a victim that stays, got %d", n)
+		}
+	}
+	if diff := cmp.Diff([]string{"other-n0"}, s.deleted()); diff != "" {
+		t.Error(diff)
 	}
 }
 
