@@ -291,7 +291,8 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 			err = nil
 		}
 	}
-	if permanent(err) || errors.Is(err, source.ErrUnread) {
+	newest := found && old.Annotations[annotationModule] == c.ModuleDigest && old.Annotations[annotationPolicy] == source.Digest(c.PolicyYAML)
+	if permanent(err) || errors.Is(err, source.ErrUnread) && !newest {
 		// An older version must not come back in its place.
 		if err := ignoreNotFound(s.client.Delete(ctx, name, metav1.DeleteOptions{})); err != nil {
 			return err
