@@ -49,6 +49,22 @@ func (p *BerthPlacement) Name() string { return PlacementName }
 // order. The first that doesn't skip proposes the placements, or turns the group
 // down. If all skip, the placements are those of the in-tree plugin.
 func (p *BerthPlacement) GeneratePlacements(ctx context.Context, state fwk.PodGroupCycleState, info fwk.PodGroupInfo, parent *fwk.Placement) (*fwk.GeneratePlacementsResult, *fwk.Status) {
+	nodes, err := p.handle.SnapshotSharedLister().NodeInfos().List()
+	if err != nil {
+		return nil, fwk.AsStatus(err)
+	}
+	tried, group := triesOf(state), info.GetKey()
+	if tried[group] >= maxNested+len(nodes) {
+		return nil, fwk.NewStatus(fwk.Unschedulable, tooManySets)
+	}
+	result, status := p.propose(ctx, state, info, parent)
+	if result != nil {
+		tried[group] += len(result.Placements)
+	}
+	return result, status
+}
+
+func (p *BerthPlacement) propose(ctx context.Context, state fwk.PodGroupCycleState, info fwk.PodGroupInfo, parent *fwk.Placement) (*fwk.GeneratePlacementsResult, *fwk.Status) {
 	cs, err := p.host.cycles.BeginGroup(state, p.handle.ProfileName(), p.handle, info)
 	if err != nil {
 		return nil, fwk.AsStatus(err)
@@ -58,7 +74,7 @@ func (p *BerthPlacement) GeneratePlacements(ctx context.Context, state fwk.PodGr
 			p.host.desk.Rejections.Clear(pod)
 		}
 		for i, cp := range cs.Policies {
-			result, status := generate(cs, i, state, parent)
+			result, status := generate(cs, i, parent)
 			if status.Code() == fwk.Unschedulable || result != nil && len(result.Placements) == 0 {
 				p.host.desk.TurnedDown(cs.Cycle, cp)
 			}
@@ -72,7 +88,7 @@ func (p *BerthPlacement) GeneratePlacements(ctx context.Context, state fwk.PodGr
 
 // generate asks one policy: about the group, then about the nodes of the parent placement. It
 // is nil if the policy skips, which it may do early.
-func generate(cs *run.CycleState, i int, state fwk.PodGroupCycleState, parent *fwk.Placement) (result *fwk.GeneratePlacementsResult, _ *fwk.Status) {
+func generate(cs *run.CycleState, i int, parent *fwk.Placement) (result *fwk.GeneratePlacementsResult, _ *fwk.Status) {
 	status := cs.Ask(i, abi.GeneratePlacements, func(t *run.Talk) (*fwk.Status, error) {
 		arg, err := cs.GroupArg(nil)
 		if err == nil {
@@ -89,9 +105,6 @@ func generate(cs *run.CycleState, i int, state fwk.PodGroupCycleState, parent *f
 		if err != nil {
 			return nil, guest.Wrong("%w", err)
 		}
-		if err := nest(state, len(placements)); err != nil {
-			return nil, cs.Unshown(err)
-		}
 		result = &fwk.GeneratePlacementsResult{Placements: placements}
 		return nil, nil
 	})
@@ -102,31 +115,29 @@ func generate(cs *run.CycleState, i int, state fwk.PodGroupCycleState, parent *f
 // simulated on each.
 const maxPlacements = 256
 
-// maxNested is how often a pod may be simulated for what policies propose. A group within another
-// is simulated on each of its own sets for each set of that one.
+// maxNested is on how many sets of nodes a group is simulated in addition to one per node. A group within another
+// is simulated on each of its own sets for each set of that one. Only sets that overlap come to so many.
 const maxNested = 1024
 
-const nestedKey fwk.StateKey = "berth-placements"
+const (
+	tooManySets              = "policies propose too many sets of nodes for this group and the groups around it"
+	triesKey    fwk.StateKey = "berth-placements"
+)
 
-// nested is that number for the pods of a group.
-type nested int
+// tries are the sets of nodes that each group has had in a cycle, by its key.
+type tries map[string]int
 
-// Clone is the number.
-func (n nested) Clone() fwk.StateData { return n }
+// Clone shares them.
+func (t tries) Clone() fwk.StateData { return t }
 
-// nest notes that a policy proposes n sets of nodes for a group, unless these are too many with those around it.
-func nest(state fwk.PodGroupCycleState, n int) error {
-	for group := run.ParentOf(state); group != nil; group = run.ParentOf(group) {
-		if outer, err := group.Read(nestedKey); err == nil {
-			n *= int(outer.(nested))
-			break
-		}
+func triesOf(state fwk.PodGroupCycleState) tries {
+	root := run.RootOf(state)
+	if known, err := root.Read(triesKey); err == nil {
+		return known.(tries)
 	}
-	if n > maxNested {
-		return fmt.Errorf("placements: want at most %d, multiplied by those of the groups around it, got %d", maxNested, n)
-	}
-	state.Write(nestedKey, nested(n))
-	return nil
+	t := tries{}
+	root.Write(triesKey, t)
+	return t
 }
 
 // placementKeys are the keys of a proposed placement.

@@ -3,13 +3,11 @@
 package host
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
@@ -48,25 +46,5 @@ func TestReadPlacements(t *testing.T) {
 				t.Errorf("want %d placements, got %d", c.n, len(got))
 			}
 		})
-	}
-}
-
-// Sets of nodes multiply in groups of groups, also over a group for which no policy proposes any.
-func TestNestedPlacements(t *testing.T) {
-	within := func(group *framework.CycleState) *framework.CycleState {
-		placement, child := framework.NewCycleState(), framework.NewCycleState()
-		placement.SetPodGroupSchedulingCycle(group)
-		child.SetPlacementCycleState(placement)
-		return child
-	}
-	root := framework.NewCycleState()
-	child := within(root)
-	if err := errors.Join(nest(root, maxNested/8), nest(child, 2)); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range []int{4, 4, 5} { // siblings don't add up
-		if err := nest(within(within(child)), n); (err == nil) != (n == 4) {
-			t.Errorf("%d sets: want 4 at most, got %v", n, err)
-		}
 	}
 }

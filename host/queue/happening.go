@@ -3,8 +3,9 @@
 package queue
 
 import (
+	"cmp"
 	"reflect"
-	"slices"
+	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -33,13 +34,21 @@ const maxUpdates = 32
 type happening struct {
 	event         string
 	before, after any
-	arg           []byte // once it is encoded
+	size          int       // of the two objects, see weigh
+	arg           *argument // may be nil until it is needed
 
 	// Of several updates of one object: a pod that was turned down between them knows
 	// the object as it was then, which it may be no more though nothing has changed in all.
 	at      uint64       // the first, by rejections.moment
 	updates []*happening // each, if there are several
-	more    bool         // than maxUpdates
+	more    bool         // than these
+}
+
+// argument is what queueing_hint gets. Hearings share it.
+type argument struct {
+	once  sync.Once
+	bytes []byte
+	err   error
 }
 
 // is says whether it is this event, about the very same objects.
@@ -47,15 +56,20 @@ func (x *happening) is(event string, before, after any) bool {
 	return x.event == event && x.before == before && x.after == after
 }
 
-// clone is the event for another hearing, which may be held at the same time.
-func (x *happening) clone() *happening {
-	y := *x
-	y.updates = nil
-	for _, u := range x.updates {
-		y.updates = append(y.updates, u.clone())
-	}
-	return &y
+// whole is a copy without the single updates.
+func (x *happening) whole() *happening {
+	return &happening{event: x.event, before: x.before, after: x.after, size: x.size, arg: x.arg, at: x.at}
 }
+
+// steps are the single updates that are known. They never change, so hearings may share them.
+func (x *happening) steps() []*happening {
+	if x.single() {
+		return []*happening{x.whole()}
+	}
+	return x.updates
+}
+
+func (x *happening) single() bool { return x.updates == nil && !x.more }
 
 // help is what an event does for a pod that was turned down.
 type help int
@@ -80,7 +94,7 @@ func best(list []*happening, ask func(*happening) help) (most help) {
 // asked of a change of the object, of all updates together where that will do.
 func (x *happening) helps(turnedDown uint64, ask func(*happening) help) help {
 	switch {
-	case x.updates == nil || turnedDown < x.at:
+	case x.single() || turnedDown < x.at:
 		return ask(x)
 	case x.more:
 		return max(mayHelp, best(x.updates, ask))
@@ -88,34 +102,23 @@ func (x *happening) helps(turnedDown uint64, ask func(*happening) help) help {
 	return best(x.updates, ask)
 }
 
-// join makes two updates of one object one, from the oldest to the newest, and says
-// whether it did. The later one may have come first: what happened during a pod's
-// attempt is repeated after it.
-func (x *happening) join(y *happening) bool {
-	if x.event != y.event {
-		return false
-	}
+// continues says whether two events are updates of one object.
+func (x *happening) continues(y *happening) bool {
 	from, to, before, after := metaOf(x.before), metaOf(x.after), metaOf(y.before), metaOf(y.after)
-	if from == nil || to == nil || before == nil || after == nil || to.GetUID() != after.GetUID() || to.GetName() != after.GetName() || to.GetNamespace() != after.GetNamespace() {
-		return false
+	return x.event == y.event && from != nil && to != nil && before != nil && after != nil &&
+		to.GetUID() == after.GetUID() && to.GetName() == after.GetName() && to.GetNamespace() == after.GetNamespace()
+}
+
+// join makes two such updates one, from the oldest to the newest. The later one may have come
+// first: what happened during a pod's attempt is repeated after it.
+func (x *happening) join(y *happening) {
+	x.size, x.at, x.arg = max(x.size, y.size), min(x.at, y.at), new(argument)
+	if !older(metaOf(y.after), metaOf(x.after)) {
+		x.after = y.after
 	}
-	if x.updates == nil {
-		x.updates = []*happening{{event: x.event, before: x.before, after: x.after}}
+	if older(metaOf(y.before), metaOf(x.before)) {
+		x.before = y.before
 	}
-	switch {
-	case slices.ContainsFunc(x.updates, func(u *happening) bool { return u.before == y.before && u.after == y.after }):
-	case len(x.updates) < maxUpdates:
-		x.updates = append(x.updates, &happening{event: y.event, before: y.before, after: y.after})
-	default:
-		x.more = true
-	}
-	if !older(after, to) {
-		x.after, x.arg = y.after, nil
-	}
-	if older(before, from) {
-		x.before, x.arg = y.before, nil
-	}
-	return true
 }
 
 // older says whether a is known to be an older state of an object than b.
@@ -151,9 +154,12 @@ func metaOf(obj any) metav1.Object {
 
 // encode is the argument of queueing_hint, made once.
 func (x *happening) encode() ([]byte, error) {
-	if x.arg != nil {
-		return x.arg, nil
-	}
+	x.arg = cmp.Or(x.arg, new(argument))
+	x.arg.once.Do(func() { x.arg.bytes, x.arg.err = x.write() })
+	return x.arg.bytes, x.arg.err
+}
+
+func (x *happening) write() ([]byte, error) {
 	tree := map[string]any{"event": x.event}
 	var incomplete []any
 	for _, side := range []struct {
@@ -177,7 +183,6 @@ func (x *happening) encode() ([]byte, error) {
 		tree["old"], tree["new"], tree["incomplete"] = nameTree(metaOf(x.before)), nameTree(metaOf(x.after)), []any{"old", "new"}
 		arg, err = abi.EncodeValue(tree)
 	}
-	x.arg = arg
 	return arg, err
 }
 

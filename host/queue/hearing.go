@@ -32,6 +32,9 @@ const (
 	// MaxHappenings is how many objects a hearing may be about. What others on top mean to
 	// pods isn't known.
 	MaxHappenings = 256
+	// MaxHeardBytes is about how much memory these objects may take if they are of a namespace, and as much again their
+	// versions in between. A few large pods that change often would else be there hundreds of times.
+	MaxHeardBytes = 16 << 20
 	// MaxMoved is how many pods an event moves at once. Others follow in small numbers,
 	// since the queue is locked while pods move.
 	MaxMoved = 256
@@ -41,11 +44,12 @@ const (
 
 // hearing is what a policy is to be asked about.
 type hearing struct {
-	list []*happening
-	pods []*audience // of each event
-	many int         // pods of all but the last
-	all  bool        // about each pod that the policy turned down
-	full bool        // more happened than is in the list
+	list          []*happening
+	size, between int         // bytes of the objects, and of their versions in between
+	pods          []*audience // of each event
+	many          int         // pods of all but the last
+	all           bool        // about each pod that the policy turned down
+	full          bool        // more happened than is in the list
 }
 
 // audience are the pods to which an event came, whoever turned them down.
@@ -79,6 +83,7 @@ type docket struct {
 	by      map[sender]*hearing
 	event   *event               // that came last, once for each pod
 	other   *event               // before it: an update may have two names, which take turns
+	last    happening            // that was weighed: many policies may hear of it
 	changed map[string]time.Time // by policy: when an object that it declared last did
 }
 
@@ -192,8 +197,15 @@ func (h *hearings) changedSince(policy string, since time.Time) bool {
 
 // summon is the hearing in which a policy hears of an event.
 func (x *docket) summon(d *Desk, policy, event string, before, after any) *hearing {
-	r := x.hearing(d, sender{policy: policy, namespace: namespaceOf(before, after)})
-	r.note(event, before, after, d.Rejections.moment.Add(1))
+	namespace := namespaceOf(before, after)
+	if !x.last.is(event, before, after) {
+		if x.last = (happening{event: event, before: before, after: after, arg: new(argument)}); namespace != "" {
+			x.last.size = weigh(before) + weigh(after)
+		}
+	}
+	r := x.hearing(d, sender{policy: policy, namespace: namespace})
+	x.last.at = d.Rejections.moment.Add(1)
+	r.note(&x.last)
 	return r
 }
 
@@ -225,24 +237,50 @@ func (d *Desk) adjourn(from *hearing, to sender, pods []*v1.Pod) {
 	r.invite(&audience{pods})
 	r.full = r.full || from.full
 	for _, x := range from.list {
-		if len(r.list) >= MaxHappenings {
-			r.full = true
-			return
-		}
-		r.list = append(r.list, x.clone())
+		r.note(x)
 	}
 }
 
-// note keeps an event, if there aren't too many.
-func (r *hearing) note(event string, before, after any, at uint64) {
-	next := happening{event: event, before: before, after: after}
-	switch {
-	case slices.ContainsFunc(r.list, func(x *happening) bool { return x.is(event, before, after) || x.join(&next) }):
-	case len(r.list) >= MaxHappenings:
+// note keeps a copy of an event, or of several updates of an object, if there is room.
+func (r *hearing) note(y *happening) {
+	i := slices.IndexFunc(r.list, func(x *happening) bool { return x.is(y.event, y.before, y.after) || x.continues(y) })
+	tooLarge := r.size >= MaxHeardBytes && y.size > MaxHeardBytes/MaxHappenings // ordinary objects always have room
+	if i < 0 {
+		if len(r.list) >= MaxHappenings || tooLarge {
+			r.full = true
+			return
+		}
+		x := y.whole()
+		r.list, r.size = append(r.list, x), r.size+x.size
+		r.keep(x, y.updates, y.more)
+		return
+	}
+	x := r.list[i]
+	if y.size > x.size && tooLarge {
 		r.full = true
-	default:
-		next.at = at
-		r.list = append(r.list, &next)
+		return
+	}
+	if !x.is(y.event, y.before, y.after) || !y.single() {
+		if x.single() {
+			r.keep(x, x.steps(), false)
+		}
+		r.keep(x, y.steps(), y.more)
+		r.size += max(y.size-x.size, 0)
+		x.join(y)
+	}
+}
+
+// keep adds to the updates of an event. more says that these aren't all.
+func (r *hearing) keep(x *happening, updates []*happening, more bool) {
+	x.more = x.more || more
+	for _, u := range updates {
+		switch {
+		case slices.ContainsFunc(x.updates, func(known *happening) bool { return known.is(u.event, u.before, u.after) }):
+		case len(x.updates) < maxUpdates && r.between < MaxHeardBytes:
+			x.updates, r.between = append(x.updates, u), r.between+u.size
+		default:
+			x.more = true
+		}
 	}
 }
 

@@ -283,7 +283,7 @@ func TestJoin(t *testing.T) {
 		for _, u := range c.updates {
 			before, after := at(u.name, u.from), at(u.name, u.to)
 			for range 3 { // for each pod
-				r.note("assigned_pod/label", before, after, 0)
+				r.note(&happening{event: "assigned_pod/label", before: before, after: after})
 			}
 		}
 		var got []string
@@ -295,9 +295,9 @@ func TestJoin(t *testing.T) {
 		}
 	}
 	r := hearing{}
-	r.note("node/label", at("a", "1"), at("a", "2"), 0)
-	r.note("node/taint", at("a", "2"), at("a", "3"), 0)
-	r.note("node/label", nil, at("a", "4"), 0)
+	r.note(&happening{event: "node/label", before: at("a", "1"), after: at("a", "2")})
+	r.note(&happening{event: "node/taint", before: at("a", "2"), after: at("a", "3")})
+	r.note(&happening{event: "node/label", after: at("a", "4")})
 	if len(r.list) != 3 {
 		t.Errorf("want other events kept apart, got %d", len(r.list))
 	}

@@ -22,6 +22,10 @@ const (
 	wakeEvery = time.Second
 )
 
+// restPerPod is the least time between two looks at the agenda, for each pod in it: about ten times what the look
+// takes. Thousands of pods may each be due at another time.
+const restPerPod = time.Microsecond
+
 // maxNames is how many pods a policy may name in the time between two wake-ups.
 const maxNames = 10_000
 
@@ -272,6 +276,9 @@ func (w *waker) flush(now time.Time) time.Time {
 	}
 	for _, p := range w.Agenda.policies {
 		next = earliest(next, p.at)
+	}
+	if rested := now.Add(time.Duration(len(w.Agenda.Pods)) * restPerPod); isDue(next, rested) {
+		next = rested
 	}
 	w.Agenda.next = next
 	return next

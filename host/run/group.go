@@ -36,20 +36,15 @@ type groupRef struct{ *groupCycle }
 // Clone shares the group.
 func (r *groupRef) Clone() fwk.StateData { return r }
 
-// ParentOf is the state of the group that a group is part of; nil if there is none.
-func ParentOf(state fwk.PodGroupCycleState) fwk.PodGroupCycleState {
-	if placement := state.GetParentPlacementCycleState(); placement != nil {
-		return placement.GetPodGroupSchedulingCycle()
+// RootOf finds the group that isn't part of another.
+func RootOf(state fwk.PodGroupCycleState) fwk.PodGroupCycleState {
+	for {
+		placement := state.GetParentPlacementCycleState()
+		if placement == nil || placement.GetPodGroupSchedulingCycle() == nil {
+			return state
+		}
+		state = placement.GetPodGroupSchedulingCycle()
 	}
-	return nil
-}
-
-// rootOf finds the group that isn't part of another.
-func rootOf(state fwk.PodGroupCycleState) fwk.PodGroupCycleState {
-	for parent := ParentOf(state); parent != nil; parent = ParentOf(state) {
-		state = parent
-	}
-	return state
 }
 
 // groupOf finds the cycle of a group, or begins it. A simulation that looks for
@@ -57,7 +52,7 @@ func rootOf(state fwk.PodGroupCycleState) fwk.PodGroupCycleState {
 // its own: while this host runs it, and when another plugin does, which is seen by the
 // copies of the nodes.
 func (s *stage) groupOf(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, nodes []fwk.NodeInfo) *groupCycle {
-	root := rootOf(state)
+	root := RootOf(state)
 	if d, err := root.Read(groupKey); err == nil {
 		if r, ok := d.(*groupRef); ok && r.groupCycle == s.group {
 			return r.groupCycle

@@ -44,6 +44,34 @@ func testPlacement(t *testing.T, e Engine) {
 	t.Run("several", func(t *testing.T) { placementSeveral(t, e) })
 	t.Run("swap", func(t *testing.T) { placementSwap(t, e) })
 	t.Run("composite", func(t *testing.T) { placementComposite(t, e) })
+	t.Run("nested", func(t *testing.T) { testNestedPlacements(t, e) })
+}
+
+// testNestedPlacements has a group asked about for each of very many sets of nodes of the group around it. Its own
+// sets count whoever proposes them, and those of its siblings don't.
+func testNestedPlacements(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Generator: host.PlacementName})
+	w.zoned()
+	w.Load(Policy{Name: "zones", Module: goGuest(t, placer), Fields: "permissions: [{action: evict}]"})
+	w.Refresh()
+	root := framework.NewCycleState()
+	for name, do := range map[string]string{"by the policy": "", "by kube-scheduler": "skip"} {
+		pg := st.MakePodGroup().Namespace("default").Name(name).TopologyKey(v1.LabelTopologyZone).Obj()
+		pg.Labels = map[string]string{"do": do}
+		w.track(pg)
+		sets, got := 0, ""
+		for range 1000 {
+			r, placement := w.trialOf(pg, pod("m").Obj()), framework.NewCycleState()
+			placement.SetPodGroupSchedulingCycle(root)
+			r.state.SetPlacementCycleState(placement)
+			var placements []*fwk.Placement
+			placements, got = r.generate()
+			sets += len(placements)
+		}
+		if want := 1024 + len(zonedNodes()); sets != want || holds(got, "Unschedulable: ", "too many sets of nodes") != nil {
+			t.Errorf("%s: want %d sets and then a refusal, got %d and %q", name, want, sets, got)
+		}
+	}
 }
 
 // trial is a group's cycle, driven point by point.

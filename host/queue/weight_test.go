@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+	"weak"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
+)
+
+// Large pods that change all the time aren't kept in many versions, also while a tenant's many pods have a long
+// hearing of their own. These pods are tried instead.
+func TestLargeEventsKept(t *testing.T) {
+	const size = 1 << 20
+	long := strings.Repeat("x", size)
+	const objects = 40 // more than a hearing has room for
+	for name, enlarge := range map[string]func(*v1.Pod){
+		"text":  func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Args: []string{long}}} },
+		"parts": func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Env: make([]v1.EnvVar, size/40)}} },
+		"bytes": func(p *v1.Pod) { p.ManagedFields = []metav1.ManagedFieldsEntry{{FieldsV1: metav1.NewFieldsV1(long)}} },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			e := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint))
+			h, handle := testHost(e)
+			h.desk.Hearings.ask = func(*run.Version, *v1.Pod, *happening) help {
+				time.Sleep(50 * time.Millisecond)
+				return helpsNot
+			}
+			pods := podsOf("evil", 50)
+			for _, p := range pods {
+				h.desk.Rejections.Gate(p, e)
+			}
+			go h.desk.Waker.Run(t.Context())
+			var versions []weak.Pointer[v1.Pod]
+			var placed [objects]*v1.Pod
+			for i := range 400 {
+				before, after := placed[i%len(placed)], hosttest.PodOn("n", "evil", fmt.Sprint(i%len(placed)), nil)
+				enlarge(after)
+				for _, p := range pods {
+					h.hear(p, "assigned_pod/label", before, after)
+				}
+				placed[i%len(placed)], versions = after, append(versions, weak.Make(after))
+				time.Sleep(10 * time.Millisecond)
+			}
+			runtime.GC()
+			kept := 0
+			for _, v := range versions {
+				if v.Value() != nil {
+					kept++
+				}
+			}
+			if most := 4*MaxHeardBytes/size + objects; kept > most { // a hearing is under way, and one follows
+				t.Errorf("%s: want at most %d versions kept, got %d", name, most, kept)
+			}
+			if time.Sleep(time.Hour); len(handle.Activated()) < len(pods) {
+				t.Errorf("%s: want all pods tried, got %d", name, len(handle.Activated()))
+			}
+		})
+	}
+}
+
+// A hearing has room for as many updates of ordinary pods as it may be about.
+func TestWeighOrdinary(t *testing.T) {
+	if got := weigh(hosttest.ClusterPod("web", "p")); got < 1<<10 || got > MaxHeardBytes/MaxHappenings/2 {
+		t.Errorf("want some kilobytes, got %d bytes", got)
+	}
+}
+
+func BenchmarkWeigh(b *testing.B) {
+	most := hosttest.ClusterPod("web", "p")
+	for i := range maxWeighed / 5 {
+		most.Labels[fmt.Sprint(i)] = ""
+	}
+	for name, pod := range map[string]*v1.Pod{"ordinary": hosttest.ClusterPod("web", "p"), "most": most} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				weigh(pod)
+			}
+		})
+	}
+}
