@@ -28,8 +28,7 @@ func workers(ns, gang string, size, n int) (pods []*v1.Pod) {
 // testLargeGang has the example place a gang of more pods than one call may name in
 // intents, with a call's usual fuel.
 func testLargeGang(t *testing.T, e Engine) {
-	const size = 300
-	largeGang(t, e, size, 40)
+	largeGang(t, e, 1000, 40)
 }
 
 // largeGang has a gang of so many pods placed, of which the last comes late.

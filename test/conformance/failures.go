@@ -189,7 +189,7 @@ func (r *pointRun) at(p abi.Point) string {
 	case abi.Filter:
 		s = b.Filter(ctx, r.state, r.pod, first)
 	case abi.PostFilter:
-		_, s = b.PostFilter(ctx, r.state, r.pod, framework.NewDefaultNodeToStatus())
+		_, s = b.PostFilter(ctx, r.state, r.pod, framework.NewNodeToStatus(nil, fwk.NewStatus(fwk.Unschedulable)))
 	case abi.PreScore, abi.Score, abi.NormalizeScore:
 		if s = fw.RunPreScorePlugins(ctx, r.state, r.pod, r.nodes); s.IsSuccess() {
 			_, s = fw.RunScorePlugins(ctx, r.state, r.pod, r.nodes)

@@ -202,6 +202,24 @@ func (w *World) groupAttempt(pods func(p *v1.Pod), labels map[string]string) map
 	return map[string]string{"generate_placements": generated, "score_placement": r.score(placements), "pod_group_post_filter": describe(status)}
 }
 
+// scoreOf is what policies give a node among all, whether it fits or not.
+func (w *World) scoreOf(namespace, node string) (sum int64) {
+	w.Refresh()
+	r := w.newRun(namespace, "p")
+	r.at(abi.PreFilter)
+	r.at(abi.PreScore)
+	all, status := w.framework(r.pod).RunScorePlugins(w.ctx, r.state, r.pod, r.nodes)
+	if !status.IsSuccess() {
+		w.Fatal(describe(status))
+	}
+	for _, s := range all[slices.IndexFunc(all, func(n fwk.NodePluginScores) bool { return n.Name == node })].Scores {
+		if s.Name == host.Name || s.Name == host.RemainderName {
+			sum += s.Score
+		}
+	}
+	return sum
+}
+
 // testTenant has objects of a tenant with too much of something, on a node and to be
 // scheduled. At no point does it change what others get, or count as the policy's fault.
 func testTenant(t *testing.T, e Engine) {
@@ -216,8 +234,8 @@ func testTenant(t *testing.T, e Engine) {
 	w := e.NewWorld(t, Setting{Gang: true, Generator: host.PlacementName, Sort: true, Options: host.Options{Dynamic: declared}})
 	w.AddNodes(node("n1", "a", 4), node("n2", "b", 4))
 	name := w.Load(
-		Policy{Name: "witness", Module: goGuest(t, witness), Fields: "permissions: [{resource: example.com/v1/odds}]\n" + inNamespace("victim")},
-		Policy{Name: "zones", Module: goGuest(t, placer), Fields: "permissions: [{action: evict}]\n" + inNamespace("groups")},
+		Policy{Name: "witness", Module: goGuest(t, witness), Fields: "permissions: [{resource: example.com/v1/odds}, {action: bind}]\n" + inNamespace("victim")},
+		Policy{Name: "zones", Module: goGuest(t, placer), Config: "{nodes: [n1, n2]}", Fields: "permissions: [{action: evict}]\n" + inNamespace("groups")},
 		Policy{Name: "signer", Module: goGuest(t, signer), Fields: inNamespace("signed")},
 	)
 	w.Eventually("the start gate opens", w.gateOpen) // else pre_enqueue asks nobody
@@ -233,6 +251,9 @@ func testTenant(t *testing.T, e Engine) {
 	unchanged := func(*v1.Pod) {}
 	wantGroup := w.groupAttempt(unchanged, nil)
 	want, instances := attempt("before"), w.instances(name)
+	if !strings.HasSuffix(want["post_filter"], ": seen") {
+		t.Fatalf("want nodes shown in post_filter, got %q", want["post_filter"])
+	}
 	quiet := func(t *testing.T) {
 		t.Helper()
 		if diff := cmp.Diff(want, attempt("p")); diff != "" {
@@ -287,6 +308,9 @@ func testTenant(t *testing.T, e Engine) {
 			quiet(t)
 		})
 	}
+	if got := w.scoreOf("victim", "n2"); got == 0 {
+		t.Error("want a score for the node without pods, got 0")
+	}
 	t.Run("labels of a pod group", func(t *testing.T) {
 		if diff := cmp.Diff(wantGroup, w.groupAttempt(unchanged, numbered("l", 118_000))); diff != "" {
 			t.Errorf("want the same as without (-), got (+):\n%s", diff)
@@ -305,6 +329,9 @@ func testTenant(t *testing.T, e Engine) {
 			x.of(w, declared)
 			if x.hides { // as those behind it do
 				want["filter"] = "Unschedulable: " + name + ": node n1: the node's data exceeds the policy's limit of 1 MiB"
+				if got := w.scoreOf("victim", "n1"); got != 0 { // the policy would prefer a node on which it sees no pods
+					t.Errorf("want the lowest score for the node, got %d", got)
+				}
 			}
 			quiet(t)
 		})

@@ -52,6 +52,11 @@ func (p *placer) PodGroupPostFilter(c *berth.PodGroupCycle, group berth.Group) (
 			return nil, berth.Error("want the group's pods unscheduled")
 		}
 	default:
+		for node := range c.Nodes(p.nodes...) {
+			for pod := range node.Pods().All() {
+				sink += int(pod.Priority())
+			}
+		}
 		return nil, berth.Unschedulable("told not to preempt")
 	}
 	priority := int32(0)

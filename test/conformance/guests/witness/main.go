@@ -128,13 +128,15 @@ func (w *witness) Filter(c *berth.Cycle, p berth.Pod, n berth.Node) *berth.Statu
 
 // PostFilter implements berth.PostFilterPlugin.
 func (w *witness) PostFilter(c *berth.PostFilterCycle, p berth.Pod) (*berth.Nomination, *berth.Status) {
+	verdict := "saw no node"
 	for n := range c.Candidates() {
 		w.node(n)
+		verdict = "seen"
 	}
 	if s := w.read(c.Cycle, p); s != nil {
 		return nil, s
 	}
-	return nil, berth.Unschedulable("seen")
+	return nil, berth.Unschedulable(verdict)
 }
 
 // PreScoreBegin implements berth.PreScoreNodesPlugin.
@@ -173,6 +175,19 @@ func (w *witness) Permit(c *berth.Cycle, p berth.Pod, n berth.Node) (*berth.Stat
 		return berth.Wait("told to wait"), 0
 	}
 	return w.read(c, p), 0
+}
+
+// PreBindPreFlight implements berth.PreBindPreFlightPlugin.
+func (w *witness) PreBindPreFlight(c *berth.Cycle, p berth.Pod, n berth.Node) *berth.Status {
+	w.node(n)
+	return w.read(c, p)
+}
+
+// Bind leaves the binding to the next plugin.
+func (w *witness) Bind(_ *berth.Cycle, p berth.Pod, n berth.Node) *berth.Status {
+	w.pod(p)
+	w.node(n)
+	return berth.Skip()
 }
 
 // PreBind implements berth.PreBindPlugin.
