@@ -30,9 +30,10 @@ import (
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
 
-// holding is what there is while the queue is locked for one event, about a pod with as many
+// holding is what there is while the queue is locked for one event, about a pod or node with as many
 // labels as the API server takes. All of it may be changed at random.
 type holding struct {
+	Event      int // of heldEvents
 	How        int // of hows
 	Policies   int // that turned each pod down
 	Hint, Gate bool
@@ -44,6 +45,24 @@ type holding struct {
 	Small      bool // nine more tenants have as many pods as the queue doesn't pass over: none among a hundred
 	Updates    bool // podUpdateEvents
 	Moves      bool // another plugin's hint moves all pods, which were tried since the last event
+}
+
+// heldEvents are one of each kind that concerns all pods.
+var heldEvents = []string{"assigned_pod/label", "assigned_pod/add", "assigned_pod/delete", "node/add", "node/label"}
+
+// objectsOf are new ones for an event, before and after it.
+func objectsOf(row eventRow, own *v1.Pod) (before, after any) {
+	before, after = new(*own), new(*own)
+	if row.resource == fwk.Node {
+		before, after = &v1.Node{ObjectMeta: own.ObjectMeta}, &v1.Node{ObjectMeta: own.ObjectMeta}
+	}
+	switch row.action {
+	case fwk.Add:
+		before = nil
+	case fwk.Delete:
+		after = nil
+	}
+	return before, after
 }
 
 // hows are what a policy does when it is asked.
@@ -118,7 +137,7 @@ func randomHolding(r *rand.Rand) holding {
 		How: r.IntN(len(hows)), Policies: 1 << r.IntN(4), Hint: r.IntN(2) == 0, Gate: r.IntN(4) > 0,
 		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)],
 		Tenants: []int{1, 100}[r.IntN(2)], Key: r.IntN(2) == 0, Sign: r.IntN(2) == 0, Field: r.IntN(len(podFields)),
-		Updates: r.IntN(2) == 0, Small: r.IntN(2) == 0,
+		Updates: r.IntN(2) == 0, Small: r.IntN(2) == 0, Event: r.IntN(len(heldEvents)),
 	}
 }
 
@@ -231,7 +250,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 		}
 	}
 	x.host.cycles.Active.Store(run.NewActiveSet(3, active))
-	label := eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == "assigned_pod/label" })]
+	row := eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == heldEvents[h.Event] })]
 	locked := func(work func()) time.Duration {
 		waitedBefore := waited(b, x.versions)
 		lock.Lock()
@@ -245,9 +264,9 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	}
 	var longest time.Duration
 	timed.around = func(work func()) { longest = max(longest, locked(work)) }
-	took, before := make([]time.Duration, events), own
+	took := make([]time.Duration, events)
 	for i := range took {
-		after := new(*before)
+		before, after := objectsOf(row, own)
 		for i%5 == 0 && x.host.desk.PutOff(pods[0]) != nil { // some events find the queue at rest
 			time.Sleep(20 * time.Millisecond)
 		}
@@ -258,12 +277,12 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 			for _, pod := range pods {
 				turnDown(pod)
 			}
-			timed.around(func() { h.moveAll(b, x.plugin, order, label, pods, before, after) })
+			timed.around(func() { h.moveAll(b, x.plugin, order, row, pods, before, after) })
 		} else {
 			rejectQueued(b, bounded, turnDown)
-			bounded.MoveAllToActiveOrBackoffQueue(logger, label.event(), before, after, nil)
+			bounded.MoveAllToActiveOrBackoffQueue(logger, row.event(), before, after, nil)
 		}
-		took[i], before = longest, after
+		took[i] = longest
 	}
 	slices.Sort(took)
 	return took

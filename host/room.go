@@ -58,11 +58,12 @@ func (r *room) make(t roomTalk) roomEnd {
 		defer r.host.making.TookSince(r.cs.About().Namespace, time.Now()) // with the check of victims: tenants write the budgets
 	}
 	var reasons []string
+	refusing := r.host.evictor.Refusing(r.cs.Subjects())
 	for i, cp := range r.cs.Policies {
 		if !makes(cp) {
 			continue
 		}
-		plan, verdict, f := r.search(t, i)
+		plan, verdict, f := r.search(t, i, refusing)
 		switch {
 		case r.ctx.Err() != nil:
 			return roomEnd{status: fwk.AsStatus(r.ctx.Err())}
@@ -85,9 +86,9 @@ func (r *room) make(t roomTalk) roomEnd {
 }
 
 // search asks one policy. If victims couldn't be evicted before, it first looks for others.
-func (r *room) search(t roomTalk, i int) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
+func (r *room) search(t roomTalk, i int, refusing [][]string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
 	begun := time.Now()
-	for _, spared := range r.host.evictor.Refusing(r.cs.Subjects()) {
+	for _, spared := range refusing {
 		plan, verdict, f := r.decide(t, i, begun, spared)
 		late := time.Since(begun) > run.StepTime/2
 		if late && plan == nil { // or the search for any victims would never have its turn

@@ -3,7 +3,6 @@
 package queue
 
 import (
-	"cmp"
 	"reflect"
 	"sync"
 
@@ -34,8 +33,8 @@ const maxUpdates = 32
 type happening struct {
 	event         string
 	before, after any
-	size          int       // of the two objects, see weigh
-	arg           *argument // may be nil until it is needed
+	size          int // of the two objects, see weigh
+	arg           *argument
 
 	// Of several updates of one object: a pod that was turned down between them knows
 	// the object as it was then, which it may be no more though nothing has changed in all.
@@ -154,7 +153,6 @@ func metaOf(obj any) metav1.Object {
 
 // encode is the argument of queueing_hint, made once.
 func (x *happening) encode() ([]byte, error) {
-	x.arg = cmp.Or(x.arg, new(argument))
 	x.arg.once.Do(func() { x.arg.bytes, x.arg.err = x.write() })
 	return x.arg.bytes, x.arg.err
 }

@@ -81,9 +81,9 @@ type hearings struct {
 // docket is what the hearings have.
 type docket struct {
 	by      map[sender]*hearing
-	event   *event               // that came last, once for each pod
-	other   *event               // before it: an update may have two names, which take turns
-	last    happening            // that was weighed: many policies may hear of it
+	event   *event // that came last, once for each pod
+	other   *event // before it: an update may have two names, which take turns
+	weights weights
 	changed map[string]time.Time // by policy: when an object that it declared last did
 }
 
@@ -124,7 +124,7 @@ func (x *event) listener(e *run.Entry, interests func(*run.Version) bool) *liste
 
 // Hear has the policies that turned a pod down asked soon whether an event helps it, if
 // it interests them. It is true if the event moves the pod at once, since a policy can't be
-// asked. It is called under the queue's lock, once a pod, and takes the same time for any
+// asked. It is called under the queue's lock, once per pod, and takes little time for any
 // object.
 func (d *Desk) Hear(by []*run.Entry, pod *v1.Pod, name string, before, after any, interests func(*run.Version) bool) (moves bool) {
 	x := d.Hearings.docket.Lock()
@@ -197,15 +197,11 @@ func (h *hearings) changedSince(policy string, since time.Time) bool {
 
 // summon is the hearing in which a policy hears of an event.
 func (x *docket) summon(d *Desk, policy, event string, before, after any) *hearing {
-	namespace := namespaceOf(before, after)
-	if !x.last.is(event, before, after) {
-		if x.last = (happening{event: event, before: before, after: after, arg: new(argument)}); namespace != "" {
-			x.last.size = weigh(before) + weigh(after)
-		}
-	}
-	r := x.hearing(d, sender{policy: policy, namespace: namespace})
-	x.last.at = d.Rejections.moment.Add(1)
-	r.note(&x.last)
+	r := x.hearing(d, sender{policy: policy, namespace: namespaceOf(before, after)})
+	r.note(&happening{
+		event: event, before: before, after: after, size: x.weights.of(before) + x.weights.of(after),
+		arg: new(argument), at: d.Rejections.moment.Add(1),
+	})
 	return r
 }
 

@@ -157,7 +157,7 @@ func testFailingHint(t *testing.T) {
 	}
 	event := func() *happening {
 		passed.Add(int64(suspectFor))
-		return &happening{event: "node/add", after: &v1.Node{}}
+		return &happening{event: "node/add", arg: new(argument), after: &v1.Node{}}
 	}
 	first := event()
 	ask(first)
@@ -332,7 +332,7 @@ func TestHappeningEncode(t *testing.T) {
 		"a large spec":     {nil, pod(func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Env: env}} }), []string{"new.spec", "new.status"}, "y", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := &happening{event: "assigned_pod/label", before: c.before, after: c.after}
+			x := &happening{event: "assigned_pod/label", arg: new(argument), before: c.before, after: c.after}
 			arg, err := x.encode()
 			if err != nil {
 				t.Fatal(err)
@@ -372,7 +372,7 @@ func TestHappeningEncode(t *testing.T) {
 	for range 40_000 { // few bytes, but a record of them is large
 		small = append(small, v1.EnvVar{Name: "a"})
 	}
-	x := &happening{event: "pod/label", after: pod(func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Env: small}} })}
+	x := &happening{event: "pod/label", arg: new(argument), after: pod(func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Env: small}} })}
 	arg, err := x.encode()
 	if err != nil {
 		t.Fatal(err)

@@ -40,7 +40,7 @@ func TestWaitingEventNeedsPermission(t *testing.T) {
 		v.Lease = c.lease
 		v.Rules.Store(hosttest.Policy(t, v.Name, c.rules))
 		before := started.count
-		says := h.desk.helps(v, hosttest.Pod("p"), &happening{event: abi.EventResource, before: c.before, after: c.after})
+		says := h.desk.helps(v, hosttest.Pod("p"), &happening{event: abi.EventResource, arg: new(argument), before: c.before, after: c.after})
 		if asked := started.count > before; asked != c.asked || says == helpsNot {
 			t.Errorf("%s: want asked %t and the pod tried again, got %t and %v", name, c.asked, asked, says)
 		}

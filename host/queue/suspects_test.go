@@ -28,7 +28,7 @@ func testHintFaultsOfOthers(t *testing.T) {
 		{"b", "c", true},
 	} {
 		if events[c.sends] == nil {
-			events[c.sends] = &happening{event: "assigned_pod/add", after: hosttest.PodOn("n", c.sends, "p", nil)}
+			events[c.sends] = &happening{event: "assigned_pod/add", arg: new(argument), after: hosttest.PodOn("n", c.sends, "p", nil)}
 		}
 		time.Sleep(30 * time.Second)
 		before := started.count

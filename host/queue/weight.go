@@ -4,6 +4,9 @@ package queue
 
 import (
 	"reflect"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/data"
 )
@@ -14,6 +17,32 @@ const (
 	maxWeighed = 4096
 	unweighed  = 2 << 20
 )
+
+// weights are those of recent objects: the queue repeats the events of a pod's attempt after it, for each pod.
+type weights map[objectVersion]int
+
+type objectVersion struct {
+	uid     types.UID
+	version string
+}
+
+const maxWeights = 4096
+
+// of is 0 for an object without a namespace, which no tenant writes.
+func (w *weights) of(object any) int {
+	m := metaOf(object)
+	if m == nil || m.GetNamespace() == "" {
+		return 0
+	}
+	if *w == nil || len(*w) >= maxWeights {
+		*w = weights{}
+	}
+	key := objectVersion{m.GetUID(), m.GetResourceVersion()}
+	if (*w)[key] == 0 {
+		(*w)[key] = weigh(object)
+	}
+	return (*w)[key]
+}
 
 // weigh is about what the object of an event takes of memory, in bytes.
 func weigh(object any) int {
@@ -31,9 +60,7 @@ type scale struct{ parts, bytes int }
 
 // add counts what a value points to.
 func (s *scale) add(v reflect.Value) {
-	if s.parts++; !v.IsValid() || !v.CanInterface() { // private fields are small, or shared
-		return
-	}
+	s.parts++
 	switch v.Kind() {
 	case reflect.String:
 		s.bytes += v.Len()
@@ -43,7 +70,7 @@ func (s *scale) add(v reflect.Value) {
 			s.add(v.Elem())
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
+		for i := 0; i < v.NumField() && v.Type() != reflect.TypeFor[time.Time](); i++ { // its zone is shared
 			s.add(v.Field(i))
 		}
 	case reflect.Slice:
@@ -53,10 +80,23 @@ func (s *scale) add(v reflect.Value) {
 		}
 	case reflect.Map:
 		s.bytes += 2 * v.Len() * int(v.Type().Key().Size()+v.Type().Elem().Size()) // with free slots
-		s.parts += 2 * v.Len()                                                     // an entry is slow to get
-		for entry := v.MapRange(); s.parts <= maxWeighed && entry.Next(); {
-			s.add(entry.Key())
-			s.add(entry.Value())
+		s.addEntries(v)
+	}
+}
+
+func (s *scale) addEntries(v reflect.Value) {
+	const slow = 10 // an entry that is got by reflection takes as long as so many fields
+	if v.CanInterface() && v.Len() <= maxWeighed-s.parts {
+		if texts, ok := reflect.TypeAssert[map[string]string](v); ok {
+			for key, text := range texts {
+				s.parts, s.bytes = s.parts+1, s.bytes+len(key)+len(text)
+			}
+			return
 		}
+	}
+	s.parts += slow * v.Len()
+	for entry := v.MapRange(); s.parts <= maxWeighed && entry.Next(); {
+		s.add(entry.Key())
+		s.add(entry.Value())
 	}
 }

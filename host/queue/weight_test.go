@@ -12,6 +12,7 @@ import (
 	"weak"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -71,6 +72,15 @@ func TestLargeEventsKept(t *testing.T) {
 	}
 }
 
+// The digits of a quantity are in private fields.
+func TestWeighQuantity(t *testing.T) {
+	pod := hosttest.Pod("p")
+	pod.Spec.Overhead = v1.ResourceList{v1.ResourceCPU: resource.MustParse(strings.Repeat("7", 50_000))}
+	if got := weigh(pod); got < 20_000 {
+		t.Errorf("want 20,000 bytes or more, got %d", got)
+	}
+}
+
 // A hearing has room for as many updates of ordinary pods as it may be about.
 func TestWeighOrdinary(t *testing.T) {
 	if got := weigh(hosttest.ClusterPod("web", "p")); got < 1<<10 || got > MaxHeardBytes/MaxHappenings/2 {
@@ -79,11 +89,12 @@ func TestWeighOrdinary(t *testing.T) {
 }
 
 func BenchmarkWeigh(b *testing.B) {
-	most := hosttest.ClusterPod("web", "p")
-	for i := range maxWeighed / 5 {
-		most.Labels[fmt.Sprint(i)] = ""
+	labels, variables := hosttest.ClusterPod("web", "p"), hosttest.ClusterPod("web", "p")
+	for i := range maxWeighed - 500 {
+		labels.Labels[fmt.Sprint(i)] = ""
 	}
-	for name, pod := range map[string]*v1.Pod{"ordinary": hosttest.ClusterPod("web", "p"), "most": most} {
+	variables.Spec.Containers[0].Env = make([]v1.EnvVar, maxWeighed)
+	for name, pod := range map[string]*v1.Pod{"ordinary": hosttest.ClusterPod("web", "p"), "labels": labels, "variables": variables} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				weigh(pod)

@@ -96,7 +96,7 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 // has, and thousands of pods may wait for approval, or be simulated in a group. A group's preemption
 // may still filter.
 func (cp *CyclePolicy) forget() {
-	cp.known, cp.chunk.worked, cp.reasons = opened{verdicts: &cp.later}, nil, nil
+	cp.known, cp.chunk.worked, cp.reasons = opened{verdicts: &cp.later, versions: cp.known.versions, slots: cp.known.slots}, nil, nil
 }
 
 // askedAt counts the nodes that weren't known at Filter, or at Score.

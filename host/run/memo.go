@@ -45,6 +45,7 @@ type rowStore struct {
 	bytes     int               // of rows
 	owners    map[string]int    // the same by namespace
 	verdicts  *answers.Verdicts // of cycles without a row
+	group     uint64            // of the last cycle
 }
 
 func (m *memo) lock() *rowStore {
@@ -94,9 +95,11 @@ func (m *memo) open(o *opened, c *world.Scene, x *views, likely *row) {
 	slots := c.World.Index.Slots()
 	k := m.lock()
 	defer m.mu.Unlock()
-	if k.verdicts == nil || k.verdicts.Crowded() {
+	// The scheduler keeps the statuses of a group's pods until the group ends, so these share a table.
+	if k.verdicts == nil || k.verdicts.Crowded() && (c.Group == 0 || c.Group != k.group) {
 		k.verdicts = new(answers.Verdicts)
 	}
+	k.group = c.Group
 	shown := x.lock()
 	defer x.mu.Unlock()
 	o.verdicts, o.versions, o.slots = k.verdicts, shown.versions, slots

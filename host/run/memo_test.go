@@ -361,3 +361,20 @@ func TestAuditGoesOn(t *testing.T) {
 		t.Errorf("want the wrong answer found, got %q", v.memo.whyOff())
 	}
 }
+
+// The scheduler keeps the reasons of all pods of a group, for each set of nodes. They have one table.
+func TestGroupSharesVerdicts(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, memo: 1})
+	group, other := framework.NewCycleState(), framework.NewCycleState()
+	crowd := func(state fwk.CycleState) *answers.Verdicts {
+		table := x.host.cycles.Begin(state, "berth", hosttest.ClusterPod("a", "p"), x.nodes).Policies[0].known.verdicts
+		for i := 0; !table.Crowded(); i++ {
+			table.Number(guest.Verdict{Code: abi.Unschedulable, Reasons: []string{fmt.Sprintf("%500d", i)}}, "p")
+		}
+		return table
+	}
+	first := crowd(groupState(group))
+	if same, next := crowd(groupState(group)), crowd(groupState(other)); same != first || next == first {
+		t.Errorf("want one table per group, got the same within it %t, and for the next one %t", same == first, next == first)
+	}
+}

@@ -87,7 +87,7 @@ func testLargeEvents(t *testing.T, e Engine) {
 // testManyEvents updates a pod without end, while a policy gates new pods and has
 // turned down many. The events take nothing from the gate, and are no fault.
 func testManyEvents(t *testing.T, e Engine) {
-	const pending, updates = 1000, 300
+	const pending, updates = 5000, 300
 	w, policy, own := e.waitingFor(t, pending, 2000)
 	tried := w.calls(policy, "filter")
 	if took := w.flap(own, updates); took > 30*time.Second {
@@ -108,6 +108,9 @@ func testManyEvents(t *testing.T, e Engine) {
 	}
 	w.Create(pod("db").Namespace("tenant").Label("db", "").Node("n1").Obj())
 	w.Bound(late)
+	for _, i := range []int{0, pending - 1} {
+		w.Bound(pod(fmt.Sprint("p-", i)).Namespace("team").Obj())
+	}
 	if w.state(policy, "Quarantined") {
 		t.Error("want the policy to go on")
 	}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -31,6 +32,22 @@ const (
 	// pod until it is compacted.
 	flaps = 15
 )
+
+// enlargements give a new pod about as much of something as the API server takes.
+var enlargements = []func(*corev1.Pod){
+	func(p *corev1.Pod) { p.Spec.Containers[0].Args = []string{strings.Repeat("x", 1<<20)} },
+	func(p *corev1.Pod) { p.Annotations = map[string]string{"long": strings.Repeat("<", 250<<10)} },
+	func(p *corev1.Pod) {
+		for i := range 5000 {
+			p.Spec.Containers = append(p.Spec.Containers, corev1.Container{Name: fmt.Sprint("more-", i), Image: "i"})
+		}
+	},
+	func(p *corev1.Pod) {
+		for i := range 50_000 {
+			p.Spec.Tolerations = append(p.Spec.Tolerations, corev1.Toleration{Key: fmt.Sprint(i), Operator: corev1.TolerationOpExists})
+		}
+	},
+}
 
 // tenants is what the one actor has there.
 type tenants struct {
@@ -97,7 +114,7 @@ func (s *soak) churnTenants(ctx context.Context, dice *rand.Rand) {
 			s.fault(what)
 		}
 	}
-	switch t := &s.tenants; dice.IntN(5) {
+	switch t := &s.tenants; dice.IntN(6) {
 	case 0:
 		if err := s.putHeavy(ctx, node(), labelsMost); err == nil {
 			s.fault("pods with 100,000 labels")
@@ -127,6 +144,10 @@ func (s *soak) churnTenants(ctx context.Context, dice *rand.Rand) {
 		p := s.tenantPod(0)
 		p.Labels[kindLabel], p.Labels[gangLabel], p.Labels[gangLabel+"-size"] = kindGang, p.Name, "2"
 		put(p, "gangs that never complete")
+	case 5:
+		p := s.tenantPod(0)
+		enlargements[dice.IntN(len(enlargements))](p)
+		put(p, "new pods with very large specs")
 	}
 }
 
