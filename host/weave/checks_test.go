@@ -105,6 +105,8 @@ func TestRefused(t *testing.T) {
 		"fuel export":        {v.with(secExport, vec(str("berth:fuel")+"\x03\x00")), `export "berth:fuel": the name is reserved`},
 		"budget export":      {v.with(secExport, vec(str("berth:budget")+"\x00\x00")), `export "berth:budget": the name is reserved`},
 		"stack export":       {v.with(secExport, vec(str("berth:stack")+"\x02\x00")), `export "berth:stack": the name is reserved`},
+		"long export":        {v.with(secExport, vec(str(strings.Repeat("\x00", MaxNameBytes+1))+"\x04\x00")), "name: want at most 1024 bytes, got 1025"},
+		"long import":        {v.with(secImport, vec(str("env")+str(strings.Repeat("x", MaxNameBytes+1))+"\x00\x00")), "name: want at most 1024 bytes, got 1025"},
 		"two memories":       {v.with(secMemory, vec("\x00\x01", "\x00\x01")), "want at most 1 memory, got 2"},
 		"shared memory":      {v.with(secMemory, vec("\x03\x01\x02")), "flags 0x3 are not allowed"},
 		"memory64":           {v.with(secMemory, vec("\x04\x01")), "flags 0x4 are not allowed"},

@@ -90,7 +90,17 @@ func (r *reader) skipLEB(max int) {
 	r.fail("integer at byte %d is longer than %d bytes", r.off, max)
 }
 
-func (r *reader) name() string { return string(r.bytes(r.u32())) }
+// MaxNameBytes is how long the name of an import, an export or a section may be. Errors quote them.
+const MaxNameBytes = 1024
+
+func (r *reader) name() string {
+	text := r.bytes(r.u32())
+	if len(text) > MaxNameBytes {
+		r.fail("name: want at most %d bytes, got %d", MaxNameBytes, len(text))
+		return ""
+	}
+	return string(text)
+}
 
 // count reads the length of a vector whose entries take at least one byte each.
 func (r *reader) count(what string) uint32 {
