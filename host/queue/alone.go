@@ -79,8 +79,11 @@ func (r *rejections) AttemptEnded(uid types.UID) {
 func (r *rejections) Updated(pod *v1.Pod) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
-	if rec := x.pods[pod.UID]; rec != nil && rec.alone != nil {
-		rec.pod = pod
+	rec := x.pods[pod.UID]
+	if rec == nil {
+		return
+	}
+	if rec.pod = pod; rec.alone != nil {
 		x.alone.put(rec, pod, x.alone.pods[rec.alone].entry)
 	}
 }
@@ -112,11 +115,12 @@ func (d *Desk) HearOfAll(pods []*v1.Pod, name string, before, after any, interes
 			last = by
 		}
 	}
+	all := audienceOf(pods)
 	x := d.Hearings.docket.Lock()
 	defer d.Hearings.docket.Unlock()
 	for e := range entries {
 		if e.Version != nil && interests(e.Version) {
-			x.summon(d, e.Name, name, before, after).invite(&audience{pods})
+			x.summon(d, e.Name, name, before, after).invite(all)
 		}
 	}
 }

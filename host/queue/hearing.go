@@ -52,8 +52,16 @@ type hearing struct {
 	full          bool        // more happened than is in the list
 }
 
-// audience are the pods to which an event came, whoever turned them down.
-type audience struct{ pods []*v1.Pod }
+// audience are the pods to which an event came, whoever turned them down. It keeps no version of them.
+type audience struct{ pods []types.UID }
+
+func audienceOf(pods []*v1.Pod) *audience {
+	a := &audience{make([]types.UID, len(pods))}
+	for i, pod := range pods {
+		a.pods[i] = pod.UID
+	}
+	return a
+}
 
 // sender is whose objects a policy hears of together: whoever sends too much uses up
 // nobody else's hearings.
@@ -151,7 +159,7 @@ func (d *Desk) Hear(by []*run.Entry, pod *v1.Pod, name string, before, after any
 		}
 	}
 	if x.event.noted {
-		x.event.audience.pods = append(x.event.audience.pods, pod) // a map would take five times as long
+		x.event.audience.pods = append(x.event.audience.pods, pod.UID) // a map would take five times as long
 	}
 	return false
 }
@@ -230,7 +238,7 @@ func (h *hearings) waits(of sender) bool {
 func (d *Desk) adjourn(from *hearing, to sender, pods []*v1.Pod) {
 	r := d.Hearings.docket.Lock().hearing(d, to)
 	defer d.Hearings.docket.Unlock()
-	r.invite(&audience{pods})
+	r.invite(audienceOf(pods))
 	r.full = r.full || from.full
 	for _, x := range from.list {
 		r.note(x)
@@ -327,22 +335,20 @@ func (h *hearings) next(of sender) *hearing {
 // is lost: where the policy can't be asked, all are helped.
 func (d *Desk) helped(of sender, r *hearing, s *speaker) (helped, unsure []*v1.Pod) {
 	name := of.policy
-	var pods []turnedDown
 	if r.all {
-		pods = d.Rejections.still(name, slices.DeleteFunc(d.Rejections.OfPolicy(name), func(p *v1.Pod) bool { return of.apart != "" && p.Namespace != of.apart }))
-	} else {
-		var concerned []*v1.Pod
-		seen := map[types.UID]bool{}
-		for _, a := range r.pods {
-			for _, pod := range a.pods {
-				if !seen[pod.UID] {
-					seen[pod.UID] = true
-					concerned = append(concerned, pod)
-				}
+		r.pods = []*audience{audienceOf(slices.DeleteFunc(d.Rejections.OfPolicy(name), func(p *v1.Pod) bool { return of.apart != "" && p.Namespace != of.apart }))}
+	}
+	var concerned []types.UID
+	seen := map[types.UID]bool{}
+	for _, a := range r.pods {
+		for _, uid := range a.pods {
+			if !seen[uid] {
+				seen[uid] = true
+				concerned = append(concerned, uid)
 			}
 		}
-		pods = d.Rejections.still(name, concerned)
 	}
+	pods := d.Rejections.still(name, concerned)
 	v := d.cycles.Active.Load().Version(name)
 	canAsk := v != nil && v.Points[abi.QueueingHint] && v.Retain()
 	if canAsk {

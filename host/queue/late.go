@@ -65,6 +65,7 @@ type Question struct {
 	pod     *v1.Pod
 	point   abi.Point
 	coming  <-chan Answer // of a call that the queue stopped waiting for; nil if none was made
+	inLine  bool          // nobody has begun to answer
 	void    bool          // nobody waits for the answer any more
 	doubted bool          // since the policy was asked
 	reply   *lateAnswer   // nil if there is none yet

@@ -160,6 +160,7 @@ func (b *book) park(q *Question) {
 // put adds a question to the open ones of its asker.
 func (b *book) put(asked Question) {
 	q := &asked
+	q.inLine = true
 	b.open[q.asker()] = append(b.open[q.asker()], q)
 	if q.pod == nil {
 		return
@@ -195,7 +196,14 @@ func (b *book) drop(q *Question) {
 	default:
 		delete(b.pods, q.pod.UID)
 	}
-	q.void = true
+	q.cancel()
+}
+
+// cancel has nobody wait for the answer. The question may stay in line for seconds, and its pod may be large.
+func (q *Question) cancel() {
+	if q.void = true; q.inLine {
+		q.pod = nil
+	}
 }
 
 // next takes the next questions of an asker that somebody waits for, at most n. If there
@@ -206,7 +214,7 @@ func (x *questions) next(of asker, n int) (list []*Question) {
 	open := x.book.open[of]
 	for len(open) > 0 && len(list) < n {
 		q := open[0]
-		open[0], open = nil, open[1:]
+		open[0], open, q.inLine = nil, open[1:], false
 		if q.doubted = q.doubted && q.coming != nil; !q.void {
 			list = append(list, q)
 		}
@@ -248,7 +256,7 @@ func (x *questions) Forget(uid types.UID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for q := x.book.pods[uid]; q != nil; q = q.other {
-		q.void = true
+		q.cancel()
 	}
 	delete(x.book.pods, uid)
 	for _, pods := range x.book.parked {

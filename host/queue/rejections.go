@@ -275,13 +275,13 @@ type turnedDown struct {
 // still are those of the pods that a policy of this name has turned down, and that weren't tried since:
 // another attempt sees for itself what happened. Each namespace has its turn. It takes the
 // lock once, for the queue may need it for thousands of pods.
-func (r *rejections) still(policy string, pods []*v1.Pod) []turnedDown {
+func (r *rejections) still(policy string, pods []types.UID) []turnedDown {
 	list, turns := make([]turnedDown, 0, len(pods)), map[string]int{}
 	x := r.records.RLock()
-	for _, pod := range pods {
-		if rec := x.pods[pod.UID]; rec != nil && rec.turnedDownBy(policy) {
-			list = append(list, turnedDown{pod, rec.at, turns[pod.Namespace]})
-			turns[pod.Namespace]++
+	for _, uid := range pods {
+		if rec := x.pods[uid]; rec != nil && rec.turnedDownBy(policy) {
+			list = append(list, turnedDown{rec.pod, rec.at, turns[rec.pod.Namespace]})
+			turns[rec.pod.Namespace]++
 		}
 	}
 	r.records.RUnlock()

@@ -44,7 +44,7 @@ func TestLargeEventsKept(t *testing.T) {
 				h.desk.Rejections.Gate(p, e)
 			}
 			go h.desk.Waker.Run(t.Context())
-			var versions []weak.Pointer[v1.Pod]
+			var versions, waiting []weak.Pointer[v1.Pod]
 			var placed [objects]*v1.Pod
 			for i := range 400 {
 				before, after := placed[i%len(placed)], hosttest.PodOn("n", "evil", fmt.Sprint(i%len(placed)), nil)
@@ -53,15 +53,16 @@ func TestLargeEventsKept(t *testing.T) {
 					h.hear(p, "assigned_pod/label", before, after)
 				}
 				placed[i%len(placed)], versions = after, append(versions, weak.Make(after))
+				waits := new(*pods[i%len(pods)]) // these change, too
+				h.desk.Rejections.Updated(waits)
+				pods[i%len(pods)], waiting = waits, append(waiting, weak.Make(waits))
 				time.Sleep(10 * time.Millisecond)
 			}
 			runtime.GC()
-			kept := 0
-			for _, v := range versions {
-				if v.Value() != nil {
-					kept++
-				}
+			if kept := alive(waiting); kept > 3*len(pods) { // each hearing that is under way has one
+				t.Errorf("%s: want few versions of the waiting pods kept, got %d", name, kept)
 			}
+			kept := alive(versions)
 			if most := 4*MaxHeardBytes/size + objects; kept > most { // a hearing is under way, and one follows
 				t.Errorf("%s: want at most %d versions kept, got %d", name, most, kept)
 			}
@@ -69,6 +70,31 @@ func TestLargeEventsKept(t *testing.T) {
 				t.Errorf("%s: want all pods tried, got %d", name, len(handle.Activated()))
 			}
 		})
+	}
+}
+
+func alive(pods []weak.Pointer[v1.Pod]) (n int) {
+	for _, p := range pods {
+		if p.Value() != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// A pod that changes while its question is in line leaves no old versions there.
+func TestQuestionsKeepNoVersions(t *testing.T) {
+	var x questions
+	var versions []weak.Pointer[v1.Pod]
+	v := runtest.Version(t, "p", "", abi.PreEnqueue)
+	for range 10 {
+		pod := hosttest.Pod("p")
+		x.add(Question{V: v, point: abi.PreEnqueue, pod: pod})
+		versions = append(versions, weak.Make(pod))
+	}
+	runtime.GC()
+	if kept, asked := alive(versions), x.next(asker{v, "default"}, 10); kept != 1 || len(asked) != 1 {
+		t.Errorf("want one version kept and asked about, got %d and %d", kept, len(asked))
 	}
 }
 
