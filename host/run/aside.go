@@ -242,7 +242,7 @@ func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 	if !s.v.Desc.Pure {
 		call.Now = s.v.World.Clock().UnixNano()
 	}
-	if err := s.v.invoke(s.Inst, pod, s.namespace, &call, &s.result); err != nil {
+	if _, err := s.v.invoke(s.Inst, pod, s.namespace, &call, &s.result); err != nil {
 		return err
 	}
 	use(&s.result)

@@ -11,6 +11,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
@@ -212,5 +214,34 @@ func TestGroupStateLost(t *testing.T) {
 	s.unlock()
 	if s := filter(); s.Code() != fwk.Error || !strings.Contains(s.Message(), string(guest.LostState)) {
 		t.Errorf("want the state lost, got %v", s)
+	}
+}
+
+// The pods of a group share the views of nodes, but see each pod that the simulation has put on one.
+func TestGroupKeepsViews(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
+	group, node := framework.NewCycleState(), x.nodes[0].(*framework.NodeInfo)
+	filter := func() string {
+		state := groupState(group)
+		x.plugin.PreFilter(t.Context(), state, hosttest.ClusterPod("a", "p"), x.nodes)
+		return StateOf(state).Filter(node).Message()
+	}
+	filter()
+	if node.Requested.MilliCPU += node.Allocatable.MilliCPU; filter() != "" { // which only encoding would show
+		t.Error("want the node not encoded again")
+	}
+	node.Requested.MilliCPU -= node.Allocatable.MilliCPU
+	for _, cpu := range []string{"1m", "1000"} { // as on two sets of nodes
+		other, generation := hosttest.ClusterPod("a", cpu), node.Generation
+		other.Spec.Containers[0].Resources.Requests = v1.ResourceList{v1.ResourceCPU: resource.MustParse(cpu)}
+		node.AddPod(other)
+		node.Generation = generation
+		if got := filter(); strings.Contains(got, "too little CPU") != (cpu == "1000") {
+			t.Errorf("want a pod with %s CPU seen, got %q", cpu, got)
+		}
+		if err := node.RemovePod(klog.Background(), other); err != nil {
+			t.Fatal(err)
+		}
+		node.Generation = generation
 	}
 }

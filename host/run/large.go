@@ -26,7 +26,26 @@ const (
 // large pods that are quick to look at come as fast as others, and none pays for what others put on nodes.
 const ordinaryView = 20 * time.Microsecond
 
-var errLarge = errors.New("large pods or preemptions of the namespace have taken too much time for now")
+func beyondOrdinary(took time.Duration, views int) time.Duration {
+	return max(took-time.Duration(views)*ordinaryView, 0)
+}
+
+var (
+	errLarge = errors.New("large pods or preemptions of the namespace have taken too much time for now")
+	errSlow  = errors.New("the nodes of this attempt have taken too much time")
+)
+
+// stillInTime ends a policy's part in the attempt of any other pod after LargeTime. Each call has its fuel, and
+// by failing in chunks a module gets a call for each node. Its namespace has no share: all pods may be so slow.
+func (t *Talk) stillInTime() error {
+	switch {
+	case time.Duration(t.Cp.slow.Load()) <= LargeTime:
+		return nil
+	case t.turn == nil: // the policy's own instance will say it
+		return errSlow
+	}
+	return t.fail(guest.Unfit(errSlow))
+}
 
 // largePods is the time that a session has taken for them.
 type largePods struct {
@@ -84,7 +103,7 @@ func (t *Talk) inTime(views int, work func() error) error {
 	}
 	begun := time.Now()
 	err := work()
-	took := max(time.Since(begun)-time.Duration(views)*ordinaryView, 0)
+	took := beyondOrdinary(time.Since(begun), views)
 	t.large.took += took
 	t.large.Took(t.scene.Pod.Namespace, took)
 	return err

@@ -109,3 +109,19 @@ func TestSpentShareKeepsRule(t *testing.T) {
 		t.Errorf("want an error, and the pod tried again after %v; got %v, %v", want, s, got)
 	}
 }
+
+// A policy that is slow for each node doesn't keep the scheduler at one ordinary pod for minutes.
+func TestSlowAttempt(t *testing.T) {
+	x := newCluster(t, settings{nodes: 50, wasm: impurePools, fit: true, fields: "config: {remembers: garbage}"})
+	state, pod := framework.NewCycleState(), hosttest.ClusterPod("a", "p")
+	x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+	cs := StateOf(state)
+	if s := cs.Filter(x.nodes[0]); s != nil || cs.Policies[0].slow.Load() == 0 {
+		t.Fatalf("want the time for megabytes of garbage counted, got %v", s)
+	}
+	cs.Policies[0].slow.Add(int64(LargeTime))
+	if s := cs.Filter(x.nodes[1]); !strings.Contains(s.Message(), "too much time") {
+		t.Errorf("want the attempt ended, got %v", s)
+	}
+	x.mustSchedule(pod, 1, 1) // the next one has its own time
+}

@@ -5,6 +5,9 @@ package run
 import (
 	"bytes"
 	"errors"
+	"hash/maphash"
+	"math"
+	"math/bits"
 	"slices"
 	"sync"
 	"weak"
@@ -117,17 +120,29 @@ func (x *views) drop(slots []uint32) {
 	}
 }
 
-// node brings the record of a snapshot node up to date, and returns it with its version. In a
-// pod-group simulation the generation says nothing, so the node is encoded anew, and once more after
-// it.
-func (r *records) node(slot uint32, ni fwk.NodeInfo, simulated bool) (*nodeView, uint64, error) {
+// simulatedGeneration stands for a node's generation in the cycle of a pod group, where the scheduler puts
+// pods on nodes and leaves their generations alone. It is negative, which no real one is.
+func simulatedGeneration(ni fwk.NodeInfo, group uint64) int64 {
+	sum := maphash.Comparable(seed, [2]uint64{group, uint64(ni.GetGeneration())})
+	for _, p := range ni.GetPods() {
+		sum = bits.RotateLeft64(sum, 1) + maphash.String(seed, string(p.GetPod().UID))
+	}
+	return int64(sum) | math.MinInt64
+}
+
+var seed = maphash.MakeSeed()
+
+// node brings the record of a snapshot node up to date, and returns it with its version. group is
+// that of the cycle, if any.
+func (r *records) node(slot uint32, ni fwk.NodeInfo, group uint64) (*nodeView, uint64, error) {
 	if grow := int(slot) + 1 - len(r.nodes); grow > 0 {
 		r.nodes = slices.Grow(r.nodes, grow)[:slot+1]
 	}
 	nv, generation := &r.nodes[slot], ni.GetGeneration()
-	if simulated {
-		generation = -1
-	} else if version := r.versions.Of(slot, generation); version != 0 && nv.packed != nil {
+	if group != 0 {
+		generation = simulatedGeneration(ni, group)
+	}
+	if version := r.versions.Of(slot, generation); version != 0 && nv.packed != nil {
 		return nv, version, nil
 	}
 	var last []byte
@@ -164,18 +179,18 @@ func (r *records) record(nv *nodeView) []byte { return r.packer.Unpack(&r.spare,
 func (x *views) refresh(slot uint32, ni fwk.NodeInfo) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	_, _, _ = r.node(slot, ni, false) // whoever asks the policy gets the error
+	_, _, _ = r.node(slot, ni, 0) // whoever asks the policy gets the error
 }
 
 // resident makes the view of a snapshot node current in an instance, and says whether it
 // misleads. One that does is left out, unless it is wanted anyway.
-func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, simulated, anyway bool) (_ guest.NodeRef, misleads bool, _ error) {
+func (x *views) resident(in *guest.Instance, slot uint32, ni fwk.NodeInfo, group uint64, anyway bool) (_ guest.NodeRef, misleads bool, _ error) {
 	r := x.lock()
 	defer x.mu.Unlock()
 	if !in.Shares(r.strings) { // a worker, while the version's own instance was replaced
 		return guest.NodeRef{}, false, errors.New("the instance has an old table of strings")
 	}
-	nv, version, err := r.node(slot, ni, simulated)
+	nv, version, err := r.node(slot, ni, group)
 	if err != nil {
 		return guest.NodeRef{}, false, err
 	}

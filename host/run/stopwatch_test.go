@@ -130,7 +130,7 @@ func BenchmarkSync(b *testing.B) {
 		for i := range changed {
 			ni := w.nodes[(w.start+i*w.look/changed)%len(w.nodes)]
 			slot, _ := w.host.world.Index.SlotOf(ni)
-			if _, _, err := v.views.resident(v.own.inst, slot, ni, false, true); err != nil {
+			if _, _, err := v.views.resident(v.own.inst, slot, ni, 0, true); err != nil {
 				b.Fatal(err)
 			}
 		}

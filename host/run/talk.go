@@ -231,29 +231,46 @@ func (t *Talk) call(call *guest.Call) error {
 
 // invokeInTime is invoke for a call of a cycle, within the limits of large.go.
 func (t *Talk) invokeInTime(call *guest.Call) error {
-	invoke := func() error {
-		return t.invoke(t.inst, t.scene.Pod, world.NamespaceOf(t.scene.About()), call, &t.Result)
+	if len(call.Nodes) == 0 || !Rules[t.point].perNode {
+		_, err := t.invokeNow(call)
+		return err
 	}
-	if !t.inst.LargePod() && !t.trying || len(call.Nodes) == 0 || !Rules[t.point].perNode {
-		return invoke() // as nearly always; inTime would look through the pod first
+	views := func() int { return len(call.Nodes) + (call.ViewBytes()+len(call.Arg))/guest.PaidView }
+	if t.inst.LargePod() || t.trying {
+		return t.inTime(views(), func() error {
+			_, err := t.invokeNow(call)
+			return err
+		})
 	}
-	return t.inTime(len(call.Nodes)+(call.ViewBytes()+len(call.Arg))/guest.PaidView, invoke)
+	if err := t.stillInTime(); err != nil {
+		return err
+	}
+	took, err := t.invokeNow(call)
+	if took > ordinaryView { // seldom
+		t.Cp.slow.Add(int64(beyondOrdinary(took, views())))
+	}
+	return err
+}
+
+func (t *Talk) invokeNow(call *guest.Call) (time.Duration, error) {
+	return t.invoke(t.inst, t.scene.Pod, world.NamespaceOf(t.scene.About()), call, &t.Result)
 }
 
 // invoke calls the policy, and does what its answer asks for. Every call that decides anything
 // comes here: of cycles and of the queue, on any instance.
-func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, call *guest.Call, r *guest.Result) error {
+func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, call *guest.Call, r *guest.Result) (took time.Duration, _ error) {
 	if call.Owner = namespace; call.Point == abi.QueueingHint {
 		call.Owner = ofHints
 	}
 	start := time.Since(v.meters.made) // which reads one clock; Now reads two
 	err := inst.Call(call, r)
-	v.meters.called(call.Point, time.Since(v.meters.made)-start, inst.LastFuel())
+	took = time.Since(v.meters.made) - start
+	v.meters.called(call.Point, took, inst.LastFuel())
 	if err != nil || len(r.Intents) == 0 {
-		return err
+		return took, err
 	}
 	asks := world.Asking{World: v.World, Client: &v.Client, Point: call.Point, Pod: pod, Namespace: namespace, Outside: Rules[call.Point].Outside}
-	return asks.CarryOut(r)
+	return took, asks.CarryOut(r)
 }
 
 // InPhases asks about nodes in several calls: one to begin, the nodes in chunks, and one
@@ -385,6 +402,9 @@ func (t *Talk) show(slot uint32, ni fwk.NodeInfo) (ref guest.NodeRef, misleads b
 	if avoided && !anyway {
 		return ref, true, nil
 	}
+	if !resident && !anyway && c.Simulated() { // the group's next pod needs the view again
+		slot, resident = c.World.Index.SlotOf(ni)
+	}
 	if Rules[p].Outside {
 		slot = c.Slot
 	} else if !resident {
@@ -396,7 +416,7 @@ func (t *Talk) show(slot uint32, ni fwk.NodeInfo) (ref guest.NodeRef, misleads b
 		ref, err = t.shown.partial(t.inst, slot, view.WithPods(ni, func(pod *v1.Pod) bool { return !avoids.hide(p, pod) }))
 		return ref, true, err
 	case resident:
-		return t.shown.resident(t.inst, slot, ni, c.Simulated(), anyway)
+		return t.shown.resident(t.inst, slot, ni, c.Group, anyway)
 	}
 	return t.shown.scratch(t.inst, slot, ni, p == abi.AddPod || p == abi.RemovePod || p == abi.Filter && !c.Simulated())
 }

@@ -226,10 +226,17 @@ func (e *Encoder) addOffered(column int, used, have fwk.Resource) {
 	}
 }
 
+// maxEverRequested is among how many names addRequested looks for such a few. The scheduler keeps the name of
+// each resource that a pod on the node has ever asked for.
+const maxEverRequested = 1024
+
 // addRequested is addCounted of what a node's pods ask for. They may ask for what no node
 // has, under any name, and be bound all the same: a few such names are shown.
 func (e *Encoder) addRequested(column int, used, have fwk.Resource) {
 	e.addOffered(column, used, have)
+	if len(used.GetScalarResources()) > maxEverRequested {
+		return
+	}
 	strays := e.names[:0]
 	for name, v := range used.GetScalarResources() {
 		if _, ok := have.GetScalarResources()[name]; !ok && v != 0 {
