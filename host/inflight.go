@@ -81,7 +81,6 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 	if check != nil {
 		alone = slices.DeleteFunc(alone, func(pod *v1.Pod) bool { return !check(pod) })
 	}
-	alone = slices.Clone(alone) // hearings keep it, and most of its room may be unused
 	for _, row := range q.events {
 		if framework.MatchClusterEvents(row.event(), event) {
 			q.desk.HearOfAll(alone, row.name, before, after, row.interests)
@@ -95,6 +94,7 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 	if q.forget(pod.Pod.UID) && !queue.InGroup(pod.Pod) {
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
 	}
+	q.desk.Rejections.Updated(pod.Pod) // it may have changed during its attempt
 	if by := pod.UnschedulablePlugins; len(by) == 1 && by.Has(Name) && len(pod.PendingPlugins) == 0 && !queue.InGroup(pod.Pod) {
 		q.desk.Rejections.WaitsAlone(pod.Pod, pod)
 	}

@@ -62,9 +62,13 @@ func TestKeptEvents(t *testing.T) {
 		changed.Labels = map[string]string{"changed": ""}
 		q.Update(t.Context(), pod, changed)
 		info := popped.(*framework.QueuedPodInfo)
-		info.UnschedulablePlugins = sets.New(Name)
+		info.Pod, info.UnschedulablePlugins = changed, sets.New(Name)
+		h.desk.Rejections.Add(pod, e)
 		if err := q.AddUnschedulablePodIfNotPresent(logger, info, q.SchedulingCycle()); err != nil {
 			t.Fatal(err)
+		}
+		if got := h.desk.Rejections.OfPolicy("p"); len(got) != 1 || got[0] != changed {
+			t.Errorf("%+v: want the policy asked about the pod as it is now", c)
 		}
 		if waits := len(q.UnschedulablePods()) == 1; waits != c.inFlight || len(q.flight.Lock().ended) > 0 {
 			t.Errorf("%+v: want it to wait for an event only if none was dropped, and nothing kept; got waiting %t", c, waits)

@@ -89,8 +89,9 @@ type hearings struct {
 // docket is what the hearings have.
 type docket struct {
 	by      map[sender]*hearing
-	event   *event // that came last, once for each pod
-	other   *event // before it: an update may have two names, which take turns
+	event   *event    // that came last, once for each pod
+	other   *event    // before it: an update may have two names, which take turns
+	last    happening // of summon: all policies share its encoding
 	weights weights
 	changed map[string]time.Time // by policy: when an object that it declared last did
 }
@@ -206,10 +207,11 @@ func (h *hearings) changedSince(policy string, since time.Time) bool {
 // summon is the hearing in which a policy hears of an event.
 func (x *docket) summon(d *Desk, policy, event string, before, after any) *hearing {
 	r := x.hearing(d, sender{policy: policy, namespace: namespaceOf(before, after)})
-	r.note(&happening{
-		event: event, before: before, after: after, size: x.weights.of(before) + x.weights.of(after),
-		arg: new(argument), at: d.Rejections.moment.Add(1),
-	})
+	if !x.last.is(event, before, after) {
+		x.last = happening{event: event, before: before, after: after, size: x.weights.of(before) + x.weights.of(after), arg: new(argument)}
+	}
+	x.last.at = d.Rejections.moment.Add(1)
+	r.note(&x.last)
 	return r
 }
 

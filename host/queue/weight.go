@@ -34,6 +34,9 @@ func (w *weights) of(object any) int {
 	if m == nil || m.GetNamespace() == "" {
 		return 0
 	}
+	if o, ok := object.(*data.Object); ok { // each policy has other fields of it, and hears of it once
+		return weigh(o.Value)
+	}
 	if *w == nil || len(*w) >= maxWeights {
 		*w = weights{}
 	}
@@ -46,9 +49,6 @@ func (w *weights) of(object any) int {
 
 // weigh is about what the object of an event takes of memory, in bytes.
 func weigh(object any) int {
-	if o, ok := object.(*data.Object); ok && o != nil {
-		object = o.Value
-	}
 	var s scale
 	if s.add(reflect.ValueOf(object)); s.parts > maxWeighed {
 		return s.bytes + unweighed

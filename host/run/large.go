@@ -35,17 +35,9 @@ var (
 	errSlow  = errors.New("the nodes of this attempt have taken too much time")
 )
 
-// stillInTime ends a policy's part in the attempt of any other pod after LargeTime. Each call has its fuel, and
-// by failing in chunks a module gets a call for each node. Its namespace has no share: all pods may be so slow.
-func (t *Talk) stillInTime() error {
-	switch {
-	case time.Duration(t.Cp.slow.Load()) <= LargeTime:
-		return nil
-	case t.turn == nil: // the policy's own instance will say it
-		return errSlow
-	}
-	return t.fail(guest.Unfit(errSlow))
-}
+// tooSlow says whether a policy has had LargeTime for any other pod, on all instances together. Each call has its fuel,
+// and by failing in chunks a module gets a call for each node. The namespace has no share: all pods may be so slow.
+func (cp *CyclePolicy) tooSlow() bool { return time.Duration(cp.slow.Load()) > LargeTime }
 
 // largePods is the time that a session has taken for them.
 type largePods struct {
@@ -87,6 +79,12 @@ func (cs *CycleState) OutOfTime() (_ *fwk.Status, wait time.Duration) {
 	return nil, 0
 }
 
+// outOfTime ends the policy's part in the attempt.
+func (t *Talk) outOfTime(f *guest.Fault) error {
+	f.Strict = t.trying || t.preempts // without the policy, pods would be evicted from a node that it rejects
+	return t.fail(f)
+}
+
 // inTime does work that is repeated for many nodes, if there is time for it. The work is about
 // so many ordinary views. For an ordinary pod that preempts nobody there is always time.
 func (t *Talk) inTime(views int, work func() error) error {
@@ -98,8 +96,7 @@ func (t *Talk) inTime(views int, work func() error) error {
 		if t.large.attempt != attemptOf(t.scene) { // else it was let in, and would take too long again
 			f.Wait = t.large.OwnWait(t.scene.Pod.Namespace, time.Now())
 		}
-		f.Strict = t.trying // without the policy, pods would be evicted from a node that it rejects
-		return t.fail(f)
+		return t.outOfTime(f)
 	}
 	begun := time.Now()
 	err := work()

@@ -132,7 +132,7 @@ func (x Part) byNode(p abi.Point, anywhere bool, known func() bool, chunk func(t
 // onWorker says whether a worker has answered. A policy that may keep a state for the cycle has none.
 func (x Part) onWorker(p abi.Point, chunk func(t *Talk) error) bool {
 	v := x.Cp.Version
-	if v.keepsState() {
+	if v.keepsState() || x.Cp.tooSlow() {
 		return false
 	}
 	w := v.pool.take(v, x.scene)
@@ -242,8 +242,8 @@ func (t *Talk) invokeInTime(call *guest.Call) error {
 			return err
 		})
 	}
-	if err := t.stillInTime(); err != nil {
-		return err
+	if t.turn != nil && t.Cp.tooSlow() {
+		return t.outOfTime(guest.Unfit(errSlow))
 	}
 	took, err := t.invokeNow(call)
 	if took > ordinaryView { // seldom
