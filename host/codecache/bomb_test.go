@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -230,4 +231,12 @@ func TestChildEnvironment(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "bad") // ends a Go program
 	c, _ := open(t, Options{})
 	number(t, c, 1)
+}
+
+// A compiler's error may have megabytes. exec copies it by io.Copy, which prefers ReadFrom to Write.
+func TestHead(t *testing.T) {
+	var h head
+	if _, err := io.Copy(&h, io.LimitReader(strings.NewReader(strings.Repeat("x", 1<<20)), 1<<20)); err != nil || len(h.String()) != 4096 {
+		t.Errorf("want 4096 bytes, got %d, %v", len(h.String()), err)
+	}
 }

@@ -191,11 +191,11 @@ func noMemory(said string) bool {
 }
 
 // head keeps the first bytes of what is written to it.
-type head struct{ bytes.Buffer }
+type head struct{ kept []byte }
 
 func (h *head) Write(p []byte) (int, error) {
-	if room := 4096 - h.Len(); room > 0 {
-		h.Buffer.Write(p[:min(room, len(p))])
-	}
+	h.kept = append(h.kept, p[:min(4096-len(h.kept), len(p))]...)
 	return len(p), nil
 }
+
+func (h *head) String() string { return string(h.kept) }

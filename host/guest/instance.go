@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/engine"
@@ -109,6 +110,7 @@ type Instance struct {
 	calls     int
 	budget    uint64 // of the last call
 	lastFuel  uint64 // fuel of the last call
+	chores    time.Duration
 }
 
 // New instantiates m, runs _initialize and checks abi_version. The error is a
@@ -261,6 +263,20 @@ func (in *Instance) outputCut() {
 	in.opts.Dropped()
 }
 
+// chore is run for a function that answers nothing. Its time counts for Chores.
+func (in *Instance) chore(f engine.Func, stack []uint64, budget uint64, p abi.Point) error {
+	begun := time.Now()
+	err := in.run(f, stack, budget, p)
+	in.chores += time.Since(begun)
+	return err
+}
+
+// Chores is the time of alloc, gc, state_clone and state_free since it was asked for last.
+func (in *Instance) Chores() (took time.Duration) {
+	took, in.chores = in.chores, 0
+	return took
+}
+
 // run calls f under a budget. On any error the instance is dead.
 func (in *Instance) run(f engine.Func, stack []uint64, budget uint64, p abi.Point) error {
 	if in.dead {
@@ -383,7 +399,7 @@ func (in *Instance) CloneState(handle uint32) (uint32, error) {
 		return 0, nil
 	}
 	stack := [1]uint64{uint64(handle)}
-	err := in.run(in.clone, stack[:], in.opts.Budgets.Call, abi.AddPod)
+	err := in.chore(in.clone, stack[:], in.opts.Budgets.Call, abi.AddPod)
 	return uint32(stack[0]), err
 }
 
@@ -393,7 +409,7 @@ func (in *Instance) FreeState(handle uint32) error {
 		return nil
 	}
 	stack := [1]uint64{uint64(handle)}
-	return in.run(in.free, stack[:], in.opts.Budgets.Call, abi.RemovePod)
+	return in.chore(in.free, stack[:], in.opts.Budgets.Call, abi.RemovePod)
 }
 
 // EndCycle frees the cycle's states in the guest.
@@ -421,5 +437,5 @@ func (in *Instance) GC() error {
 		return nil
 	}
 	in.wasi.SetClock(in.now) // begins a call: its output and its naps count anew
-	return in.run(in.gc, nil, in.opts.Budgets.GC, abi.Describe)
+	return in.chore(in.gc, nil, in.opts.Budgets.GC, abi.Describe)
 }

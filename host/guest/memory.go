@@ -13,7 +13,7 @@ import (
 func (in *Instance) guestAlloc(size uint32) (uint32, error) {
 	stack := [1]uint64{uint64(size)}
 	budget := min(in.opts.Budgets.Life, AllocFuel+uint64(size))
-	if err := in.run(in.alloc, stack[:], budget, abi.Describe); err != nil {
+	if err := in.chore(in.alloc, stack[:], budget, abi.Describe); err != nil {
 		return 0, err
 	}
 	ptr := uint32(stack[0])

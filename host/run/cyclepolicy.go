@@ -29,7 +29,7 @@ type CyclePolicy struct {
 	rejected *guest.Verdict // PreFilter said Unschedulable without a state
 
 	hadRow weak.Pointer[row] // see forget
-	later  answers.Verdicts  // see forget
+	later  answers.Verdicts  // where the memo has none for the cycle
 
 	asked   [2]atomic.Uint32 // see askedAt
 	slow    atomic.Int64     // time of its calls about nodes: see tooSlow
@@ -52,9 +52,10 @@ type CyclePolicy struct {
 	failed atomic.Pointer[guest.Fault] // the policy has failed for the rest of the cycle, on every instance
 	alone  atomic.Bool                 // after a fault in a chunk each node is asked alone
 
-	left atomic.Pointer[string] // why the policy was ignored, if it was
-	undo atomic.Bool            // Unreserve is owed for a Reserve
-	Idle bool                   // PreBind has no work
+	left    atomic.Pointer[string] // why the policy was ignored, if it was
+	binding atomic.Bool            // only the pod's own goroutine asks from now on
+	undo    atomic.Bool            // Unreserve is owed for a Reserve
+	Idle    bool                   // PreBind has no work
 }
 
 // turn is how a policy's own instance stands with a cycle.
@@ -66,6 +67,16 @@ type turn struct {
 	faults   int
 	charged  bool // a fault counts for the policy's health
 	keeps    *int // session.kept that it is counted in, which may be a former's by now
+}
+
+// lock waits for the version's instance. Pods that are being bound wait for each other first: a thousand
+// may be allowed at once, and the scheduler itself would be the last in line.
+func (cp *CyclePolicy) lock() *session {
+	if cp.binding.Load() {
+		cp.bindings.Lock()
+		defer cp.bindings.Unlock()
+	}
+	return cp.Version.lock()
 }
 
 // turn is for who has the session, since the same lock guards it.
@@ -83,7 +94,7 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 	if cp.inSession.isolated = cp.beganIsolated; cp.beganIsolated {
 		shown = &cp.isolatedViews
 	}
-	if c.Pod != nil && (cp.Points[abi.Filter] || cp.Points[abi.Score]) {
+	if cp.known.verdicts = &cp.later; c.Pod != nil && (cp.Points[abi.Filter] || cp.Points[abi.Score]) {
 		cp.filters = cp.Points[abi.Filter]
 		cp.memo.open(&cp.known, c, shown, likely)
 		cp.chunk.begin(cp, abi.Filter)

@@ -284,8 +284,13 @@ func (t *Talk) filterScratch(ni fwk.NodeInfo) (guest.Verdict, *guest.Fault) {
 	if err != nil {
 		return guest.Verdict{}, t.charge(err)
 	}
-	n, _ := t.Cp.known.verdicts.Number(t.Cp.bounded(t.Result.Verdicts[0]), t.Name)
-	return t.Cp.known.verdicts.At(n), nil
+	return t.Cp.shared(t.Result.Verdicts[0]), nil
+}
+
+// shared is a verdict as it may be kept for each node: bounded, and with the texts of equal ones.
+func (cp *CyclePolicy) shared(said guest.Verdict) guest.Verdict {
+	n, _ := cp.known.verdicts.Number(cp.bounded(said), cp.Name)
+	return cp.known.verdicts.At(n)
 }
 
 const (

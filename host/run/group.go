@@ -141,6 +141,10 @@ func (s *stage) turn(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, 
 	for _, c := range s.open {
 		if !c.Reserved.Load() {
 			c.End()
+			continue
+		}
+		for _, cp := range c.Policies {
+			cp.binding.Store(true)
 		}
 	}
 	s.open = nil

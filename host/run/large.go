@@ -35,9 +35,19 @@ var (
 	errSlow  = errors.New("the nodes of this attempt have taken too much time")
 )
 
-// tooSlow says whether a policy has had LargeTime for any other pod, on all instances together. Each call has its fuel,
+// tooSlow says whether a policy has had LargeTime for one pod, on all instances together. Each call has its fuel,
 // and by failing in chunks a module gets a call for each node. The namespace has no share: all pods may be so slow.
 func (cp *CyclePolicy) tooSlow() bool { return time.Duration(cp.slow.Load()) > LargeTime }
+
+// countChores adds what the instance did between calls, which may be for each node, too.
+func (t *Talk) countChores() {
+	if t.inst == nil {
+		return
+	}
+	if took := t.inst.Chores(); took > ordinaryView {
+		t.Cp.slow.Add(int64(took))
+	}
+}
 
 // largePods is the time that a session has taken for them.
 type largePods struct {
@@ -80,7 +90,7 @@ func (cs *CycleState) OutOfTime() (_ *fwk.Status, wait time.Duration) {
 }
 
 // outOfTime ends the policy's part in the attempt.
-func (t *Talk) outOfTime(f *guest.Fault) error {
+func (t *Talk) outOfTime(f *guest.Fault) *guest.Fault {
 	f.Strict = t.trying || t.preempts // without the policy, pods would be evicted from a node that it rejects
 	return t.fail(f)
 }

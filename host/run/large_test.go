@@ -116,6 +116,11 @@ func TestSlowAttempt(t *testing.T) {
 	state, pod := framework.NewCycleState(), hosttest.ClusterPod("a", "p")
 	x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
 	cs := StateOf(state)
+	talk := cs.Part(0).talk(abi.Filter)
+	err := talk.inst.GC()
+	if talk.end(); err != nil || cs.Policies[0].slow.Swap(0) == 0 {
+		t.Fatalf("want the time between calls counted, got %v", err)
+	}
 	if s := cs.Filter(x.nodes[0]); s != nil || cs.Policies[0].slow.Load() == 0 {
 		t.Fatalf("want the time for megabytes of garbage counted, got %v", s)
 	}

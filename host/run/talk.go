@@ -54,6 +54,7 @@ func (x Part) with(s *session, p abi.Point) *Talk {
 
 // end gives the instance back.
 func (t *Talk) end() {
+	t.countChores()
 	if t.former != nil {
 		t.former.swap(t.session)
 	}
@@ -70,6 +71,9 @@ func (t *Talk) end() {
 func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Status {
 	if x.Cp.Version == nil || !x.Cp.Points[p] {
 		return nil
+	}
+	if Rules[p].Outside && p != abi.Unreserve {
+		x.Cp.binding.Store(true)
 	}
 	if Rules[p].Outside && x.scene.Node != nil {
 		defer runtime.KeepAlive(x.scene.Node.Info()) // made before others have to wait for the instance
@@ -166,6 +170,9 @@ func (t *Talk) enter() *guest.Fault {
 	if f := cp.failed.Load(); f != nil && !told {
 		return f
 	}
+	if t.countChores(); Rules[t.point].perNode && cp.tooSlow() {
+		return t.outOfTime(guest.Unfit(errSlow))
+	}
 	namespace := world.NamespaceOf(t.scene.About())
 	if !t.turn.started {
 		t.turn.started = true
@@ -235,15 +242,15 @@ func (t *Talk) invokeInTime(call *guest.Call) error {
 		_, err := t.invokeNow(call)
 		return err
 	}
+	if t.countChores(); t.turn != nil && t.Cp.tooSlow() {
+		return t.outOfTime(guest.Unfit(errSlow))
+	}
 	views := func() int { return len(call.Nodes) + (call.ViewBytes()+len(call.Arg))/guest.PaidView }
 	if t.inst.LargePod() || t.trying {
 		return t.inTime(views(), func() error {
 			_, err := t.invokeNow(call)
 			return err
 		})
-	}
-	if t.turn != nil && t.Cp.tooSlow() {
-		return t.outOfTime(guest.Unfit(errSlow))
 	}
 	took, err := t.invokeNow(call)
 	if took > ordinaryView { // seldom
@@ -372,6 +379,11 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 		t.nodes = append(t.nodes, alone)
 		return nil, err
 	}
+	said := t.Result.Verdict // the framework keeps it for each node, and logs and joins the errors
+	if said.Code == abi.Error {
+		said.Reasons = said.Reasons[:min(len(said.Reasons), 1)]
+	}
+	t.Result.Verdict = t.Cp.shared(said)
 	return t.Judge(), nil
 }
 

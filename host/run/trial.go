@@ -101,7 +101,7 @@ func (cs *CycleState) Filtered(ni fwk.NodeInfo) {
 func (x Part) free() {
 	t := x.talk(abi.RemovePod)
 	defer t.end()
-	if t.lives(t.turn.gen) {
+	if t.lives(t.turn.gen) && !t.Cp.tooSlow() { // else it goes with the cycle
 		if err := t.inst.FreeState(*x.state); err != nil {
 			t.fail(err)
 		}

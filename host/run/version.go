@@ -76,6 +76,7 @@ type Version struct {
 	audit  audit
 	pool   pool
 
+	bindings      sync.Mutex // see CyclePolicy.lock
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
 	isolation     expiring[string] // namespaces; see isolationTime

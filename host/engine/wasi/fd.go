@@ -38,6 +38,9 @@ var fdWrite = define(func(c *call) (errno, error) {
 	if count > maxVectors {
 		return einval, nil
 	}
+	if !c.state.spend(int64(count) * fuel.Vector) {
+		return 0, errFuel
+	}
 	vectors, ok := c.mem.Read(iovs, count*8)
 	if !ok {
 		return efault, nil
@@ -75,7 +78,7 @@ func (s *State) printing(vectors []byte, mem engine.Memory) int64 {
 	units, room := int64(0), MaxCallBytes-s.printed
 	for v := vectors; len(v) > 0; v = v[8:] {
 		data, _ := mem.Read(binary.LittleEndian.Uint32(v), binary.LittleEndian.Uint32(v[4:]))
-		units += fuel.Vector + int64(min(len(data), TailBytes))*fuel.Byte
+		units += int64(min(len(data), TailBytes)) * fuel.Byte
 		if data = data[:min(len(data), max(room, 0))]; len(data) > 0 {
 			units += int64(len(data))*fuel.Clean + int64(bytes.Count(data, []byte("\n")))*fuel.Line
 			room -= len(data)

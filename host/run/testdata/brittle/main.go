@@ -2,7 +2,7 @@
 
 // Command brittle is a policy that fails on pods with the label "fails", at the point that the label
 // names. A pending pod with the label "touchy" makes it fail on any placed pod, and one with "hates" on those
-// whose "fails" has that value.
+// whose "fails" has that value. For one with "wordy", RemovePod has another error on each node.
 package main
 
 import "github.com/berth-scheduler/berth/guest-sdk/berth"
@@ -15,7 +15,7 @@ func init() {
 
 type brittle struct{}
 
-var fails, touchy, hates = berth.NewSymbol("fails"), berth.NewSymbol("touchy"), berth.NewSymbol("hates")
+var fails, touchy, hates, wordy = berth.NewSymbol("fails"), berth.NewSymbol("touchy"), berth.NewSymbol("hates"), berth.NewSymbol("wordy")
 
 func has(node berth.Node, point string) bool {
 	for p := range node.Pods().All() {
@@ -42,7 +42,10 @@ func (brittle) PreFilterNode(_ *berth.Cycle, _ berth.Pod, node berth.Node) *bert
 
 func (brittle) AddPod(_ *berth.Cycle, _, _ berth.Pod, _ berth.Node) *berth.Status { return nil }
 
-func (brittle) RemovePod(_ *berth.Cycle, _, other berth.Pod, _ berth.Node) *berth.Status {
+func (brittle) RemovePod(_ *berth.Cycle, pod, other berth.Pod, node berth.Node) *berth.Status {
+	if pod.HasLabel(wordy) {
+		return berth.Error("not " + node.Name())
+	}
 	at, _ := other.Label(fails)
 	return crashIf(at.String() == "remove_pod")
 }

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+)
+
+// kube-scheduler's preemption joins the errors of all nodes, in a time that grows with the square of their number.
+func TestReasonsOfChanges(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	state, messages := framework.NewCycleState(), sets.New[string]()
+	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "evil", "p", map[string]string{"wordy": ""}), x.nodes)
+	for _, ni := range x.nodes {
+		messages.Insert(StateOf(state.Clone()).Change(abi.RemovePod, ni.GetPods()[0].GetPod(), ni.Snapshot(), -1).Message())
+	}
+	if want := int(x.versions[0].Policy.Limits.Reasons) + 1; len(messages) != want || !messages.Has("pools-0: other reasons") {
+		t.Errorf("want %d different messages, got %q", want, sets.List(messages))
+	}
+}
+
+// The scheduler doesn't wait for the calls of all pods that are being bound.
+func TestBindingsInLine(t *testing.T) {
+	const pods = 50
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
+	var bound []*CyclePolicy
+	for range pods {
+		bound = append(bound, x.reserve(hosttest.ClusterPod("a", "p")).Policies[0])
+	}
+	next := x.host.cycles.Begin(framework.NewCycleState(), "berth", hosttest.ClusterPod("a", "next"), x.nodes).Policies[0]
+	var calls atomic.Int32
+	var wg sync.WaitGroup
+	second := make(chan struct{})
+	for _, cp := range bound {
+		wg.Go(func() {
+			defer cp.lock().unlock()
+			if calls.Add(1) == 2 { // all are in line by now
+				close(second)
+			}
+			time.Sleep(5 * time.Millisecond) // as a call takes
+		})
+	}
+	<-second
+	before := calls.Load()
+	s := next.lock()
+	ahead := calls.Load() - before
+	s.unlock()
+	if wg.Wait(); ahead > pods/2 {
+		t.Errorf("want few calls ahead, got %d", ahead)
+	}
+}
