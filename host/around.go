@@ -100,6 +100,13 @@ func (a around) Unasked(p *policy.Policy, points [64]bool) (why string, never bo
 // OrdersQueue says whether the queue is ordered by keys that a policy gives.
 func (a around) OrdersQueue() bool { return a.h.keys.enabled.Load() }
 
+// Unmatched are the profiles that a policy doesn't match.
+func (a around) Unmatched(p *policy.Policy) []string {
+	a.h.mu.Lock()
+	defer a.h.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(a.h.profiles), p.MatchesProfile)
+}
+
 // Weights is what a scoring policy's weight amounts to, by profile.
 func (a around) Weights(p *policy.Policy) map[string]float64 { return a.h.effectiveWeights(p) }
 

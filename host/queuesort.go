@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -150,10 +151,13 @@ type keyBook struct {
 	gone   []gonePod // by time
 
 	// A composite group may have thousands of groups, and is compared with each pod that is queued.
-	lowests map[*framework.PodGroupInfo]int64     // until a pod of it passes PreEnqueue
-	roots   map[groupName]*framework.PodGroupInfo // of their groups
-	cleared time.Time                             // nobody tells when such a group is gone
+	lowests map[rootGroup]int64     // until a pod of it passes PreEnqueue
+	roots   map[groupName]rootGroup // of their groups
+	cleared time.Time               // nobody tells when such a group is gone
 }
+
+// rootGroup is a composite group. The queue makes it anew after each attempt, with copies of all its pods.
+type rootGroup = weak.Pointer[framework.PodGroupInfo]
 
 // change lets the keys be changed.
 func (k *sortKeys) change(f func(*keyBook)) {
@@ -283,12 +287,12 @@ func (b *keyBook) sweep(now time.Time) {
 
 // dropRoots forgets the composite groups of which no group has a key. Others may be in a heap.
 func (b *keyBook) dropRoots() {
-	live := map[*framework.PodGroupInfo]bool{}
+	live := map[rootGroup]bool{}
 	for name := range b.groups {
 		live[b.roots[name]] = true
 	}
-	maps.DeleteFunc(b.lowests, func(root *framework.PodGroupInfo, _ int64) bool { return !live[root] })
-	maps.DeleteFunc(b.roots, func(_ groupName, root *framework.PodGroupInfo) bool { return !live[root] })
+	maps.DeleteFunc(b.lowests, func(root rootGroup, _ int64) bool { return !live[root] })
+	maps.DeleteFunc(b.roots, func(_ groupName, root rootGroup) bool { return !live[root] })
 }
 
 // of are the keys of two entities.
@@ -317,20 +321,21 @@ func (b *keyBook) key(e fwk.QueuedEntityInfo) int64 {
 	return 0
 }
 
-func (b *keyBook) composite(root *framework.PodGroupInfo) int64 {
+func (b *keyBook) composite(g *framework.PodGroupInfo) int64 {
+	root := weak.Make(g)
 	key, known := b.lowests[root]
 	if !known {
 		if b.lowests == nil {
-			b.lowests, b.roots = map[*framework.PodGroupInfo]int64{}, map[groupName]*framework.PodGroupInfo{}
+			b.lowests, b.roots = map[rootGroup]int64{}, map[groupName]rootGroup{}
 		}
-		key = lowest(b.leaves(nil, root, root))
+		key = lowest(b.leaves(nil, root, g))
 		b.lowests[root] = key
 	}
 	return key
 }
 
 // leaves appends the groups below g that have a key.
-func (b *keyBook) leaves(list []*sortGroup, root, g *framework.PodGroupInfo) []*sortGroup {
+func (b *keyBook) leaves(list []*sortGroup, root rootGroup, g *framework.PodGroupInfo) []*sortGroup {
 	if len(g.Children) == 0 { // else it is another kind, and a group may have the same name
 		name := groupName{g.Namespace, g.Name}
 		b.roots[name] = root

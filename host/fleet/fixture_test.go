@@ -23,6 +23,7 @@ import (
 
 // calm is a scheduler that has nothing to do.
 type calm struct {
+	unmatched            []string
 	waits, orders, never bool
 	unasked              string
 }
@@ -34,6 +35,7 @@ func (c *calm) TryAgain(string, string)                         {}
 func (c *calm) TryPending(func(*v1.Pod) bool)                   {}
 func (c *calm) Unasked(*policy.Policy, [64]bool) (string, bool) { return c.unasked, c.never }
 func (c *calm) OrdersQueue() bool                               { return c.orders }
+func (c *calm) Unmatched(*policy.Policy) []string               { return c.unmatched }
 func (c *calm) Weights(*policy.Policy) map[string]float64       { return nil }
 func (c *calm) Forget(string)                                   {}
 

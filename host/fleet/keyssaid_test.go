@@ -38,6 +38,10 @@ func TestKeysSaid(t *testing.T) {
 			}
 		}
 	}
+	scheduler.unmatched = []string{"batch"}
+	if got := m.keysSaid(first); !strings.Contains(got, "profile batch are in the same queue") {
+		t.Errorf("want a warning about the pods of another profile, got %q", got)
+	}
 }
 
 // A policy that the scheduler's configuration keeps from being asked says so.

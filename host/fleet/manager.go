@@ -90,6 +90,8 @@ type Scheduler interface {
 	Unasked(p *policy.Policy, points [64]bool) (why string, never bool)
 	// OrdersQueue says whether its queue is ordered by keys that a policy gives.
 	OrdersQueue() bool
+	// Unmatched are its profiles that a policy doesn't match.
+	Unmatched(p *policy.Policy) []string
 	// Weights is what a scoring policy's weight amounts to, by profile.
 	Weights(p *policy.Policy) map[string]float64
 	// Forget drops what is kept for a policy that is gone.

@@ -122,7 +122,7 @@ func (m *Manager) ReportAll() {
 }
 
 // keysSaid is what a policy's status says of its sort keys: why it isn't asked
-// for them, if it isn't.
+// for them, or for whose pods it isn't.
 func (m *Manager) keysSaid(v *run.Version) string {
 	if !v.Points[abi.QueueKey] {
 		return ""
@@ -132,6 +132,9 @@ func (m *Manager) keysSaid(v *run.Version) string {
 	}
 	if e := m.Cycles.Active.Load().KeyGiver(); e != nil && e.Version != v {
 		return "queue_key: not called: policy " + e.Name + " orders the queue"
+	}
+	if others := m.Scheduler.Unmatched(v.Policy); len(others) > 0 {
+		return "queue_key: pods of profile " + strings.Join(others, ", ") + " are in the same queue with the key 0, and may always come first; add it to match.schedulerNames"
 	}
 	return ""
 }
