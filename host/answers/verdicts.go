@@ -43,6 +43,7 @@ type Verdicts struct {
 type reasonsKey struct {
 	code  abi.Code
 	first *string
+	count int
 }
 
 // At is the verdict of a number.
@@ -68,7 +69,7 @@ func (t *Verdicts) Number(v guest.Verdict, policy string) (uint32, bool) {
 		t.ids, t.seen = map[string]uint32{}, map[reasonsKey]uint32{}
 		t.list.Store(new([]guest.Verdict))
 	}
-	quick := reasonsKey{v.Code, unsafe.SliceData(v.Reasons)}
+	quick := reasonsKey{v.Code, unsafe.SliceData(v.Reasons), len(v.Reasons)}
 	if n, ok := t.seen[quick]; ok {
 		return n, true
 	}

@@ -10,6 +10,14 @@ import (
 	"github.com/berth-scheduler/berth/host/guest"
 )
 
+func TestVerdictWithFewerReasons(t *testing.T) {
+	table, reasons := new(Verdicts), []string{"a", "b"}
+	table.Number(guest.Verdict{Code: abi.Error, Reasons: reasons}, "p")
+	if n, _ := table.Number(guest.Verdict{Code: abi.Error, Reasons: reasons[:1]}, "p"); len(table.At(n).Reasons) != 1 {
+		t.Errorf("want one reason, got %q", table.At(n).Reasons)
+	}
+}
+
 // A policy that makes its reasons up doesn't fill the table of verdicts.
 func TestVerdictNumbers(t *testing.T) {
 	const size, maxVerdicts = 1 << 10, maxBytes>>10 + 1 // with Success

@@ -32,7 +32,7 @@ type CyclePolicy struct {
 	later  answers.Verdicts  // where the memo has none for the cycle
 
 	asked   [2]atomic.Uint32 // see askedAt
-	slow    atomic.Int64     // time of its calls about nodes: see tooSlow
+	slow    atomic.Int64     // time that it took for nodes: see tooSlow
 	ended   atomic.Uint32    // calls of Filter that ended at this policy
 	refused atomic.Bool      // Filter has told the queue
 	outlook *outlook         // the cycle's

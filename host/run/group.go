@@ -132,14 +132,19 @@ func (s *stage) turn(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, 
 		g = s.groupOf(state, profile, pod, nodes)
 	}
 	if g != nil && g == s.group {
-		if n := len(s.open); n > 0 && !s.open[n-1].assumed.Load() {
+		switch n := len(s.open); {
+		case n == 0:
+		case s.open[n-1].assumed.Load():
+			s.open[n-1].Pause()
+		default:
 			s.open[n-1].End()
+			s.open[n-1].MoveOn() // the scheduler keeps its state
 			s.open = s.open[:n-1]
 		}
 		return g
 	}
 	for _, c := range s.open {
-		if !c.Reserved.Load() {
+		if c.MoveOn(); !c.Reserved.Load() {
 			c.End()
 			continue
 		}

@@ -91,7 +91,7 @@ func (cs *CycleState) OutOfTime() (_ *fwk.Status, wait time.Duration) {
 
 // outOfTime ends the policy's part in the attempt.
 func (t *Talk) outOfTime(f *guest.Fault) *guest.Fault {
-	f.Strict = t.trying || t.preempts // without the policy, pods would be evicted from a node that it rejects
+	f.Strict = t.preempts // without the policy, pods would be evicted from a node that it rejects
 	return t.fail(f)
 }
 

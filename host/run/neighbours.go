@@ -100,14 +100,16 @@ type inquest struct {
 	inst    *guest.Instance
 	shown   views
 	reading world.Reading
+	until   time.Time
 }
 
 // find is a namespace with whose pods the policy fails on a node, although it works without them. Only
 // nodes on which it fails are taken apart: large pods on other ones would use up the time.
 func (q *inquest) find(nodes []fwk.NodeInfo, hidden neighbours) (namespace, node string) {
 	defer q.close()
-	own, until := q.scene.Pod.Namespace, time.Now().Add(inquestTime)
-	ready := func() bool { return time.Now().Before(until) && q.start() == nil && q.inst.GC() == nil }
+	own := q.scene.Pod.Namespace
+	q.until = time.Now().Add(inquestTime)
+	ready := func() bool { return time.Now().Before(q.until) && q.start() == nil && q.inst.GC() == nil }
 	for _, ni := range slices.Backward(nodes) {
 		if hidden.on(q.point, ni) {
 			ni = view.WithPods(ni, func(pod *v1.Pod) bool { return !hidden.hide(q.point, pod) })
@@ -171,6 +173,9 @@ func (q *inquest) fails(ni fwk.NodeInfo) bool {
 		return false
 	}
 	for _, call := range q.calls(ni, []guest.NodeRef{ref}) {
+		if !time.Now().Before(q.until) { // there may be a call for each pod of the node
+			return false
+		}
 		if call.Cycle, call.State = q.scene.ID, state; !q.Desc.Pure {
 			call.Now, call.Total = q.scene.Now.UnixNano(), q.scene.Nodes
 		}

@@ -182,3 +182,18 @@ func TestFramedNeighbour(t *testing.T) {
 		t.Error("want a pod that lost its state tried again, got it bound without the policy")
 	}
 }
+
+// The search for the cause ends in time also within a node, which may take a call for each of its pods.
+func TestInquestEnds(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	x.place(0, "evil", "remove_pod")
+	q := inquest{Version: x.versions[0], scene: &x.reserve(hosttest.PodOn("", "victim", "p", nil)).Scene, point: abi.RemovePod}
+	defer q.close()
+	if err := q.start(); err != nil {
+		t.Fatal(err)
+	}
+	late := q.fails(x.nodes[0])
+	if q.until = time.Now().Add(time.Hour); late || !q.fails(x.nodes[0]) {
+		t.Error("want calls only while there is time")
+	}
+}

@@ -201,7 +201,7 @@ func (a *aggregates) countFor(pod *v1.Pod, c abi.PodCount) (n view.PodCount, ok 
 	return n, true
 }
 
-// PodCounts are declared counts for the cycle's pod: the same throughout the cycle.
+// PodCounts are declared counts for the cycle's pod: the same until MoveOn.
 func (s *Scene) PodCounts(declared []abi.PodCount) ([]view.PodCount, error) {
 	if len(declared) == 0 || s.Pod == nil {
 		return nil, nil
@@ -215,12 +215,14 @@ func (s *Scene) PodCounts(declared []abi.PodCount) ([]view.PodCount, error) {
 			if n, ok = s.World.Aggregates.countFor(s.Pod, d); !ok {
 				return nil, errUncounted
 			}
-			if s.counts == nil {
-				s.counts = map[abi.PodCount]view.PodCount{}
-			}
-			s.counts[d] = n
 		}
-		list[i] = n
+		if list[i] = n; s.left {
+			continue
+		}
+		if s.counts == nil {
+			s.counts = map[abi.PodCount]view.PodCount{}
+		}
+		s.counts[d] = n
 	}
 	return list, nil
 }

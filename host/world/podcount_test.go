@@ -63,8 +63,23 @@ func TestPodCounts(t *testing.T) {
 	want("first list", own, 2, map[string]int{"r1": 1, "r2": 1})
 	want("first list", all, 2, map[string]int{"r1": 1, "r2": 2})
 
-	w.Aggregates.Assume(of("e", "a", ""), "n1")
+	scene := &Scene{World: w, Pod: of("e", "a", "")}
+	inRack := func() int {
+		counts, err := scene.PodCounts([]abi.PodCount{own})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return counts[0].Pods["r1"]
+	}
+	before := inRack()
+	w.Aggregates.Assume(scene.Pod, "n1")
 	want("reserved", own, 2, map[string]int{"r1": 2, "r2": 1})
+	if got := inRack(); got != before {
+		t.Errorf("want the count of the cycle's start, got %d", got)
+	}
+	if scene.MoveOn(); inRack() != before+1 || scene.counts != nil {
+		t.Errorf("a pod that waits: want the current count and none kept, got %d and %v", inRack(), scene.counts)
+	}
 	w.Aggregates.Unassume("e")
 	want("unreserved", own, 2, map[string]int{"r1": 1, "r2": 1})
 

@@ -37,6 +37,22 @@ type Scene struct {
 
 	countsMu sync.Mutex
 	counts   map[abi.PodCount]view.PodCount // as they were when a policy first needed them
+	left     bool                           // see MoveOn
+}
+
+// MoveOn drops what grows with the cluster: the scheduler goes on to other pods, and thousands may wait for approval.
+func (s *Scene) MoveOn() {
+	s.Pause()
+	s.countsMu.Lock()
+	defer s.countsMu.Unlock()
+	s.counts, s.left = nil, true
+}
+
+// Pause drops what can be read again, while the scheduler is at other pods of the group.
+func (s *Scene) Pause() {
+	s.nominated.mu.Lock()
+	defer s.nominated.mu.Unlock()
+	s.nominated.by = nil
 }
 
 // About is the cycle's pod, or one of its group, whose namespace all of them share.
