@@ -75,7 +75,7 @@ var callLimits = []limit{
 	{"pods that one event returns to the queue at once. Others follow.", queue.MaxMoved, "", "", "maxMoved", "host/hints_test.go TestMoves"},
 	{"pods that an event returns at once if over 256 pods wait only for policies. Each namespace has an equal part. If a namespace exceeds its part, all its pods return a moment later.", queue.MaxWalked, "", "", "maxWalked", "host/inflight_test.go TestPassedOver"},
 	{"time for `queueing_hint` to answer these events, including waits. The remaining pods are tried again one by one.", queue.HearingMost, "", "", "hearingMost", "host/queue/tenant_test.go TestHearingGivesUp"},
-	{"pods that a policy returns to the queue early, at once", queue.EarlyBurst, "", "", "early.burst", "host/queue/hearing_test.go TestTryAgain"},
+	{"pods that a policy returns to the queue early, at once. Large pods and groups never return early.", queue.EarlyBurst, "", "", "early.burst", "host/queue/hearing_test.go TestTryAgain"},
 	{"pods that a policy returns to the queue early, per second", queue.EarlySecond, "", "", "early.perSecond", "host/queue/hearing_test.go TestTryAgain"},
 	{"time to start new instances after failures, at once", run.RestartBurst, "", fuelFault, "started within 3s", "host/run/restarts_test.go TestRestarts"},
 	{"work of one whole `post_filter`, except for reading large nodes, in multiples of `limits.fuel.base`", run.StepFuel, "spec.limits.fuel.base", fuelFault, "in all steps", "test/conformance/postfilter.go testPostFilterFaults"},

@@ -103,7 +103,7 @@ func (in *Instance) Call(c *Call, out *Result) error {
 	in.owner = c.Owner
 	err := in.run(f, in.stack[:], budget, c.Point)
 	in.calling, in.owner, in.lastRead = false, "", reading{}
-	in.endTurn()
+	in.EndTurn()
 	if err != nil {
 		if f, ok := AsFault(err); ok {
 			f.Large = in.large(c)

@@ -95,7 +95,7 @@ func (in *Instance) pass(record []byte) (ptr uint32, _ error) {
 		p.block, p.used = p.block+1, 0
 	}
 	if most := max(in.opts.HostBytes/3, 2*blockBytes); size > blockBytes || uint64(p.block)*blockBytes >= most {
-		in.endTurn()
+		in.EndTurn()
 		return 0, Unfit(fmt.Errorf("views of the nodes of one call: want at most %d bytes, got more", most))
 	}
 	if p.block == len(p.blocks) {
@@ -113,8 +113,8 @@ func (in *Instance) pass(record []byte) (ptr uint32, _ error) {
 // Enough says that the next call should be about no more nodes.
 func (in *Instance) Enough() bool { return in.given > blockBytes }
 
-// endTurn lets go of the views of a call.
-func (in *Instance) endTurn() {
+// EndTurn lets go of the views of a call. Call does it, so this is for one that isn't made.
+func (in *Instance) EndTurn() {
 	in.given, in.passing.taken, in.passing.block, in.passing.used = 0, 0, 0, 0
 }
 

@@ -237,8 +237,8 @@ func TestBackAsItWas(t *testing.T) {
 	}
 }
 
-// Pods that were tried a moment ago come back when their back-off is over, but for a
-// few.
+// Pods that were tried a moment ago come back when their back-off is over, except a
+// few small ones.
 func TestTryAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, _ := testHost()
@@ -247,16 +247,17 @@ func TestTryAgain(t *testing.T) {
 		h.desk.Early.Burst = 1
 		h.desk.Early.PerSecond = 0
 		var pods []*v1.Pod
-		for _, name := range []string{"a", "b", "c"} {
+		for _, name := range []string{"large", "a", "b", "c"} {
 			pods = append(pods, hosttest.Pod(name))
 			h.desk.Rejections.Add(hosttest.Pod(name), &run.Entry{Name: "p"})
 		}
+		pods[0].Spec.Tolerations = make([]v1.Toleration, run.HeavyEntries+1)
 		h.desk.Rejections.Gate(hosttest.Pod("new"), &run.Entry{Name: "p"})
 		h.desk.TryAgain("p", append(pods, hosttest.Pod("new")))
 		go h.desk.Waker.Run(t.Context())
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if diff := cmp.Diff([]string{"0s [a new]", "1s [b c]"}, w.calls); diff != "" {
+		if diff := cmp.Diff([]string{"0s [a new]", "1s [b c large]"}, w.calls); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}
 	})

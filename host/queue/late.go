@@ -237,15 +237,23 @@ func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
 	waits := d.Rejections.backoffs(pods, time.Now())
 	var due []*v1.Pod
 	for i, pod := range pods {
-		if wait := waits[i]; wait > 0 {
-			if early, _ := d.Early.TakeFor(policyName, pod.Namespace); !early {
-				d.Waker.wakePods(wait, pod)
-				continue
-			}
+		if wait := waits[i]; wait > 0 && !d.early(policyName, pod) {
+			d.Waker.wakePods(wait, pod)
+		} else {
+			due = append(due, pod)
 		}
-		due = append(due, pod)
 	}
 	d.activateInTurns(due)
+}
+
+// early says whether a pod may skip its back-off. Groups and large pods may not: their attempts take so
+// long that they would follow each other without a pause.
+func (d *Desk) early(policyName string, pod *v1.Pod) bool {
+	if InGroup(pod) || run.Heavy(pod) {
+		return false
+	}
+	early, _ := d.Early.TakeFor(policyName, pod.Namespace)
+	return early
 }
 
 // activateInTurns is activate for many pods, whoever they are: others get at the

@@ -130,3 +130,17 @@ func TestSlowAttempt(t *testing.T) {
 	}
 	x.mustSchedule(pod, 1, 1) // the next one has its own time
 }
+
+// The views for a call that isn't made leave their room to the next one, which may be for another namespace.
+func TestRefusedCallKeepsNoViews(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	talk := x.reserve(hosttest.Pod("p")).Part(0).talk(abi.Filter)
+	for !talk.inst.Enough() {
+		if _, err := talk.inst.PassNode(0, 0, make([]byte, 100<<10)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if talk.end(); x.versions[0].own.inst.Enough() {
+		t.Error("want room for the next call")
+	}
+}

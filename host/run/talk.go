@@ -54,7 +54,9 @@ func (x Part) with(s *session, p abi.Point) *Talk {
 
 // end gives the instance back.
 func (t *Talk) end() {
-	t.countChores()
+	if t.countChores(); t.inst != nil {
+		t.inst.EndTurn()
+	}
 	if t.former != nil {
 		t.former.swap(t.session)
 	}
