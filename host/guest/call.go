@@ -286,6 +286,7 @@ func (in *Instance) readResult(c *Call, out *Result, info *abi.PointInfo, itemSi
 
 	out.State, out.ListSet, out.Payload = u32(abi.ResultState), u32(abi.ResultListSet) == 1, nil
 	out.Static, out.Next, out.Reply, out.Intents = u32(abi.ResultFlags)&abi.ResultStatic != 0, false, abi.Value{}, nil
+	clear(out.List) // a name behind the end of a shorter list would keep all names of its call
 	out.List, out.Verdicts, out.Scores = out.List[:0], out.Verdicts[:0], out.Scores[:0]
 	var err error
 	if out.Verdict, err = in.verdict(info, u32(abi.ResultCode), u32(abi.ResultReasonsLen), u32(abi.ResultReasonsPtr)); err != nil {

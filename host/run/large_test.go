@@ -144,3 +144,13 @@ func TestRefusedCallKeepsNoViews(t *testing.T) {
 		t.Error("want room for the next call")
 	}
 }
+
+// A policy whose lists of nodes get shorter and shorter would fill the memory with what is behind their ends.
+func TestOldListsGo(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
+	last := []string{"a", "b"}
+	x.versions[0].own.Result.List = last
+	if x.mustSchedule(hosttest.ClusterPod("a", "p"), 1, 1); last[0]+last[1] != "" {
+		t.Errorf("want the names of the last call gone, got %q", last)
+	}
+}

@@ -255,7 +255,7 @@ func keepState(a *Asking, v abi.Value) {
 	if value, ok := v.Get("value"); ok && value.Kind() != abi.Null {
 		w := abi.NewValueWriter()
 		w.Value(abi.ValueRoot, value)
-		record = slices.Clip(w.Bytes())
+		record = slices.Clone(w.Bytes()) // without the rest of its buffer, which no limit counts
 	}
 	ttl, _ := v.Get("ttl_ns")
 	changed, err := a.World.State.putFor(a.Namespace, a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), a.World.Clock(), int(a.Client.Policy.Limits.State))
