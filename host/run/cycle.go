@@ -203,7 +203,7 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 	}
 	s.count++
 	c := &Cycle{
-		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Pod: pod, Now: x.world.Clock(), Nodes: len(nodes), Group: group.number(), Listed: x.world.GroupFuel(pod)},
+		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Pod: pod, Heavy: Heavy(pod), Now: x.world.Clock(), Nodes: len(nodes), Group: group.number(), Listed: x.world.GroupFuel(pod)},
 		Cycles: x, Set: set, group: group, Policies: policies, without: without,
 	}
 	c.sampling = samplingOf(&c.Scene)

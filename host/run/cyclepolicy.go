@@ -96,7 +96,7 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 	}
 	if cp.known.verdicts = &cp.later; c.Pod != nil && (cp.Points[abi.Filter] || cp.Points[abi.Score]) {
 		cp.filters = cp.Points[abi.Filter]
-		cp.memo.open(&cp.known, c, shown, likely)
+		cp.openMemo(c, shown, likely)
 		cp.chunk.begin(cp, abi.Filter)
 	}
 	if cp.known.row != nil {

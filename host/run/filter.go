@@ -270,12 +270,17 @@ func (t *Talk) filterScratch(ni fwk.NodeInfo) (guest.Verdict, *guest.Fault) {
 	if f := t.enter(); f != nil {
 		return guest.Verdict{}, f
 	}
-	ref, misleads, err := t.show(noSlot, ni)
+	var ref guest.NodeRef
+	var misleads bool
+	err := t.try()
+	if err == nil {
+		err = t.encodeInTime(func() (err error) {
+			ref, misleads, err = t.show(noSlot, ni)
+			return err
+		})
+	}
 	if misleads {
 		return t.Cp.unseen(t.scene.Pod, ni), nil
-	}
-	if err == nil {
-		err = t.try()
 	}
 	if err == nil {
 		t.refBuf = append(t.refBuf[:0], ref)

@@ -41,7 +41,7 @@ func (x *kinds) of(set *ActiveSet, c *world.Scene, policies []*CyclePolicy) kind
 			several++
 		}
 	}
-	if several < 2 || c.Simulated() || Heavy(c.Pod) {
+	if several < 2 || c.Simulated() || c.Heavy {
 		return nil
 	}
 	if x.set != set || len(x.known) >= maxKinds || x.strings.Crowded() {

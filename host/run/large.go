@@ -95,10 +95,30 @@ func (t *Talk) outOfTime(f *guest.Fault) *guest.Fault {
 	return t.fail(f)
 }
 
+// openMemo finds a cycle's answers. For a large pod that takes time, also if the policy is never asked.
+func (cp *CyclePolicy) openMemo(c *world.Scene, shown *views, likely *row) {
+	if !c.Heavy {
+		cp.memo.open(&cp.known, c, shown, likely, true)
+		return
+	}
+	s, begun := cp.lock(), time.Now()
+	defer s.unlock()
+	cp.memo.open(&cp.known, c, shown, likely, s.large.admits(c))
+	s.large.Took(c.Pod.Namespace, beyondOrdinary(time.Since(begun), 1))
+}
+
+// encodeInTime makes the views for a call. In preemption that is most of the time: a node is encoded anew for each pod that leaves it.
+func (t *Talk) encodeInTime(encode func() error) error {
+	if !t.trying {
+		return encode()
+	}
+	return t.inTime(0, encode)
+}
+
 // inTime does work that is repeated for many nodes, if there is time for it. The work is about
 // so many ordinary views. For an ordinary pod that preempts nobody there is always time.
 func (t *Talk) inTime(views int, work func() error) error {
-	if !t.trying && !t.inst.LargePod() && (t.scene.Pod == nil || !Heavy(t.scene.Pod)) {
+	if !t.trying && !t.inst.LargePod() && !t.scene.Heavy {
 		return work()
 	}
 	if !t.large.admits(t.scene) {

@@ -154,3 +154,24 @@ func TestOldListsGo(t *testing.T) {
 		t.Errorf("want the names of the last call gone, got %q", last)
 	}
 }
+
+// The time to encode counts, however quick the policy is: of a large pod, and of nodes in preemption.
+func TestEncodingCounts(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	large, state := &x.versions[0].own.large, framework.NewCycleState()
+	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "evil", "p", nil), x.nodes)
+	talk := StateOf(state).Part(0).talk(abi.RemovePod)
+	talk.trying = true
+	err := talk.encodeInTime(func() error { _, _, err := talk.show(noSlot, x.nodes[0]); return err })
+	if talk.end(); err != nil || large.took == 0 {
+		t.Errorf("want the time for a node counted, got %v", err)
+	}
+
+	x = newCluster(t, settings{nodes: 1, wasm: purePools, fit: true, memo: 8})
+	pod := hosttest.ClusterPod("a", "p")
+	pod.Spec.Tolerations = make([]v1.Toleration, 20*HeavyEntries)
+	x.versions[0].own.large.Took(pod.Namespace, time.Hour)
+	if _, err := x.schedule(pod, 1, 1); len(x.versions[0].views.records.pod) > 0 {
+		t.Errorf("want a large pod without time not encoded, got %v", err)
+	}
+}

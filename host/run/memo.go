@@ -90,8 +90,9 @@ func (m *memo) init(policy string, limit int) {
 	}
 }
 
-// open finds the answers for a cycle's pod. likely is nil, or what kinds have for it.
-func (m *memo) open(o *opened, c *world.Scene, x *views, likely *row) {
+// open finds the answers for a cycle's pod. likely is nil, or what kinds have for it. Only to look for a row is
+// the pod encoded.
+func (m *memo) open(o *opened, c *world.Scene, x *views, likely *row, look bool) {
 	slots := c.World.Index.Slots()
 	k := m.lock()
 	defer m.mu.Unlock()
@@ -103,7 +104,7 @@ func (m *memo) open(o *opened, c *world.Scene, x *views, likely *row) {
 	shown := x.lock()
 	defer x.mu.Unlock()
 	o.verdicts, o.versions, o.slots = k.verdicts, shown.versions, slots
-	if shown.memoised && k.limit > 0 && k.off == "" && !c.Simulated() {
+	if look && shown.memoised && k.limit > 0 && k.off == "" && !c.Simulated() {
 		if o.row = k.find(c, shown, slots, likely); o.row != nil {
 			o.verdicts, o.looked = o.row.verdicts, int(o.row.looked.Load())
 		}

@@ -198,7 +198,13 @@ func (t *Talk) enter() *guest.Fault {
 	default:
 		return t.lose()
 	}
-	if err := t.setPod(t.scene); err != nil {
+	var err error
+	if t.scene.Heavy && !Rules[t.point].Outside {
+		err = t.inTime(1, func() error { return t.setPod(t.scene) })
+	} else {
+		err = t.setPod(t.scene)
+	}
+	if err != nil {
 		return t.fail(err)
 	}
 	return nil
@@ -366,12 +372,14 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 		}
 		*t.state, *t.owned = handle, true
 	}
-	other, err := t.shown.otherPod(pod)
-	if err != nil {
-		return nil, err
-	}
-	ref, _, err := t.show(noSlot, ni)
-	if err != nil {
+	var other []byte
+	var ref guest.NodeRef
+	if err := t.encodeInTime(func() (err error) {
+		if other, err = t.shown.otherPod(pod); err == nil {
+			ref, _, err = t.show(noSlot, ni)
+		}
+		return err
+	}); err != nil {
 		return nil, err
 	}
 	t.refBuf = append(t.refBuf[:0], ref)

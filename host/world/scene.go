@@ -19,6 +19,7 @@ type Scene struct {
 	ID      uint64
 	Profile string
 	Pod     *v1.Pod   // nil in the cycle of a group's own points
+	Heavy   bool      // it takes long to show the pod
 	Now     time.Time // at its begin
 	Nodes   int       // in the snapshot
 
