@@ -106,7 +106,7 @@ func (cs *CycleState) Clone() fwk.StateData {
 		states:   slices.Clone(cs.states),
 		owned:    make([]bool, len(cs.owned)),
 		scores:   cs.scores,
-		moves:    cs.moves,
+		moves:    slices.Clip(cs.moves),
 	})
 }
 
@@ -413,11 +413,12 @@ func (c *Cycle) lookedUp(cp *CyclePolicy, filtered *uint64) (known uint64) {
 	return known
 }
 
-// note keeps a pod that AddPod or RemovePod is about, for policies that count pods.
+// note keeps a pod that AddPod or RemovePod is about, if a policy counts it.
 func (cs *CycleState) note(pod *v1.Pod, ni fwk.NodeInfo, by int) {
+	move := world.Move{Pod: pod, Node: ni.Node(), By: by}
 	for _, cp := range cs.Policies {
-		if cp.Version != nil && len(cp.Counts) > 0 {
-			cs.moves = append(cs.moves[:len(cs.moves):len(cs.moves)], world.Move{Pod: pod, Node: ni.Node(), By: by})
+		if cp.Version != nil && slices.ContainsFunc(cp.Counts, func(c abi.PodCount) bool { return move.Changes(c, cs.Pod) }) {
+			cs.moves = append(cs.moves, move)
 			return
 		}
 	}

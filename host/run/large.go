@@ -26,9 +26,8 @@ const (
 // large pods that are quick to look at come as fast as others, and none pays for what others put on nodes.
 const ordinaryView = 20 * time.Microsecond
 
-func beyondOrdinary(took time.Duration, views int) time.Duration {
-	return max(took-time.Duration(views)*ordinaryView, 0)
-}
+// ordinaryEncoding is about what a node's view takes without its pods.
+const ordinaryEncoding = ordinaryView / 4
 
 var (
 	errLarge = errors.New("large pods or preemptions of the namespace have taken too much time for now")
@@ -104,7 +103,7 @@ func (cp *CyclePolicy) openMemo(c *world.Scene, shown *views, likely *row) {
 	s, begun := cp.lock(), time.Now()
 	defer s.unlock()
 	cp.memo.open(&cp.known, c, shown, likely, s.large.admits(c))
-	s.large.Took(c.Pod.Namespace, beyondOrdinary(time.Since(begun), 1))
+	s.large.Took(c.Pod.Namespace, max(time.Since(begun)-ordinaryView, 0))
 }
 
 // encodeInTime makes the views for a call. In preemption that is most of the time: a node is encoded anew for each pod that leaves it.
@@ -112,12 +111,12 @@ func (t *Talk) encodeInTime(encode func() error) error {
 	if !t.trying {
 		return encode()
 	}
-	return t.inTime(0, encode)
+	return t.inTime(ordinaryEncoding, encode)
 }
 
-// inTime does work that is repeated for many nodes, if there is time for it. The work is about
-// so many ordinary views. For an ordinary pod that preempts nobody there is always time.
-func (t *Talk) inTime(views int, work func() error) error {
+// inTime does work that is repeated for many nodes, if there is time for it. What it takes
+// up to free doesn't count. For an ordinary pod that preempts nobody there is always time.
+func (t *Talk) inTime(free time.Duration, work func() error) error {
 	if !t.trying && !t.inst.LargePod() && !t.scene.Heavy {
 		return work()
 	}
@@ -130,7 +129,7 @@ func (t *Talk) inTime(views int, work func() error) error {
 	}
 	begun := time.Now()
 	err := work()
-	took := beyondOrdinary(time.Since(begun), views)
+	took := max(time.Since(begun)-free, 0)
 	t.large.took += took
 	t.large.Took(t.scene.Pod.Namespace, took)
 	return err

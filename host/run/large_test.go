@@ -70,6 +70,19 @@ func TestSimulationsShare(t *testing.T) {
 		if strings.Contains(s.Message(), "too much time") != want {
 			t.Errorf("%s: want a group's preemption put off %t, got %v", namespace, want, s)
 		}
+		for at, ask := range map[string]func(*CycleState) *fwk.Status{
+			"filter": func(cs *CycleState) *fwk.Status { return cs.Filter(x.nodes[0]) },
+			"reserve": func(cs *CycleState) *fwk.Status {
+				return cs.Reserve(func() (fwk.NodeInfo, error) { return x.nodes[0], nil })
+			},
+		} {
+			member = groupState(framework.NewCycleState())
+			x.plugin.PreFilter(t.Context(), member, hosttest.PodOn("", namespace, "member", nil), x.nodes)
+			StateOf(member).changes(abi.AddPod, "n0") // as for a policy without add_pod
+			if s := ask(StateOf(member)); strings.Contains(s.Message(), "too much time") != want {
+				t.Errorf("%s: want %s in a group's preemption put off %t, got %v", namespace, at, want, s)
+			}
+		}
 	}
 }
 
@@ -162,7 +175,7 @@ func TestEncodingCounts(t *testing.T) {
 	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "evil", "p", nil), x.nodes)
 	talk := StateOf(state).Part(0).talk(abi.RemovePod)
 	talk.trying = true
-	err := talk.encodeInTime(func() error { _, _, err := talk.show(noSlot, x.nodes[0]); return err })
+	err := talk.encodeInTime(func() error { time.Sleep(time.Millisecond); return nil })
 	if talk.end(); err != nil || large.took == 0 {
 		t.Errorf("want the time for a node counted, got %v", err)
 	}

@@ -78,7 +78,7 @@ func (cs *CycleState) Reserve(node func() (fwk.NodeInfo, error)) *fwk.Status {
 		if cp.Version != nil && cp.Points[abi.Reserve] {
 			cp.undo.Store(cp.Points[abi.Unreserve]) // also after a fault: what it did before that is to be undone
 		}
-		status := cs.Ask(i, abi.Reserve, func(t *Talk) (*fwk.Status, error) { return t.About(ni) })
+		status := cs.Ask(i, abi.Reserve, func(t *Talk) (*fwk.Status, error) { return t.reserve(ni) })
 		if status.IsRejected() {
 			return cs.Refuse(cp, status)
 		}
@@ -87,6 +87,21 @@ func (cs *CycleState) Reserve(node func() (fwk.NodeInfo, error)) *fwk.Status {
 		}
 	}
 	return nil
+}
+
+// reserve is About. A group's preemption reserves each of its pods again for each pod that it might evict.
+func (t *Talk) reserve(ni fwk.NodeInfo) (status *fwk.Status, err error) {
+	if !t.preempts {
+		return t.About(ni)
+	}
+	if err := t.try(); err != nil {
+		return nil, err
+	}
+	err = t.inTime(ordinaryView, func() (err error) {
+		status, err = t.About(ni)
+		return err
+	})
+	return status, err
 }
 
 // Unreserve tells the policies, the last first, that the pod loses its node: each that was

@@ -200,7 +200,7 @@ func (t *Talk) enter() *guest.Fault {
 	}
 	var err error
 	if t.scene.Heavy && !Rules[t.point].Outside {
-		err = t.inTime(1, func() error { return t.setPod(t.scene) })
+		err = t.inTime(ordinaryView, func() error { return t.setPod(t.scene) })
 	} else {
 		err = t.setPod(t.scene)
 	}
@@ -253,16 +253,18 @@ func (t *Talk) invokeInTime(call *guest.Call) error {
 	if t.countChores(); t.turn != nil && t.Cp.tooSlow() {
 		return t.outOfTime(guest.Unfit(errSlow))
 	}
-	views := func() int { return len(call.Nodes) + (call.ViewBytes()+len(call.Arg))/guest.PaidView }
+	free := func() time.Duration {
+		return ordinaryView * time.Duration(len(call.Nodes)+(call.ViewBytes()+len(call.Arg))/guest.PaidView)
+	}
 	if t.inst.LargePod() || t.trying {
-		return t.inTime(views(), func() error {
+		return t.inTime(free(), func() error {
 			_, err := t.invokeNow(call)
 			return err
 		})
 	}
 	took, err := t.invokeNow(call)
 	if took > ordinaryView { // seldom
-		t.Cp.slow.Add(int64(beyondOrdinary(took, views())))
+		t.Cp.slow.Add(int64(max(took-free(), 0)))
 	}
 	return err
 }
@@ -349,7 +351,7 @@ func (t *Talk) setMoved() error {
 		return nil
 	}
 	t.podCycle = 0 // the next call wants the pod as it is
-	return t.inTime(1, func() error { return t.shown.setMoved(t.inst, t.scene, t.moves, t.Counts) })
+	return t.inTime(ordinaryView, func() error { return t.shown.setMoved(t.inst, t.scene, t.moves, t.Counts) })
 }
 
 // change tells a policy of a pod that is taken to be on a node, or to have left it. What
@@ -360,7 +362,7 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 	}
 	if *t.state != 0 && !*t.owned {
 		var handle uint32
-		err := t.inTime(1, func() (err error) {
+		err := t.inTime(ordinaryView, func() (err error) {
 			handle, err = t.inst.CloneState(*t.state)
 			return err
 		})

@@ -111,7 +111,7 @@ func (x Part) free() {
 // try makes ready for a call about a state that AddPod or RemovePod changes. There may be any
 // number of these in a cycle, so a guest that litters may collect its garbage in between.
 func (t *Talk) try() error {
-	if t.scene.Simulated() && t.point == abi.Filter { // a group's pods are filtered so in any case
+	if t.scene.Simulated() && t.point == abi.Filter && !t.preempts { // a group's pods are filtered so in any case
 		return t.setMoved()
 	}
 	t.trying = t.preempts

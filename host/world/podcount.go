@@ -237,17 +237,24 @@ type Move struct {
 	By   int // 1 or -1
 }
 
+// Changes says whether the move changes a count for a pod.
+func (m Move) Changes(c abi.PodCount, pod *v1.Pod) bool {
+	kind, has := kindOf(c, pod)
+	other, counts := kindOf(c, m.Pod)
+	_, in := m.Node.Labels[c.By]
+	return has && counts && in && other == kind && m.Pod.DeletionTimestamp == nil
+}
+
 // Moved are counts after moves.
 func Moved(counts []view.PodCount, declared []abi.PodCount, pod *v1.Pod, moves []Move) []view.PodCount {
 	after := make([]view.PodCount, len(counts))
 	for i, c := range declared {
 		after[i] = view.PodCount{Domains: counts[i].Domains, Pods: maps.Clone(counts[i].Pods)}
-		kind, ok := kindOf(c, pod)
 		for _, m := range moves {
-			domain, in := m.Node.Labels[c.By]
-			if other, counts := kindOf(c, m.Pod); !ok || !in || !counts || other != kind || m.Pod.DeletionTimestamp != nil {
+			if !m.Changes(c, pod) {
 				continue
 			}
+			domain := m.Node.Labels[c.By]
 			if after[i].Pods == nil {
 				after[i].Pods = map[string]int{}
 			}
