@@ -298,7 +298,9 @@ type schemaChecker struct {
 }
 
 func (c *schemaChecker) fail(field, format string, args ...any) {
-	c.problems = append(c.problems, Problem{Field: field, Message: fmt.Sprintf(format, args...)})
+	if len(c.problems) < MaxSchemas { // each has its path, of up to some kilobytes
+		c.problems = append(c.problems, Problem{Field: field, Message: fmt.Sprintf(format, args...)})
+	}
 }
 
 func (c *schemaChecker) schema(field string, v any) {

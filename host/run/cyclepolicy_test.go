@@ -3,6 +3,7 @@
 package run
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -56,5 +58,14 @@ func TestBindingsInLine(t *testing.T) {
 	s.unlock()
 	if wg.Wait(); ahead > pods/2 {
 		t.Errorf("want few calls ahead, got %d", ahead)
+	}
+}
+
+// A fault stays as long as its pod waits, and keeps no more of what it quotes than it shows.
+func TestFaultKeepsLittle(t *testing.T) {
+	v, long := testVersion(t, "p", "", abi.Filter), guest.Wrong("got %q", strings.Repeat("\x01", 200<<10))
+	want := long.What()
+	if f, _ := v.fault(abi.Filter, nil, long); f.What() != want || len(f.Err.Error()) > 2*abi.MaxReasonBytes {
+		t.Errorf("want the same short text, got %d bytes kept", len(f.Err.Error()))
 	}
 }

@@ -3,6 +3,7 @@
 package run
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/policy"
@@ -27,7 +29,10 @@ func (v *Version) fault(p abi.Point, pod *v1.Pod, err error) (_ *guest.Fault, ow
 	if !ok {
 		f = &guest.Fault{Cause: guest.Trap, Err: err}
 	}
-	f.Point = p // what failed may be the alloc before the call
+	f.Point = p                                                    // what failed may be the alloc before the call
+	if text := fmt.Sprint(f.Err); len(text) > abi.MaxReasonBytes { // it may quote megabytes, and stays as long as its pod waits
+		f.Err = errors.New(clip.Dotted(text, abi.MaxReasonBytes))
+	}
 	if guest.IsUnfit(f) {
 		v.hidden(pod, f.Err.Error())
 		return f, false
@@ -132,6 +137,9 @@ func (cp *CyclePolicy) giveUp(f *guest.Fault) *guest.Fault {
 // OnFault is what a fault means for the pod at a point: nil if the policy is
 // to be ignored, else an error status.
 func (cp *CyclePolicy) OnFault(p abi.Point, f *guest.Fault) *fwk.Status {
+	if cp.left.Load() != nil && cp.Ignores(p, f) { // as for each pod that preemption might evict
+		return nil
+	}
 	why, ignored := cp.Failure(p, guest.Verdict{}, f)
 	if !ignored {
 		return fwk.NewStatus(fwk.Error, cp.Name+": "+why)
