@@ -199,7 +199,7 @@ func (t *Talk) enter() *guest.Fault {
 		return t.lose()
 	}
 	var err error
-	if t.scene.Heavy && !Rules[t.point].Outside {
+	if t.trying = t.preempts; (t.scene.Heavy || t.trying) && t.podCycle != t.scene.ID && !Rules[t.point].Outside { // a group's pods take turns
 		err = t.inTime(ordinaryView, func() error { return t.setPod(t.scene) })
 	} else {
 		err = t.setPod(t.scene)

@@ -114,7 +114,6 @@ func (t *Talk) try() error {
 	if t.scene.Simulated() && t.point == abi.Filter && !t.preempts { // a group's pods are filtered so in any case
 		return t.setMoved()
 	}
-	t.trying = t.preempts
 	if t.trialCalls++; t.trialCalls%gcEvery == 0 && t.inst.Litters() {
 		if err := t.inTime(0, t.inst.GC); err != nil {
 			return err

@@ -8,11 +8,13 @@ import (
 	"maps"
 	"math"
 	"math/bits"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	v1 "k8s.io/api/core/v1"
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
@@ -30,6 +32,7 @@ import (
 // those from Reserve, so that what is decided counts at once. They are kept while
 // a policy declares one. It is safe for concurrent use.
 type aggregates struct {
+	members sync.Map    // see assumedRequests
 	used    atomic.Bool // a policy declares one
 	offered func(node string) v1.ResourceList
 
@@ -182,8 +185,26 @@ func (a *aggregates) seen(obj any, gone bool) {
 // Assume counts a pod that was given a node.
 func (a *aggregates) Assume(pod *v1.Pod, node string) {
 	if a.used.Load() {
-		a.put(counted{pod: pod, requests: a.requestsOf(pod, node), node: node, assumed: true})
+		a.put(counted{pod: pod, requests: a.assumedRequests(pod, node), node: node, assumed: true})
 	}
+}
+
+// assumedRequests is requestsOf, kept for as long as a pod of a group lives: preemption assumes it again for each
+// pod that it might evict, and with thousands of init containers the sum takes seconds.
+func (a *aggregates) assumedRequests(pod *v1.Pod, node string) map[string]int64 {
+	if pod.Spec.SchedulingGroup == nil {
+		return a.requestsOf(pod, node)
+	}
+	key := weak.Make(pod)
+	last, known := a.members.Load(key)
+	if c, _ := last.(counted); known && c.node == node {
+		return c.requests
+	}
+	c := counted{requests: a.requestsOf(pod, node), node: node}
+	if a.members.Store(key, c); !known {
+		runtime.AddCleanup(pod, a.members.Delete, any(key))
+	}
+	return c.requests
 }
 
 // Unassume takes assume back, unless the pod has its node by now.

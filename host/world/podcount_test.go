@@ -191,3 +191,13 @@ func TestCountsWhileStopping(t *testing.T) {
 		t.Errorf("want no pod kept, got %d", n)
 	}
 }
+
+// The requests of a group's pod are summed once, however often preemption assumes it.
+func TestAssumedOnce(t *testing.T) {
+	a, pod := &aggregates{}, st.MakePod().PodGroupName("g").Req(map[v1.ResourceName]string{"cpu": "1"}).Obj()
+	a.assumedRequests(pod, "n1")
+	pod.Spec.Containers = nil // which only another sum would show
+	if same, other := a.assumedRequests(pod, "n1"), a.assumedRequests(pod, "n2"); same["cpu"] != 1000 || other["cpu"] != 0 {
+		t.Errorf("want another sum only for another node, got %v and %v", same, other)
+	}
+}
