@@ -40,6 +40,7 @@ type audit struct {
 	strings *intern.Table // of the samples' records
 	next    time.Time     // no audit begins before
 	pause   time.Duration // before the one after that
+	busy    bool          // one is under way, with an instance of its own
 }
 
 // sample is an answer of the memo with what it follows from.
@@ -72,6 +73,7 @@ func (cp *CyclePolicy) sample(c *world.Scene, slot uint32, ni fwk.NodeInfo) {
 		v := cp.Version
 		c.World.Closing.Go(func() {
 			defer v.Release()
+			defer v.audit.done()
 			v.auditSamples(batch, strings)
 		})
 	}
@@ -91,7 +93,7 @@ func (x *views) cloneRecord(slot uint32, ni fwk.NodeInfo) ([]byte, *intern.Table
 func (a *audit) wants(now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.samples) < maxSamples || !now.Before(a.next)
+	return len(a.samples) < maxSamples || !now.Before(a.next) && !a.busy
 }
 
 // add keeps a sample. It returns the samples for an audit when it is time for one.
@@ -104,14 +106,21 @@ func (a *audit) add(s sample, strings *intern.Table, now time.Time) []sample {
 	if len(a.samples) < maxSamples {
 		a.samples = append(a.samples, s)
 	}
-	if now.Before(a.next) {
+	if now.Before(a.next) || a.busy {
 		return nil
 	}
+	a.busy = true
 	a.pause = min(max(2*a.pause, auditAfter), auditAtMost)
 	a.next = now.Add(a.pause)
 	batch := a.samples
 	a.samples = nil
 	return batch
+}
+
+func (a *audit) done() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.busy = false
 }
 
 // auditSamples asks a new instance, which has seen nothing yet, for all of them in

@@ -129,6 +129,9 @@ func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict
 		return *cp.rejected, nil
 	}
 	if !resident {
+		if f := cp.failed.Load(); f != nil { // without waiting for the instance
+			return guest.Verdict{}, f
+		}
 		t := x.talk(abi.Filter)
 		defer t.end()
 		cp.askedAt(abi.Filter).Add(1)

@@ -48,6 +48,29 @@ func (t *Talk) countChores() {
 	}
 }
 
+// delay is how long pods that are being bound have kept the instance from an attempt in their own namespace.
+type delay struct {
+	cycle     uint64
+	namespace string
+	took      time.Duration
+}
+
+// countBindings adds that to the attempt's time, or a module could have slow calls between those about each node.
+func (t *Talk) countBindings() {
+	d, namespace := &t.own.delay, world.NamespaceOf(t.scene.About())
+	switch {
+	case !t.binds.IsZero():
+		if namespace == d.namespace {
+			d.took += time.Since(t.binds)
+		}
+	case d.cycle != t.scene.ID:
+		*d = delay{cycle: t.scene.ID, namespace: namespace}
+	case d.took > 0:
+		t.Cp.slow.Add(int64(d.took))
+		d.took = 0
+	}
+}
+
 // largePods is the time that a session has taken for them.
 type largePods struct {
 	pace.Shares

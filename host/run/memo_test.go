@@ -253,6 +253,7 @@ func TestAuditPauses(t *testing.T) {
 	for range 20 * 60 {
 		if a.add(sample{}, nil, now) != nil {
 			audits = append(audits, now.Sub(hosttest.Now))
+			a.done()
 		}
 		now = now.Add(time.Second)
 	}

@@ -45,6 +45,7 @@ type session struct {
 	closed     bool
 	restarts   restarts
 	large      largePods
+	delay      delay
 	epochs     epochs
 }
 

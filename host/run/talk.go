@@ -36,6 +36,7 @@ type Talk struct {
 	turn     *turn // nil on a worker
 	point    abi.Point
 	lost     bool                     // the state is gone, which a point that is only told of something gets to know
+	binds    time.Time                // since then it has the instance, if the pod is being bound
 	trying   bool                     // the calls count as time for preemption
 	former   *former                  // the instance that the state is in, if that isn't the one of new cycles
 	proposed []fwk.ProposedAssignment // by the placement that is being scored
@@ -49,6 +50,9 @@ func (x Part) with(s *session, p abi.Point) *Talk {
 	s = x.session(s, p)
 	turn := x.Cp.turn(s)
 	s.talking = Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
+	if x.Cp.binding.Load() {
+		s.talking.binds = time.Now()
+	}
 	return &s.talking
 }
 
@@ -57,6 +61,7 @@ func (t *Talk) end() {
 	if t.countChores(); t.inst != nil {
 		t.inst.EndTurn()
 	}
+	t.countBindings()
 	if t.former != nil {
 		t.former.swap(t.session)
 	}
@@ -73,6 +78,9 @@ func (t *Talk) end() {
 func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Status {
 	if x.Cp.Version == nil || !x.Cp.Points[p] {
 		return nil
+	}
+	if f := x.Cp.failed.Load(); f != nil && !Rules[p].told { // without waiting for the instance
+		return x.Cp.OnFault(p, f)
 	}
 	if Rules[p].Outside && p != abi.Unreserve {
 		x.Cp.binding.Store(true)
@@ -254,6 +262,9 @@ func (t *Talk) invokeInTime(call *guest.Call) error {
 		return t.outOfTime(guest.Unfit(errSlow))
 	}
 	free := func() time.Duration {
+		if t.trying { // the same node comes for each of its pods
+			return ordinaryView
+		}
 		return ordinaryView * time.Duration(len(call.Nodes)+(call.ViewBytes()+len(call.Arg))/guest.PaidView)
 	}
 	if t.inst.LargePod() || t.trying {

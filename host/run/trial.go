@@ -99,9 +99,12 @@ func (cs *CycleState) Filtered(ni fwk.NodeInfo) {
 }
 
 func (x Part) free() {
+	if x.Cp.tooSlow() { // it goes with the cycle
+		return
+	}
 	t := x.talk(abi.RemovePod)
 	defer t.end()
-	if t.lives(t.turn.gen) && !t.Cp.tooSlow() { // else it goes with the cycle
+	if t.lives(t.turn.gen) {
 		if err := t.inst.FreeState(*x.state); err != nil {
 			t.fail(err)
 		}

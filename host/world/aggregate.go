@@ -32,9 +32,9 @@ import (
 // those from Reserve, so that what is decided counts at once. They are kept while
 // a policy declares one. It is safe for concurrent use.
 type aggregates struct {
-	members sync.Map    // see assumedRequests
 	used    atomic.Bool // a policy declares one
 	offered func(node string) v1.ResourceList
+	members sync.Map // see assumedRequests
 
 	changing    sync.Mutex // who uses what, and the watches; before mu
 	pods, nodes watch
