@@ -39,7 +39,7 @@ func TestKeysSaid(t *testing.T) {
 		}
 	}
 	scheduler.unmatched = []string{"batch"}
-	if got := m.keysSaid(first); !strings.Contains(got, "profile batch are in the same queue") {
+	if got := m.keysSaid(first); !strings.Contains(got, "may always come first: batch") {
 		t.Errorf("want a warning about the pods of another profile, got %q", got)
 	}
 }

@@ -134,7 +134,7 @@ func (m *Manager) keysSaid(v *run.Version) string {
 		return "queue_key: not called: policy " + e.Name + " orders the queue"
 	}
 	if others := m.Scheduler.Unmatched(v.Policy); len(others) > 0 {
-		return "queue_key: pods of profile " + strings.Join(others, ", ") + " are in the same queue with the key 0, and may always come first; add it to match.schedulerNames"
+		return "queue_key: pods of these profiles have the key 0 and may always come first: " + strings.Join(others, ", ") + "; add the profiles to match.schedulerNames"
 	}
 	return ""
 }

@@ -17,7 +17,7 @@ type Shares struct {
 
 // Took notes time that was taken for a namespace.
 func (s *Shares) Took(namespace string, d time.Duration) {
-	s.all.Used += min(d, 2*s.Most).Seconds() // what is far beyond its own time is its own debt
+	s.all.Used += d.Seconds()
 	b := s.of(namespace)
 	if b.Used += d.Seconds(); b.UsedAt.IsZero() { // or all would count as paid back
 		b.UsedAt = time.Now()

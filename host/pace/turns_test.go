@@ -59,9 +59,7 @@ func TestSavedTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}
 		turns.Take("first", time.Now())
-		for _, namespace := range []string{"first", "second", "third"} {
-			turns.Took(namespace, 20*time.Second)
-		}
+		turns.Took("first", time.Minute)
 		for i := range 100 {
 			turns.Take(fmt.Sprint(i), time.Now())
 		}
@@ -75,13 +73,4 @@ func TestSavedTurns(t *testing.T) {
 			t.Errorf("want 4 turns at once, got %d", taken)
 		}
 	})
-}
-
-// One search that takes minutes is the debt of its own namespace.
-func TestOwnDebt(t *testing.T) {
-	s := Shares{Most: 10 * time.Second, Share: 0.25}
-	s.Wait("evil", time.Now())
-	if s.Took("evil", time.Hour); s.Wait("other", time.Now()) != 0 || s.Wait("evil", time.Now()) < time.Hour {
-		t.Errorf("want only its own namespace to wait, got %v for another", s.Wait("other", time.Now()))
-	}
 }

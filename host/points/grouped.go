@@ -20,7 +20,7 @@ func grouped() []Info {
 			},
 			Default: Default{abi.Unschedulable, "The scheduler's own preemption is called."},
 			Fail:    "Nothing is evicted. The group stays pending.",
-			Ignore:  "The next policy is called, and then the scheduler's own preemption.",
+			Ignore:  "The next policy is called, and then the scheduler's own preemption. If the search runs out of time, the attempt ends instead, unless simulating the group took most of it.",
 		},
 		{
 			Point: abi.GeneratePlacements, Plugin: placement, Family: "placement", Gate: topology, EnabledAt: "placementGenerate", State: Sets,

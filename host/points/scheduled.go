@@ -77,7 +77,7 @@ func scheduled() []Info {
 			},
 			Default: Default{abi.Unschedulable, "The scheduler's own preemption is called."},
 			Fail:    "Nothing is evicted. The pod stays pending.",
-			Ignore:  "The next policy is called, and then the scheduler's own preemption.",
+			Ignore:  "The next policy is called, and then the scheduler's own preemption. If the search runs out of time, the attempt ends instead.",
 		},
 		{
 			Point: abi.PreScore, EnabledAt: "preFilter preScore score", State: Sets, PerNode: true,

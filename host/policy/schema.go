@@ -297,8 +297,11 @@ type schemaChecker struct {
 	depth    int // of alternatives
 }
 
+// maxSchemaProblems is how many are kept. Each has its path, of up to some kilobytes.
+const maxSchemaProblems = 512
+
 func (c *schemaChecker) fail(field, format string, args ...any) {
-	if len(c.problems) < MaxSchemas { // each has its path, of up to some kilobytes
+	if len(c.problems) < maxSchemaProblems {
 		c.problems = append(c.problems, Problem{Field: field, Message: fmt.Sprintf(format, args...)})
 	}
 }

@@ -220,3 +220,14 @@ func TestSchemaDocumented(t *testing.T) {
 		t.Errorf("%s: want %d keywords, got %d", referenceFile, len(schemaKeywords)+1, got)
 	}
 }
+
+// Each problem keeps its path, which may be long.
+func TestFewProblems(t *testing.T) {
+	c, unknown := schemaChecker{}, object{}
+	for i := range 10 * maxSchemaProblems {
+		unknown[fmt.Sprint("k", i)] = nil
+	}
+	if c.schema("schema", unknown); len(c.problems) != maxSchemaProblems {
+		t.Errorf("want %d problems, got %d", maxSchemaProblems, len(c.problems))
+	}
+}

@@ -69,7 +69,7 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 		switch {
 		case ctx.Err() != nil:
 			return guest.Verdict{}, abi.Value{}, nil, nil
-		case errors.Is(err, ErrSlow) && !guest.IsUnfit(err): // others may be the cause, and want the next plugin to evict
+		case errors.Is(err, ErrSlow) && !guest.IsUnfit(err): // others may be the cause, and want the next plugin to evict. A group that is too large is unfit.
 			return fault(&guest.Fault{Cause: guest.Fuel, Long: true, Strict: true, Err: err})
 		case err != nil:
 			return fault(err)

@@ -24,6 +24,7 @@ const (
 
 // ordinaryView is how long any pod may take for a node, and for each guest.PaidView of it. That doesn't count:
 // large pods that are quick to look at come as fast as others, and none pays for what others put on nodes.
+// Preemption shows a node again for each of its pods, and gets it once per call.
 const ordinaryView = 20 * time.Microsecond
 
 // ordinaryEncoding is about what a node's view takes without its pods.
@@ -48,7 +49,7 @@ func (t *Talk) countChores() {
 	}
 }
 
-// delay is how long pods that are being bound have kept the instance from an attempt in their own namespace.
+// delay is how long pods that are being bound have had the instance during an attempt in their own namespace.
 type delay struct {
 	cycle     uint64
 	namespace string
@@ -57,7 +58,7 @@ type delay struct {
 
 // countBindings adds that to the attempt's time, or a module could have slow calls between those about each node.
 func (t *Talk) countBindings() {
-	d, namespace := &t.own.delay, world.NamespaceOf(t.scene.About())
+	d, namespace := &t.delay, world.NamespaceOf(t.scene.About())
 	switch {
 	case !t.binds.IsZero():
 		if namespace == d.namespace {

@@ -3,6 +3,8 @@
 package run
 
 import (
+	"context"
+	"errors"
 	"cmp"
 	"fmt"
 	"slices"
@@ -81,6 +83,12 @@ func TestSimulationsShare(t *testing.T) {
 			StateOf(member).changes(abi.AddPod, "n0") // as for a policy without add_pod
 			if s := ask(StateOf(member)); strings.Contains(s.Message(), "too much time") != want {
 				t.Errorf("%s: want %s in a group's preemption put off %t, got %v", namespace, at, want, s)
+			}
+			cp := StateOf(member).Policies[0]
+			cp.filters, cp.Points[abi.AddPod] = false, false // kube-scheduler doesn't look at the status of Reserve
+			s := StateOf(member).Change(abi.AddPod, x.nodes[0].GetPods()[0].GetPod(), x.nodes[0], 1)
+			if cp.Points[abi.AddPod] = true; s.IsSuccess() == want {
+				t.Errorf("%s: want the search ended after %s %t, got %v", namespace, at, want, s)
 			}
 		}
 	}
@@ -168,16 +176,25 @@ func TestOldListsGo(t *testing.T) {
 	}
 }
 
-// The time to encode counts, however quick the policy is: of a large pod, and of nodes in preemption.
+// Encoding needs time from the namespace's share: that of nodes in preemption, and that of a large pod.
 func TestEncodingCounts(t *testing.T) {
 	x := neighbourhood(t, "Fail")
-	large, state := &x.versions[0].own.large, framework.NewCycleState()
-	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "evil", "p", nil), x.nodes)
-	talk := StateOf(state).Part(0).talk(abi.RemovePod)
-	talk.trying = true
-	err := talk.encodeInTime(func() error { time.Sleep(time.Millisecond); return nil })
-	if talk.end(); err != nil || large.took == 0 {
-		t.Errorf("want the time for a node counted, got %v", err)
+	v, node := x.versions[0], x.nodes[0].Snapshot()
+	v.own.large.Took("evil", time.Hour)
+	for at, ask := range map[string]func(*CycleState) *fwk.Status{
+		"remove_pod": func(cs *CycleState) *fwk.Status {
+			return cs.Change(abi.RemovePod, node.GetPods()[0].GetPod(), node, -1)
+		},
+		"filter": func(cs *CycleState) *fwk.Status { return cs.Filter(node) },
+	} {
+		state := framework.NewCycleState()
+		x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "evil", "p", nil), x.nodes)
+		cs := StateOf(state.Clone())
+		cs.Try()
+		v.views.records.buf = nil
+		if s := ask(cs); s.IsSuccess() || v.views.records.buf != nil {
+			t.Errorf("%s: want no node encoded without time, got %v", at, s)
+		}
 	}
 
 	x = newCluster(t, settings{nodes: 1, wasm: purePools, fit: true, memo: 8})
@@ -186,5 +203,22 @@ func TestEncodingCounts(t *testing.T) {
 	x.versions[0].own.large.Took(pod.Namespace, time.Hour)
 	if _, err := x.schedule(pod, 1, 1); len(x.versions[0].views.records.pod) > 0 {
 		t.Errorf("want a large pod without time not encoded, got %v", err)
+	}
+}
+
+// Others can make a search for victims slow. The next plugin then doesn't evict the pods that the policy protects.
+func TestSlowSearchKeepsRule(t *testing.T) {
+	x := neighbourhood(t, "Ignore")
+	state := framework.NewCycleState()
+	x.plugin.PreFilter(t.Context(), state, hosttest.Pod("p"), x.nodes)
+	part := StateOf(state).Part(0)
+	arg, err := abi.EncodeValue(map[string]any{"candidates": 0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	q := Conversation{Part: part, Point: abi.PostFilter, Fuel: 1 << 30, Arg: arg}
+	q.Answer = func(context.Context, abi.Value, time.Time) ([]fwk.NodeInfo, []byte, error) { return nil, nil, ErrSlow }
+	if _, _, _, f := q.Run(t.Context()); !errors.Is(f, ErrSlow) || part.Cp.OnFault(abi.PostFilter, f) == nil {
+		t.Errorf("want the attempt ended, got %v", f)
 	}
 }

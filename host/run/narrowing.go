@@ -184,7 +184,7 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 		if cp.skip || cp.rejected != nil || cp.avoids.hide(p, pod) { // there is no state to change; Filter says so
 			continue
 		}
-		if f := cp.failed.Load(); f != nil && cp.filters { // preemption would take Filter's errors for a need to evict more
+		if f := cp.failed.Load(); f != nil && (cp.filters || f.Strict) { // preemption would take Filter's errors for a need to evict more
 			if s := cp.OnFault(abi.Filter, f); s != nil {
 				return s
 			}

@@ -45,7 +45,6 @@ type session struct {
 	closed     bool
 	restarts   restarts
 	large      largePods
-	delay      delay
 	epochs     epochs
 }
 

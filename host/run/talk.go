@@ -36,7 +36,7 @@ type Talk struct {
 	turn     *turn // nil on a worker
 	point    abi.Point
 	lost     bool                     // the state is gone, which a point that is only told of something gets to know
-	binds    time.Time                // since then it has the instance, if the pod is being bound
+	binds    time.Time                // when the talk began, if the pod is being bound
 	trying   bool                     // the calls count as time for preemption
 	former   *former                  // the instance that the state is in, if that isn't the one of new cycles
 	proposed []fwk.ProposedAssignment // by the placement that is being scored
@@ -207,7 +207,8 @@ func (t *Talk) enter() *guest.Fault {
 		return t.lose()
 	}
 	var err error
-	if t.trying = t.preempts; (t.scene.Heavy || t.trying) && t.podCycle != t.scene.ID && !Rules[t.point].Outside { // a group's pods take turns
+	t.trying = t.preempts                                                                   // never on a worker
+	if (t.scene.Heavy || t.trying) && t.podCycle != t.scene.ID && !Rules[t.point].Outside { // a group's pods take turns
 		err = t.inTime(ordinaryView, func() error { return t.setPod(t.scene) })
 	} else {
 		err = t.setPod(t.scene)

@@ -79,6 +79,7 @@ type Version struct {
 	bindings      sync.Mutex // see CyclePolicy.lock
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
+	delay         delay            // of who has mu
 	isolation     expiring[string] // namespaces; see isolationTime
 	avoided       expiring[neighbour]
 	isolatedViews views

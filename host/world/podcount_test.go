@@ -194,10 +194,16 @@ func TestCountsWhileStopping(t *testing.T) {
 
 // The requests of a group's pod are summed once, however often preemption assumes it.
 func TestAssumedOnce(t *testing.T) {
-	a, pod := &aggregates{}, st.MakePod().PodGroupName("g").Req(map[v1.ResourceName]string{"cpu": "1"}).Obj()
-	a.assumedRequests(pod, "n1")
+	a, pod := &aggregates{tally: newTally(), offered: func(string) v1.ResourceList { return nil }}, st.MakePod().PodGroupName("g").Req(map[v1.ResourceName]string{"cpu": "1"}).Obj()
+	a.used.Store(true)
+	on := func(node string) int64 {
+		a.Assume(pod, node)
+		defer a.Unassume(pod.UID)
+		return a.tally.pods[pod.UID].requests["cpu"]
+	}
+	on("n1")
 	pod.Spec.Containers = nil // which only another sum would show
-	if same, other := a.assumedRequests(pod, "n1"), a.assumedRequests(pod, "n2"); same["cpu"] != 1000 || other["cpu"] != 0 {
-		t.Errorf("want another sum only for another node, got %v and %v", same, other)
+	if same, other := on("n1"), on("n2"); same != 1000 || other != 0 {
+		t.Errorf("want another sum only for another node, got %d and %d", same, other)
 	}
 }

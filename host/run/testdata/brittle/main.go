@@ -55,6 +55,11 @@ func (brittle) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Sta
 	return crashIf(has(node, "filter") || ok && has(node, hated.String()) || pod.HasLabel(touchy) && node.Pods().Len() > 0)
 }
 
+func (brittle) PostFilter(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+	c.Node("n0")
+	return nil, berth.Unschedulable("only looked")
+}
+
 func (brittle) Score(_ *berth.Cycle, _ berth.Pod, node berth.Node) (int64, *berth.Status) {
 	if has(node, "range") {
 		return 101, nil
