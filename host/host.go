@@ -92,6 +92,7 @@ type Host struct {
 	desk       queue.Desk
 	gate       gate
 	holds      hold.Holds
+	commit     commit
 	evictor    *evictor.Evictor
 	making     pace.Turns // that all policies took to make room; for the scheduling goroutine
 	keys       sortKeys

@@ -25,7 +25,7 @@ import (
 const keptEvents = 32
 
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
-	return &boundedQueue{SchedulingQueue: q, holds: &h.holds, desk: &h.desk, events: h.events(), flight: locked.New(flight{ended: sets.New[types.UID]()})}
+	return &boundedQueue{SchedulingQueue: q, holds: &h.holds, commit: &h.commit, desk: &h.desk, events: h.events(), flight: locked.New(flight{ended: sets.New[types.UID]()})}
 }
 
 // boundedQueue is a scheduler's queue with that limit. Beyond it, a pod that is rejected after its wait is
@@ -33,6 +33,7 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 type boundedQueue struct {
 	upstream.SchedulingQueue
 	holds  *hold.Holds
+	commit *commit
 	desk   *queue.Desk
 	events []eventRow
 	flight locked.Value[flight]

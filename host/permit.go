@@ -24,7 +24,10 @@ const graceOfPermit = time.Second
 // Permit asks the policies in order whether the pod may be bound now. One that
 // says wait holds the pod until it allows or rejects it, or until its time is
 // over; the pod goes on when nobody holds it any more.
-func (b *Berth) Permit(_ context.Context, state fwk.CycleState, _ *v1.Pod, node string) (*fwk.Status, time.Duration) {
+func (b *Berth) Permit(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) (status *fwk.Status, _ time.Duration) {
+	if commits(state, pod) {
+		defer func() { b.host.commit.refused(status) }()
+	}
 	cs := run.StateOf(state)
 	if cs == nil || !cs.Implements(abi.Permit) {
 		return nil, 0
@@ -32,7 +35,7 @@ func (b *Berth) Permit(_ context.Context, state fwk.CycleState, _ *v1.Pod, node 
 	if cs.Done.Load() {
 		return fwk.AsStatus(run.ErrClosed), 0
 	}
-	ni, err := b.nodeOf(abi.Permit, node)
+	ni, err := b.nodeOf(abi.Permit, state, pod, node)
 	if err != nil {
 		return fwk.AsStatus(err), 0
 	}

@@ -16,6 +16,7 @@ import (
 // they run, asks those that implement pre_filter, and intersects their sets of
 // nodes. It answers Skip when no policy has anything to filter.
 func (b *Berth) PreFilter(_ context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
+	b.host.commit.end() // the snapshot is new
 	b.host.desk.BeginAttempt(pod)
 	return b.host.cycles.PreFilter(state, b.profile, pod, nodes)
 }

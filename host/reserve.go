@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -18,8 +19,12 @@ import (
 // simulation reserves and reverts.
 func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
 	b.host.world.Aggregates.Assume(pod, node)
-	find := func() (fwk.NodeInfo, error) { return b.nodeOf(abi.Reserve, node) }
+	find := func() (fwk.NodeInfo, error) { return b.nodeOf(abi.Reserve, state, pod, node) }
 	status := run.StateOf(state).Reserve(find)
+	if commits(state, pod) {
+		b.host.commit.add(pod, node)
+		b.host.commit.refused(status)
+	}
 	if status.IsSuccess() {
 		b.host.shadow.Reserved(state, b.profile, pod, find)
 	}
@@ -29,16 +34,26 @@ func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, no
 // Unreserve tells the policies, the last first, that the pod loses its node:
 // each that was asked to reserve, once. It ends the cycle; in a simulation it
 // only takes Reserve back.
-func (b *Berth) Unreserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, _ string) {
+func (b *Berth) Unreserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
+	if commits(state, pod) {
+		b.host.commit.remove(pod, node)
+	}
 	b.host.world.Aggregates.Unassume(pod.UID)
 	run.StateOf(state).Unreserve(state.IsPodGroupSchedulingCycle())
 }
 
-// nodeOf finds a node in the snapshot.
-func (b *Berth) nodeOf(p abi.Point, name string) (fwk.NodeInfo, error) {
+// nodeOf finds the node that a pod was given, as it was until then.
+func (b *Berth) nodeOf(p abi.Point, state fwk.CycleState, pod *v1.Pod, name string) (fwk.NodeInfo, error) {
 	ni, err := b.handle.SnapshotSharedLister().NodeInfos().Get(name)
 	if err != nil {
 		return nil, fmt.Errorf("%s: node %q: %w", p, name, err)
+	}
+	switch {
+	case commits(state, pod):
+		return b.host.commit.before(pod, ni), nil
+	case state.IsPodGroupSchedulingCycle() && slices.ContainsFunc(ni.GetPods(), func(p fwk.PodInfo) bool { return p.GetPod().UID == pod.UID }):
+		ni = ni.Snapshot() // a simulation has put the pod there already
+		return ni, ni.RemovePod(b.host.world.Logger, pod)
 	}
 	return ni, nil
 }

@@ -263,6 +263,25 @@ func TestTryAgain(t *testing.T) {
 	})
 }
 
+// A large pod whose turn has come still waits for its back-off.
+func TestTurnKeepsBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, _ := testHost()
+		w := &woken{start: time.Now()}
+		h.world.Handle = wakingHandle{w: w}
+		pod := hosttest.Pod("large")
+		pod.Spec.Tolerations = make([]v1.Toleration, run.HeavyEntries+1)
+		h.desk.Rejections.Add(pod, &run.Entry{Name: "p"})
+		h.desk.Waker.wakeInTurn([]*v1.Pod{pod})
+		go h.desk.Waker.Run(t.Context())
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if diff := cmp.Diff([]string{"1s [large]"}, w.calls); diff != "" {
+			t.Errorf("-want +got\n%s", diff)
+		}
+	})
+}
+
 // Updates of one object are heard of as one, in whatever order they come.
 func TestJoin(t *testing.T) {
 	at := func(name, version string) *v1.Pod {

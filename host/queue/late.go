@@ -246,10 +246,13 @@ func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
 	d.activateInTurns(due)
 }
 
-// early says whether a pod may skip its back-off. Groups and large pods may not: their attempts take so
+// slowToTry says whether a pod may not skip its back-off. The attempts of groups and large pods take so
 // long that they would follow each other without a pause.
+func slowToTry(pod *v1.Pod) bool { return InGroup(pod) || run.Heavy(pod) }
+
+// early says whether a pod skips its back-off.
 func (d *Desk) early(policyName string, pod *v1.Pod) bool {
-	if InGroup(pod) || run.Heavy(pod) {
+	if slowToTry(pod) {
 		return false
 	}
 	early, _ := d.Early.TakeFor(policyName, pod.Namespace)

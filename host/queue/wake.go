@@ -37,6 +37,7 @@ type waker struct {
 	activate func([]*v1.Pod)                              // may take the queue's lock
 	find     func(policy, namespace, name string) *v1.Pod // nil if there is none that the policy may wake
 	waiting  func(types.UID) *v1.Pod                      // nil if it doesn't
+	rest     func(*v1.Pod, time.Time) time.Duration       // of a back-off that it may not skip
 	kick     chan struct{}                                // something is due earlier
 
 	mu     sync.Mutex
@@ -77,9 +78,15 @@ func newWaker(d *Desk) *waker {
 			d.activateInTurns(d.onePerGroup(pods))
 		},
 		waiting: d.Rejections.waiting,
-		find:    d.findPending,
-		kick:    make(chan struct{}, 1),
-		Agenda:  agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}, spaced: map[string]time.Time{}},
+		rest: func(pod *v1.Pod, now time.Time) time.Duration {
+			if !slowToTry(pod) {
+				return 0
+			}
+			return d.Rejections.backoffs([]*v1.Pod{pod}, now)[0]
+		},
+		find:   d.findPending,
+		kick:   make(chan struct{}, 1),
+		Agenda: agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}, spaced: map[string]time.Time{}},
 	}
 }
 
@@ -254,10 +261,15 @@ func (w *waker) Run(ctx context.Context) {
 func (w *waker) flush(now time.Time) time.Time {
 	w.mu.Lock()
 	set, due := w.Agenda.takeDue(now)
-	if pod := w.Agenda.takeTurn(now, w.waiting); pod != nil {
-		set[pod.UID] = pod
-	}
+	pod := w.Agenda.takeTurn(now, w.waiting)
 	w.mu.Unlock()
+	if pod != nil {
+		if wait := w.rest(pod, now); wait > 0 {
+			w.wakePods(wait, pod)
+		} else {
+			set[pod.UID] = pod
+		}
+	}
 	for name, p := range due {
 		for key := range p.names {
 			namespace, podName, _ := strings.Cut(key, "/")

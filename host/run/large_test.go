@@ -3,9 +3,9 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"

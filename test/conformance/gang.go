@@ -7,8 +7,11 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/kubernetes/pkg/features"
@@ -56,6 +59,43 @@ func testGang(t *testing.T, e Engine) {
 			})
 		})
 	}
+}
+
+// testGroupCommit is about Reserve and Permit after a group's simulation has succeeded.
+func testGroupCommit(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	t.Run("each pod sees those before it", func(t *testing.T) {
+		const milli, size = "example.com/gpu-milli", 3
+		n1 := node("n1", "a", 8)
+		n1.Status.Allocatable[milli] = resource.MustParse("4000")
+		w := e.NewWorld(t, Setting{Run: true, Gang: true, Objects: append(objects(n1), gang("g", size))})
+		w.Load(Policy{Name: "gpus", Module: goGuest(t, gpuShare), Config: "{packing: BestFit}", Fields: "permissions: [{action: patch}]"})
+		pods, given := members("g", size), sets.New[string]()
+		for _, p := range pods {
+			p.Spec.Containers = []v1.Container{{Name: "c", Resources: v1.ResourceRequirements{Requests: v1.ResourceList{milli: resource.MustParse("1000")}}}}
+		}
+		w.Create(pods...)
+		for _, p := range pods {
+			w.Bound(p)
+			bound, err := w.Client.CoreV1().Pods(p.Namespace).Get(w.ctx, p.Name, metav1.GetOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			given.Insert(bound.Annotations["example.com/gpu-index"])
+		}
+		if len(given) != size {
+			t.Errorf("want a whole GPU for each pod, got %q", sets.List(given))
+		}
+	})
+	t.Run("a rejected group lets others go first", func(t *testing.T) {
+		w := e.NewWorld(t, Setting{Run: true, Gang: true, Objects: append(objects(node("n1", "a", 8)), gang("g", 1))})
+		w.Load(Policy{Name: "no", Module: goGuest(t, binder), Config: "{permit: reject}", Fields: "permissions: [{action: bind}, {action: patch}, {action: event}]\n" + inNamespace("default")})
+		rejected, other := members("g", 1)[0], pod("other").Namespace("other").Obj()
+		w.Create(rejected)
+		w.Pending(rejected)
+		w.Create(other)
+		w.Bound(other)
+	})
 }
 
 // gang is a pod group that is scheduled as a whole.

@@ -42,6 +42,7 @@ const (
 	database       = "database"
 	fairShare      = "fair-share"     // examples/fair-share
 	gangs          = "gang"           // examples/gang
+	gpuShare       = "gpu-share"      // examples/gpu-share
 	strictBudgets  = "strict-budgets" // examples/strict-budgets
 	toleration     = "toleration"     // examples/preemption-toleration
 	witness        = "witness"
@@ -65,6 +66,7 @@ var builds = map[string]func() ([]byte, error){
 	database:       buildOnce("database", ""),
 	fairShare:      buildPackage("examples/fair-share", ""),
 	gangs:          buildPackage("examples/gang", ""),
+	gpuShare:       buildPackage("examples/gpu-share", ""),
 	strictBudgets:  buildPackage("examples/strict-budgets", ""),
 	toleration:     buildPackage("examples/preemption-toleration", ""),
 	witness:        buildOnce("witness", ""),

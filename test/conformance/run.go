@@ -60,6 +60,7 @@ var cases = []struct {
 	{"Queueing events without end", testManyEvents},
 	{"Permit", testPermit},
 	{"Binding", testBinding},
+	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},
 	{"Counts of pods", testCounts},
 	{"Counts of pods in a gang", testCountedGang},
