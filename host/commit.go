@@ -12,6 +12,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // commit is the end of a pod group's attempt: the simulation is taken back, and each pod goes through
@@ -20,26 +21,19 @@ type commit struct{ so locked.Value[committed] }
 
 type committed struct {
 	pods    map[string][]*framework.PodInfo // by node
-	refusal *fwk.Status
+	refused bool
 }
 
 func commits(state fwk.CycleState, pod *v1.Pod) bool {
 	return queue.InGroup(pod) && !state.IsPodGroupSchedulingCycle()
 }
 
-// end forgets all of it, and returns why a pod was refused, if any was.
-func (c *commit) end() (refusal *fwk.Status) {
+// end forgets all of it, and says whether a pod was refused.
+func (c *commit) end() (refused bool) {
 	so := c.so.Lock()
 	defer c.so.Unlock()
-	refusal, *so = so.refusal, committed{}
-	return refusal
-}
-
-func (c *commit) refused(status *fwk.Status) {
-	if !status.IsSuccess() && !status.IsWait() {
-		c.so.Lock().refusal = status
-		c.so.Unlock()
-	}
+	refused, *so = so.refused, committed{}
+	return refused
 }
 
 func (c *commit) add(pod *v1.Pod, node string) {
@@ -51,11 +45,12 @@ func (c *commit) add(pod *v1.Pod, node string) {
 	so.pods[node] = append(so.pods[node], &framework.PodInfo{Pod: pod})
 }
 
-func (c *commit) remove(pod *v1.Pod, node string) {
+// remove notes that a pod loses its node. Policies may be the cause if any decides about it.
+func (c *commit) remove(pod *v1.Pod, node string, decided bool) {
 	so := c.so.Lock()
 	defer c.so.Unlock()
-	if pods, ok := so.pods[node]; ok {
-		so.pods[node] = slices.DeleteFunc(pods, func(p *framework.PodInfo) bool { return p.Pod.UID == pod.UID })
+	if i := slices.IndexFunc(so.pods[node], func(p *framework.PodInfo) bool { return p.Pod.UID == pod.UID }); i >= 0 {
+		so.pods[node], so.refused = slices.Delete(so.pods[node], i, i+1), so.refused || decided
 	}
 }
 
@@ -70,7 +65,7 @@ func (c *commit) before(pod *v1.Pod, ni fwk.NodeInfo) fwk.NodeInfo {
 			break
 		}
 		if with == ni {
-			with = ni.Snapshot()
+			with = view.Copy(ni)
 		}
 		with.AddPodInfo(p)
 	}
@@ -80,8 +75,8 @@ func (c *commit) before(pod *v1.Pod, ni fwk.NodeInfo) fwk.NodeInfo {
 // AddAttemptedPodGroupIfNeeded has a group back off if a policy refused a pod of it. After a successful simulation it
 // would be the first in the queue again, at once and without end.
 func (q *boundedQueue) AddAttemptedPodGroupIfNeeded(logger klog.Logger, group *framework.QueuedPodGroupInfo, cycle int64, status *fwk.Status) error {
-	if refusal := q.commit.end(); refusal != nil && status.IsSuccess() {
-		status = refusal
+	if q.commit.end() && status.IsSuccess() {
+		status = fwk.NewStatus(fwk.Unschedulable)
 	}
 	return q.SchedulingQueue.AddAttemptedPodGroupIfNeeded(logger, group, cycle, status)
 }

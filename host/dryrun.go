@@ -13,6 +13,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -88,7 +89,7 @@ func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
 
 func (q *postFilter) fitsWithout(ctx context.Context, state fwk.CycleState, t trial) *fwk.Status {
 	logger := klog.FromContext(q.ctx)
-	copies := map[string]fwk.NodeInfo{t.node.Node().Name: t.node.Snapshot()}
+	copies := map[string]fwk.NodeInfo{t.node.Node().Name: view.Copy(t.node)}
 	for _, p := range t.remove {
 		if err := ctx.Err(); err != nil {
 			return fwk.AsStatus(err)
@@ -99,7 +100,7 @@ func (q *postFilter) fitsWithout(ctx context.Context, state fwk.CycleState, t tr
 		name := p.Node.Node().Name
 		ni := copies[name]
 		if ni == nil {
-			ni = p.Node.Snapshot()
+			ni = view.Copy(p.Node)
 			copies[name] = ni
 		}
 		if err := ni.RemovePod(logger, p.Pod.GetPod()); err != nil {

@@ -24,10 +24,7 @@ const graceOfPermit = time.Second
 // Permit asks the policies in order whether the pod may be bound now. One that
 // says wait holds the pod until it allows or rejects it, or until its time is
 // over; the pod goes on when nobody holds it any more.
-func (b *Berth) Permit(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) (status *fwk.Status, _ time.Duration) {
-	if commits(state, pod) {
-		defer func() { b.host.commit.refused(status) }()
-	}
+func (b *Berth) Permit(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) (*fwk.Status, time.Duration) {
 	cs := run.StateOf(state)
 	if cs == nil || !cs.Implements(abi.Permit) {
 		return nil, 0

@@ -12,6 +12,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Reserve tells the policies in order that the pod was given a node, until one
@@ -23,7 +24,6 @@ func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, no
 	status := run.StateOf(state).Reserve(find)
 	if commits(state, pod) {
 		b.host.commit.add(pod, node)
-		b.host.commit.refused(status)
 	}
 	if status.IsSuccess() {
 		b.host.shadow.Reserved(state, b.profile, pod, find)
@@ -36,7 +36,7 @@ func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, no
 // only takes Reserve back.
 func (b *Berth) Unreserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	if commits(state, pod) {
-		b.host.commit.remove(pod, node)
+		b.host.commit.remove(pod, node, run.StateOf(state) != nil)
 	}
 	b.host.world.Aggregates.Unassume(pod.UID)
 	run.StateOf(state).Unreserve(state.IsPodGroupSchedulingCycle())
@@ -52,7 +52,7 @@ func (b *Berth) nodeOf(p abi.Point, state fwk.CycleState, pod *v1.Pod, name stri
 	case commits(state, pod):
 		return b.host.commit.before(pod, ni), nil
 	case state.IsPodGroupSchedulingCycle() && slices.ContainsFunc(ni.GetPods(), func(p fwk.PodInfo) bool { return p.GetPod().UID == pod.UID }):
-		ni = ni.Snapshot() // a simulation has put the pod there already
+		ni = view.Copy(ni) // a simulation has put the pod there already
 		return ni, ni.RemovePod(b.host.world.Logger, pod)
 	}
 	return ni, nil

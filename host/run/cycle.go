@@ -71,6 +71,7 @@ type CycleState struct {
 	mu       sync.Mutex
 	changed  bool     // by AddPod or RemovePod
 	preempts bool     // it is changed to find victims, and not only for nominated pods, as in any attempt
+	reserves int      // so far
 	tries    bool     // its trial began with it
 	states   []uint32 // handles, by index in cycle.policies
 	owned    []bool   // states[i] was made for this clone

@@ -56,20 +56,20 @@ type delay struct {
 	took      time.Duration
 }
 
-// countBindings adds that to the attempt's time, or a module could have slow calls between those about each node.
-func (t *Talk) countBindings() {
-	d, namespace := &t.delay, world.NamespaceOf(t.scene.About())
-	switch {
-	case !t.binds.IsZero():
+// after is what to add to an attempt's time as one of its talks ends, or a module could have slow calls between those
+// about each node. binds is when the talk began, if it is that of a pod which is being bound.
+func (d *delay) after(c *world.Scene, binds time.Time) (took time.Duration) {
+	switch namespace := world.NamespaceOf(c.About()); {
+	case !binds.IsZero():
 		if namespace == d.namespace {
-			d.took += time.Since(t.binds)
+			d.took += time.Since(binds)
 		}
-	case d.cycle != t.scene.ID:
-		*d = delay{cycle: t.scene.ID, namespace: namespace}
-	case d.took > 0:
-		t.Cp.slow.Add(int64(d.took))
-		d.took = 0
+	case d.cycle != c.ID:
+		*d = delay{cycle: c.ID, namespace: namespace}
+	default:
+		took, d.took = d.took, 0
 	}
+	return took
 }
 
 // largePods is the time that a session has taken for them.

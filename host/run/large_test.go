@@ -222,3 +222,18 @@ func TestSlowSearchKeepsRule(t *testing.T) {
 		t.Errorf("want the attempt ended, got %v", f)
 	}
 }
+
+// A group's preemption asks a policy that doesn't filter only to reserve, again and again.
+func TestReservedAgain(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	x.versions[0].own.large.Took("evil", time.Hour)
+	state, pod := groupState(framework.NewCycleState()), hosttest.PodOn("", "evil", "member", nil)
+	x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+	for i := range maxReserves + 2 {
+		s := x.plugin.Reserve(t.Context(), state, pod, "n0")
+		if s.IsSuccess() != (i < maxReserves) || i > maxReserves && StateOf(state).Policies[0].undo.Load() {
+			t.Fatalf("time %d: want calls only until it is known to be preemption, got %v", i+1, s)
+		}
+		x.plugin.Unreserve(t.Context(), state, pod, "n0")
+	}
+}

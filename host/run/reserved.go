@@ -55,6 +55,10 @@ func (cs *CycleState) passReserve() {
 	}
 }
 
+// maxReserves is how often placements of groups within groups may reserve one pod. More often, that is preemption, of
+// which a policy that doesn't filter learns in no other way.
+const maxReserves = 16
+
 // Reserve tells the policies in order that the pod was given a node, until one doesn't agree.
 func (cs *CycleState) Reserve(node func() (fwk.NodeInfo, error)) *fwk.Status {
 	if cs == nil {
@@ -65,6 +69,9 @@ func (cs *CycleState) Reserve(node func() (fwk.NodeInfo, error)) *fwk.Status {
 	}
 	cs.Reserved.Store(true)
 	cs.assumed.Store(true)
+	if cs.reserves++; cs.reserves > maxReserves {
+		cs.preempts = true
+	}
 	var ni fwk.NodeInfo
 	if cs.Implements(abi.Reserve) || cs.outlives() {
 		var err error
@@ -75,7 +82,7 @@ func (cs *CycleState) Reserve(node func() (fwk.NodeInfo, error)) *fwk.Status {
 	}
 	cs.passReserve()
 	for i, cp := range cs.Policies {
-		if cp.Version != nil && cp.Points[abi.Reserve] {
+		if f := cp.failed.Load(); cp.Version != nil && cp.Points[abi.Reserve] && (f == nil || !f.Strict) {
 			cp.undo.Store(cp.Points[abi.Unreserve]) // also after a fault: what it did before that is to be undone
 		}
 		status := cs.Ask(i, abi.Reserve, func(t *Talk) (*fwk.Status, error) { return t.reserve(ni) })

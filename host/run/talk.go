@@ -61,7 +61,7 @@ func (t *Talk) end() {
 	if t.countChores(); t.inst != nil {
 		t.inst.EndTurn()
 	}
-	t.countBindings()
+	t.Cp.slow.Add(int64(t.delay.after(t.scene, t.binds)))
 	if t.former != nil {
 		t.former.swap(t.session)
 	}

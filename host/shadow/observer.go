@@ -140,7 +140,6 @@ func (o *Observer) Run(ctx context.Context) {
 
 func (o *Observer) ask(p *placement) {
 	node := p.node.Info()
-	_ = node.RemovePod(o.World.Logger, p.pod) // a pod group's simulation has put it there; else there is nothing to remove
 	state := framework.NewCycleState()
 	cs := o.cycles.Begin(state, p.profile, p.pod, []fwk.NodeInfo{node})
 	if cs == nil {
