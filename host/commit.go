@@ -12,6 +12,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -36,7 +37,11 @@ func (c *commit) end() (refused bool) {
 	return refused
 }
 
-func (c *commit) add(pod *v1.Pod, node string) {
+// add notes that a pod is given a node.
+func (c *commit) add(state fwk.CycleState, pod *v1.Pod, node string) {
+	if !commits(state, pod) {
+		return
+	}
 	so := c.so.Lock()
 	defer c.so.Unlock()
 	if so.pods == nil {
@@ -46,17 +51,27 @@ func (c *commit) add(pod *v1.Pod, node string) {
 }
 
 // remove notes that a pod loses its node. Policies may be the cause if any decides about it.
-func (c *commit) remove(pod *v1.Pod, node string, decided bool) {
+func (c *commit) remove(state fwk.CycleState, pod *v1.Pod, node string) {
+	if !commits(state, pod) {
+		return
+	}
 	so := c.so.Lock()
 	defer c.so.Unlock()
 	if i := slices.IndexFunc(so.pods[node], func(p *framework.PodInfo) bool { return p.Pod.UID == pod.UID }); i >= 0 {
-		so.pods[node], so.refused = slices.Delete(so.pods[node], i, i+1), so.refused || decided
+		so.pods[node], so.refused = slices.Delete(so.pods[node], i, i+1), so.refused || run.StateOf(state) != nil
 	}
 }
 
-// before is a node with the pods of the group that it was given before one. Without these, a policy would give
-// them all the same part of it.
-func (c *commit) before(pod *v1.Pod, ni fwk.NodeInfo) fwk.NodeInfo {
+// before is a node of the snapshot as it was before a pod was given it: without the pod, and with the earlier ones of
+// its group. A policy would else give them all the same part of the node.
+func (c *commit) before(logger klog.Logger, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) (fwk.NodeInfo, error) {
+	if state.IsPodGroupSchedulingCycle() && slices.ContainsFunc(ni.GetPods(), func(p fwk.PodInfo) bool { return p.GetPod().UID == pod.UID }) {
+		ni = view.Copy(ni) // a simulation has put the pod there already
+		return ni, ni.RemovePod(logger, pod)
+	}
+	if !commits(state, pod) {
+		return ni, nil
+	}
 	so := c.so.Lock()
 	defer c.so.Unlock()
 	with := ni
@@ -69,7 +84,7 @@ func (c *commit) before(pod *v1.Pod, ni fwk.NodeInfo) fwk.NodeInfo {
 		}
 		with.AddPodInfo(p)
 	}
-	return with
+	return with, nil
 }
 
 // AddAttemptedPodGroupIfNeeded has a group back off if a policy refused a pod of it. After a successful simulation it

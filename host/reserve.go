@@ -5,14 +5,12 @@ package host
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/run"
-	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Reserve tells the policies in order that the pod was given a node, until one
@@ -22,9 +20,7 @@ func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, no
 	b.host.world.Aggregates.Assume(pod, node)
 	find := func() (fwk.NodeInfo, error) { return b.nodeOf(abi.Reserve, state, pod, node) }
 	status := run.StateOf(state).Reserve(find)
-	if commits(state, pod) {
-		b.host.commit.add(pod, node)
-	}
+	b.host.commit.add(state, pod, node)
 	if status.IsSuccess() {
 		b.host.shadow.Reserved(state, b.profile, pod, find)
 	}
@@ -35,9 +31,7 @@ func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, no
 // each that was asked to reserve, once. It ends the cycle; in a simulation it
 // only takes Reserve back.
 func (b *Berth) Unreserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
-	if commits(state, pod) {
-		b.host.commit.remove(pod, node, run.StateOf(state) != nil)
-	}
+	b.host.commit.remove(state, pod, node)
 	b.host.world.Aggregates.Unassume(pod.UID)
 	run.StateOf(state).Unreserve(state.IsPodGroupSchedulingCycle())
 }
@@ -48,12 +42,5 @@ func (b *Berth) nodeOf(p abi.Point, state fwk.CycleState, pod *v1.Pod, name stri
 	if err != nil {
 		return nil, fmt.Errorf("%s: node %q: %w", p, name, err)
 	}
-	switch {
-	case commits(state, pod):
-		return b.host.commit.before(pod, ni), nil
-	case state.IsPodGroupSchedulingCycle() && slices.ContainsFunc(ni.GetPods(), func(p fwk.PodInfo) bool { return p.GetPod().UID == pod.UID }):
-		ni = view.Copy(ni) // a simulation has put the pod there already
-		return ni, ni.RemovePod(b.host.world.Logger, pod)
-	}
-	return ni, nil
+	return b.host.commit.before(b.host.world.Logger, state, pod, ni)
 }
