@@ -105,7 +105,7 @@ func TestPreemptionWithinLimits(t *testing.T) {
 	}
 }
 
-// A policy that counts pods is shown the pod anew for each possible victim. For a large pod, that has an end.
+// A policy that counts pods is shown the pod anew for each possible victim that it counts. For a large pod, that has an end.
 func TestLargePodInPreemption(t *testing.T) {
 	evil := pod("evil", "10m").Namespace("evil").Priority(1).Label("app", "x")
 	for i := range 60_000 {
@@ -116,7 +116,7 @@ func TestLargePodInPreemption(t *testing.T) {
 		name := fmt.Sprint("n", i)
 		objects = append(objects, node(name, "300m").Label("kubernetes.io/hostname", name).Obj())
 		for j := range 30 {
-			objects = append(objects, pod(fmt.Sprint(name, "-", j), "10m").Node(name).Priority(0).Obj())
+			objects = append(objects, pod(fmt.Sprint(name, "-", j), "10m").Namespace("evil").Label("app", "x").Node(name).Priority(0).Obj())
 		}
 	}
 	s := of(t, withSpec(t, "./testdata/limit", "", "spec: {failurePolicy: Fail}"), objects...)
