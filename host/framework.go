@@ -16,7 +16,7 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// Wrap gives a scheduler what no plugin can do: see wrapped, trying and boundedQueue. It is called before the
+// Wrap gives a scheduler what no plugin can do: see wrapped, trying, boundedQueue and way. It is called before the
 // scheduler runs.
 func Wrap(h *Host, s *scheduler.Scheduler) {
 	for name, f := range s.Profiles {
@@ -29,7 +29,8 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
 		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
 	}
-	s.SchedulingQueue = boundQueue(h, s.SchedulingQueue)
+	q := boundQueue(h, s.SchedulingQueue)
+	s.SchedulingQueue, s.NextEntity = q, q.way.next
 }
 
 // wrapped is a profile's framework as the scheduler sees it. Plugins have the framework itself.

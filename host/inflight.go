@@ -25,7 +25,10 @@ import (
 const keptEvents = 32
 
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
-	return &boundedQueue{SchedulingQueue: q, holds: &h.holds, commit: &h.commit, desk: &h.desk, events: h.events(), flight: locked.New(flight{ended: sets.New[types.UID]()})}
+	return &boundedQueue{
+		SchedulingQueue: q, holds: &h.holds, commit: &h.commit, desk: &h.desk, way: newWay(q, &h.world, &h.cycles, &h.desk),
+		events: h.events(), flight: locked.New(flight{ended: sets.New[types.UID]()}),
+	}
 }
 
 // boundedQueue is a scheduler's queue with that limit. Beyond it, a pod that is rejected after its wait is
@@ -35,6 +38,7 @@ type boundedQueue struct {
 	holds  *hold.Holds
 	commit *commit
 	desk   *queue.Desk
+	way    *way
 	events []eventRow
 	flight locked.Value[flight]
 }
@@ -92,6 +96,7 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 // AddUnschedulablePodIfNotPresent has the queue look for no events that it hasn't kept: a pod that no plugin
 // rejected is tried again anyway. For the pods of a group it never looks.
 func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
+	q.way.failed(pod.Pod.UID)
 	if q.forget(pod.Pod.UID) && !queue.InGroup(pod.Pod) {
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
 	}

@@ -78,6 +78,9 @@ func (p *BerthPlacement) propose(ctx context.Context, state fwk.PodGroupCycleSta
 			if status.Code() == fwk.Unschedulable || result != nil && len(result.Placements) == 0 {
 				p.host.desk.TurnedDown(cs.Cycle, cp)
 			}
+			if result != nil && len(result.Placements) > 1 {
+				cs.Proposed(cp)
+			}
 			if result != nil || status != nil {
 				return result, status
 			}

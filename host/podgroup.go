@@ -31,6 +31,9 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 	if cs == nil {
 		return nil, fwk.NewStatus(fwk.Unschedulable)
 	}
+	if status := cs.CutShort(); status != nil { // it may fit as it is
+		return nil, status.Clone()
+	}
 	if n := b.remainingOf(cs.Pods, b.handle.SnapshotSharedLister().NodeInfos()); n > 0 && cs.Implements(abi.PodGroupPostFilter) {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}

@@ -75,6 +75,16 @@ func (r *rejections) Clear(pod *v1.Pod) {
 	}
 }
 
+// BacksOff notes that a pod was handed back to the queue without an attempt. A late answer about it must not end its back-off.
+func (r *rejections) BacksOff(pod *v1.Pod) {
+	x := r.records.Lock()
+	defer r.records.Unlock()
+	if rec := x.of(pod); rec != nil {
+		x.free(rec)
+		*rec = rejection{pod: pod, tries: 1, tried: time.Now()}
+	}
+}
+
 // remember notes an attempt of a pod that no policy has turned down so far.
 func (r *rejections) remember(pod *v1.Pod) {
 	x := r.records.Lock()

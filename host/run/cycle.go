@@ -194,6 +194,9 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 		set = x.Active.Load()
 		policies, without, ok = pin(set, profile, pod, x.world.Clock())
 	}
+	if group != nil {
+		policies, without = s.inTime(pod, policies, without)
+	}
 	if set.Serial != s.serial {
 		s.serial = set.Serial
 		metrics.SwapWait.Observe(time.Since(wanted).Seconds())

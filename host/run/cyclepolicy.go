@@ -33,6 +33,7 @@ type CyclePolicy struct {
 
 	asked   [2]atomic.Uint32 // see askedAt
 	slow    atomic.Int64     // time that it took for nodes: see tooSlow
+	inGroup *atomic.Int64    // all its time in the attempt of the pod's group, if there is one
 	ended   atomic.Uint32    // calls of Filter that ended at this policy
 	refused atomic.Bool      // Filter has told the queue
 	outlook *outlook         // the cycle's

@@ -28,6 +28,7 @@ type groupCycle struct {
 	cycles []*Cycle            // of points that are about a group, not about a pod
 	ended  sync.Once           // by the next cycle, or when the root's state is gone
 	failed sets.Set[types.UID] // its pods, once its simulation is over and another plugin may look for victims
+	time   groupTime
 }
 
 // groupRef is a group in the state of a root.
@@ -60,6 +61,7 @@ func (s *stage) groupOf(state fwk.PodGroupCycleState, profile string, pod *v1.Po
 	}
 	if g := s.group; g != nil && (s.simulating || g.failed.Has(pod.UID) && s.world.Index.Copied(nodes)) {
 		g.failed = nil // the next time it is another attempt
+		g.time.preempts = true
 		root.Write(groupKey, &groupRef{g})
 		return g
 	}
@@ -86,7 +88,7 @@ func (g *groupCycle) number() uint64 {
 func (s *stage) pinGroup(profile string) *groupCycle {
 	for {
 		s.groups++
-		g := &groupCycle{id: s.groups, set: s.Active.Load()}
+		g := &groupCycle{id: s.groups, set: s.Active.Load(), time: newGroupTime()}
 		if g.retain(profile) {
 			return g
 		}
@@ -197,8 +199,8 @@ func (x *Cycles) BeginGroup(state fwk.PodGroupCycleState, profile string, handle
 		if !g.set.matchesAll(e, profile, pods[1:]) {
 			continue
 		}
-		if v, _ := e.AvailableTo(pods[0].Namespace, x.world.Clock()); v != nil && v.Retain() {
-			cp := &CyclePolicy{Entry: e, Version: v}
+		v, _ := e.AvailableTo(pods[0].Namespace, x.world.Clock())
+		if cp := (&CyclePolicy{Entry: e, Version: v}); v != nil && !s.overdue() && g.time.admits(cp) && v.Retain() {
 			cp.open(&c.Scene, nil)
 			c.Policies = append(c.Policies, cp)
 		}

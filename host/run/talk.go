@@ -37,6 +37,7 @@ type Talk struct {
 	point    abi.Point
 	lost     bool                     // the state is gone, which a point that is only told of something gets to know
 	binds    time.Time                // when the talk began, if the pod is being bound
+	counted  time.Time                // when it began, if that counts for a group's attempt
 	trying   bool                     // the calls count as time for preemption
 	former   *former                  // the instance that the state is in, if that isn't the one of new cycles
 	proposed []fwk.ProposedAssignment // by the placement that is being scored
@@ -52,6 +53,8 @@ func (x Part) with(s *session, p abi.Point) *Talk {
 	s.talking = Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
 	if x.Cp.binding.Load() {
 		s.talking.binds = time.Now()
+	} else if x.Cp.inGroup != nil {
+		s.talking.counted = time.Now()
 	}
 	return &s.talking
 }
@@ -62,6 +65,9 @@ func (t *Talk) end() {
 		t.inst.EndTurn()
 	}
 	t.Cp.slow.Add(int64(t.delay.after(t.scene, t.binds)))
+	if !t.counted.IsZero() {
+		t.Cp.inGroup.Add(int64(time.Since(t.counted)))
+	}
 	if t.former != nil {
 		t.former.swap(t.session)
 	}

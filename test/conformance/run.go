@@ -67,6 +67,8 @@ var cases = []struct {
 	{"C10 endless calls", testEndless},
 	{"C10 Go guests", testGoGuest},
 	{"Fuel bounds the host's work", testFuel},
+	{"Slow attempts", testSlowAttempts},
+	{"Slow placements", testSlowPlacements},
 	{"Reasons of others", testReasonsOfOthers},
 	{"Reasons as they were said", testReasons},
 	{"C12 bad policies at start, and the start gate", testStart},

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"math"
 	"strconv"
 	"strings"
 
@@ -52,6 +53,13 @@ func (p *spender) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.St
 	case "loop":
 		for {
 			p.sink++
+		}
+	case "dawdle", "dawdle and fail":
+		for range 2_500_000 {
+			p.sink = int(math.Sqrt(math.Sqrt(math.Sqrt(math.Sqrt(math.Sqrt(math.Sqrt(float64(p.sink) + 0.3))))))) // which takes long for its fuel
+		}
+		if p.how != "dawdle" {
+			return berth.Error("told to fail")
 		}
 	case "read the pod":
 		for {

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/world"
+)
+
+// The scheduler makes one attempt at a time. Limits bound each attempt, but not how many slow ones come in a row. So whole
+// attempts are timed, whatever makes them slow. After slowAttempts, the namespace's pods back off while others wait.
+// Pods that no policy matches never count and never back off.
+const (
+	ordinaryAttempt = 20 * time.Millisecond // for each pod, which doesn't count: by default 50 are bound in a second
+	slowAttempts    = 5 * time.Second
+	slowShare       = 0.1 // see pace.Slow
+)
+
+// lookEvery is how often the queue is searched for others, while thousands of pods may give way in a row.
+const lookEvery = 100 * time.Millisecond
+
+// delayedReason is the reason of the Event about a pod that gives way.
+const delayedReason = "SchedulingDelayed"
+
+// way decides who gives way.
+type way struct {
+	queue  upstream.SchedulingQueue
+	world  *world.World
+	cycles *run.Cycles
+	desk   *queue.Desk
+	events pace.Rates // by namespace
+	times  locked.Value[attemptTimes]
+}
+
+type attemptTimes struct {
+	pace.Slow
+	pods   []*v1.Pod // of the attempt that is under way
+	begun  time.Time
+	others time.Time // when they were last seen waiting
+}
+
+func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.Desk) *way {
+	return &way{
+		queue: q, world: w, cycles: c, desk: d, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
+		times: locked.New(attemptTimes{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}),
+	}
+}
+
+// next ends an attempt, and begins that of the first pod or group that needn't give way.
+func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
+	w.end(w.times.Lock())
+	w.times.Unlock()
+	for {
+		entity, err := w.queue.Pop(logger)
+		if entity == nil || err != nil || len(w.cycles.Active.Load().Entries) == 0 {
+			return entity, err
+		}
+		pods := make([]*v1.Pod, 0, entity.Size())
+		entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+			pods = append(pods, p.Pod)
+			return true
+		})
+		if w.begin(pods) {
+			return entity, nil
+		}
+		w.backOff(logger, entity)
+	}
+}
+
+// begin begins an attempt, unless others go first.
+func (w *way) begin(pods []*v1.Pod) bool {
+	t := w.times.Lock()
+	defer w.times.Unlock()
+	behind := func(pod *v1.Pod) bool { return t.Behind(pod.Namespace) && len(w.policies(pod)) > 0 }
+	switch {
+	case !slices.ContainsFunc(pods, behind):
+	case time.Since(t.others) < lookEvery:
+		return false
+	case slices.ContainsFunc(w.queue.PodsInActiveQ(), func(pod *v1.Pod) bool { return !behind(pod) }):
+		t.others = time.Now()
+		return false
+	default:
+		t.Level()
+	}
+	t.pods, t.begun = pods, time.Now()
+	return true
+}
+
+// failed ends the attempt of a pod early. The patch of its status may wait behind the requests for all other pods.
+func (w *way) failed(uid types.UID) {
+	t := w.times.Lock()
+	defer w.times.Unlock()
+	if slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
+		w.end(t)
+	}
+}
+
+func (w *way) end(t *attemptTimes) {
+	pods := t.pods
+	if t.pods = nil; len(pods) == 0 {
+		return
+	}
+	delay := time.Since(t.begun) - time.Duration(len(pods))*ordinaryAttempt
+	if delay <= 0 {
+		return
+	}
+	if names := w.policies(pods...); len(names) > 0 && t.Took(pods[0].Namespace, delay) {
+		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", pods[0].Namespace, "policies", names)
+		for _, name := range names {
+			metrics.Limits.WithLabelValues(name, metrics.LimitAttempts).Inc()
+		}
+	}
+}
+
+// policies are those of the first pod that any policy matches.
+func (w *way) policies(pods ...*v1.Pod) (names []string) {
+	for i := 0; i < len(pods) && names == nil; i++ {
+		for _, e := range w.cycles.Active.Load().Matching(nil, pods[i].Spec.SchedulerName, pods[i]) {
+			names = append(names, e.Name)
+		}
+	}
+	return names
+}
+
+// backOff hands a pod or a group back as after its first error, which waits for no event. It keeps its nomination and its status.
+func (w *way) backOff(logger klog.Logger, entity framework.QueuedEntityInfo) {
+	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+		if !w.refresh(p) {
+			w.queue.Done(p.Pod.UID)
+			return true
+		}
+		if ok, _ := w.events.Take(p.Pod.Namespace); ok {
+			w.world.Handle.EventRecorder().Eventf(p.Pod, nil, v1.EventTypeWarning, delayedReason, world.EventAction, "%s", world.CutNote(
+				"other pods go first, because scheduling attempts in this namespace are slow. Policies for this pod: "+strings.Join(w.policies(p.Pod), ", ")))
+		}
+		w.desk.Rejections.BacksOff(p.Pod)
+		untried(&p.QueueingParams)
+		if err := w.queue.AddUnschedulablePodIfNotPresent(logger, p, w.queue.SchedulingCycle()); err != nil {
+			utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
+		}
+		return true
+	})
+	if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
+		untried(&group.QueueingParams)
+		if err := w.queue.AddAttemptedPodGroupIfNeeded(logger, group, w.queue.SchedulingCycle(), fwk.NewStatus(fwk.Error)); err != nil {
+			utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
+		}
+	}
+}
+
+func untried(p *framework.QueueingParams) {
+	p.Attempts, p.ConsecutiveErrorsCount, p.UnschedulablePlugins, p.PendingPlugins = p.Attempts-1, 0, sets.New[string](), sets.New[string]()
+}
+
+// refresh brings a pod up to date, and says whether it is still pending. The queue ignores what happens to a pod that it has handed out.
+func (w *way) refresh(p *framework.QueuedPodInfo) bool {
+	pod, err := w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(p.Pod.Namespace).Get(p.Pod.Name)
+	if err != nil || pod.UID != p.Pod.UID || pod.Spec.NodeName != p.Pod.Spec.NodeName {
+		return false
+	}
+	if pod.ResourceVersion != p.Pod.ResourceVersion {
+		p.PodInfo, _ = framework.NewPodInfo(pod) // the nominator shares the old one; its attempt reports what is wrong
+		p.PodSignature = nil
+	}
+	return true
+}

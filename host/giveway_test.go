@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run/runtest"
+)
+
+// lane is a running queue, with a policy for the pods of all namespaces but "u".
+type lane struct {
+	*boundedQueue
+	t      *testing.T
+	handle *hosttest.Handle
+	store  cache.Store
+	pods   []*v1.Pod
+}
+
+// newLane queues a pod for each letter, which is its namespace. Those of "h" have a high priority.
+func newLane(t *testing.T, letters string) *lane {
+	schedulermetrics.Register()
+	h, _, handle := testHost(runtest.Entry(runtest.Version(t, "p", "match: {podSelector: {matchLabels: {matched: 'true'}}}", abi.Filter)))
+	handle.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
+	q := upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
+		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())))
+	q.Run(klog.Background())
+	t.Cleanup(q.Close)
+	l := &lane{boundedQueue: boundQueue(h, q), t: t, handle: handle, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
+	for i, letter := range letters {
+		pod := hosttest.Pod(fmt.Sprint("p", i))
+		if pod.Namespace, pod.Labels = string(letter), map[string]string{"matched": fmt.Sprint(letter != 'u')}; letter == 'h' {
+			pod.Spec.Priority = new(int32(1))
+		}
+		l.must(l.store.Add(pod))
+		l.pods = append(l.pods, pod)
+		l.Add(t.Context(), pod)
+		time.Sleep(time.Millisecond)
+	}
+	return l
+}
+
+func (l *lane) must(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *lane) next() *framework.QueuedPodInfo {
+	entity, err := l.way.next(klog.Background())
+	l.must(err)
+	return entity.(*framework.QueuedPodInfo)
+}
+
+func TestGiveWay(t *testing.T) {
+	const slow = slowAttempts/2 + time.Second
+	for name, c := range map[string]struct {
+		queued, slow string
+		takes        time.Duration
+		want         string
+	}{
+		"to another namespace":    {"aaaabb", "a", slow, "aabbaa"},
+		"to an unmatched pod":     {"aaaau", "a", slow, "aauaa"},
+		"to a lower priority":     {"bhhhh", "h", slow, "hhbhh"},
+		"to nobody":               {"aaaaaa", "a", slow, "aaaaaa"},
+		"not without a policy":    {"uuuub", "u", slow, "uuuub"},
+		"not for ordinary times":  {strings.Repeat("a", 1000) + "b", "a", ordinaryAttempt, strings.Repeat("a", 1000) + "b"},
+		"both are slow":           {"hhhhhhaaaa", "ha", slow, "hhaahhaahh"},
+		"others don't repay":      {"hhhhaabbccd", "habc", slow, "hhaabbccdhh"},
+		"for as long as it took":  {"hhhhuuuu", "hu", slow, "hhuuhhuu"},
+		"one attempt can do that": {"aab", "a", time.Minute, "aba"},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, got := newLane(t, c.queued), ""
+			for range c.queued {
+				p := l.next()
+				if got += p.Pod.Namespace; strings.Contains(c.slow, p.Pod.Namespace) {
+					time.Sleep(c.takes)
+				}
+				if l.Done(p.Pod.UID); p.Attempts != 1 {
+					t.Errorf("pod %s: want one attempt counted, got %d", p.Pod.Name, p.Attempts)
+				}
+			}
+			if got != c.want {
+				t.Errorf("want the order %s, got %s", c.want, got)
+			}
+			if events := strings.Join(l.handle.Events(), "\n"); strings.Contains(events, "other pods go first") != (c.want != c.queued) {
+				t.Errorf("want events only about pods that gave way, got %q", events)
+			}
+		})
+	}
+}
+
+func TestGiveWayToChanges(t *testing.T) {
+	inBubble(t, "the queue has missed them", func(t *testing.T) {
+		l := newLane(t, "aaaaab")
+		l.Done(l.next().Pod.UID)
+		time.Sleep(time.Minute)
+		bound, replaced, changed := l.pods[2].DeepCopy(), l.pods[3].DeepCopy(), l.pods[4].DeepCopy()
+		bound.Spec.NodeName, replaced.UID, changed.ResourceVersion = "n", "another", "2"
+		l.must(l.store.Replace([]any{bound, replaced, changed, l.pods[5]}, ""))
+		l.Done(l.next().Pod.UID)
+		if got, _ := l.PendingPods(); len(got) != 1 || got[0] != changed || len(l.InFlightPods()) > 0 {
+			t.Errorf("want only the changed pod left, got %d pods and %d in flight", len(got), len(l.InFlightPods()))
+		}
+	})
+	inBubble(t, "a slow API server is nobody's fault", func(t *testing.T) {
+		l := newLane(t, "aab")
+		l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), l.next(), l.SchedulingCycle()))
+		time.Sleep(time.Minute)
+		if got := l.next().Pod; got != l.pods[1] {
+			t.Errorf("want the next pod in line, got %s", got.Name)
+		}
+	})
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pace
+
+import (
+	"maps"
+	"time"
+)
+
+// Slow knows which namespaces have held everybody up. One that did so for Most is behind the others for
+// as long as it took. Short delays are forgiven, for Share of the time.
+//
+// Its clock stands still during these delays. Several namespaces would else repay each other's.
+// It is for one goroutine.
+type Slow struct {
+	Most  time.Duration
+	Share float64
+
+	delays time.Duration
+	by     map[string]Budget // in seconds
+	until  map[string]time.Time
+}
+
+func (s *Slow) now() time.Time { return time.Now().Add(-s.delays) }
+
+// Took notes a delay that has just ended, and says whether the namespace is behind others from now on.
+func (s *Slow) Took(namespace string, d time.Duration) bool {
+	if s.by == nil || len(s.by) >= maxRates {
+		s.by, s.until = map[string]Budget{}, map[string]time.Time{}
+	}
+	s.delays += d
+	b, now := s.by[namespace], s.now()
+	b.Spent(now, 0, s.Share)
+	if b.Used += d.Seconds(); b.Used < s.Most.Seconds() {
+		s.by[namespace] = b
+		return false
+	}
+	delete(s.by, namespace)
+	maps.DeleteFunc(s.until, func(_ string, until time.Time) bool { return !now.Before(until) })
+	s.until[namespace] = now.Add(time.Duration(b.Used * float64(time.Second)))
+	return true
+}
+
+// Behind says whether others go before a namespace.
+func (s *Slow) Behind(namespace string) bool {
+	until, ok := s.until[namespace]
+	return ok && s.now().Before(until)
+}
+
+// Level has nobody be behind any more.
+func (s *Slow) Level() { clear(s.until) }

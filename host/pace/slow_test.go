@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pace
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestSlowForgives(t *testing.T) {
+	for pause, want := range map[time.Duration]bool{11 * time.Second: false, 8 * time.Second: true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, got := Slow{Most: 5 * time.Second, Share: 0.1}, false
+			for range 100 {
+				time.Sleep(pause + time.Second)
+				got = got || s.Took("a", time.Second)
+			}
+			if got != want {
+				t.Errorf("a second after each %s: want behind %t, got %t", pause, want, got)
+			}
+		})
+	}
+}
