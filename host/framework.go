@@ -19,6 +19,8 @@ import (
 // Wrap gives a scheduler what no plugin can do: see wrapped, trying, boundedQueue and way. It is called before the
 // scheduler runs.
 func Wrap(h *Host, s *scheduler.Scheduler) {
+	q := boundQueue(h, s.SchedulingQueue)
+	s.SchedulingQueue, s.NextEntity = q, q.way.next
 	for name, f := range s.Profiles {
 		for _, p := range f.EnqueueExtensions() {
 			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
@@ -27,16 +29,15 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		}
 		plugins := f.ListPlugins()
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
-		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
+		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, way: q.way, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
 	}
-	q := boundQueue(h, s.SchedulingQueue)
-	s.SchedulingQueue, s.NextEntity = q, q.way.next
 }
 
 // wrapped is a profile's framework as the scheduler sees it. Plugins have the framework itself.
 type wrapped struct {
 	framework.Framework
 	cycles  *run.Cycles
+	way     *way
 	filters bool // policies do, and no extender after them
 	signs   bool // signatures have Berth's part
 

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +29,8 @@ import (
 // attempts are timed, whatever makes them slow. After slowAttempts, the namespace's pods back off while others wait.
 // Pods that no policy matches never count and never back off.
 const (
-	ordinaryAttempt = 20 * time.Millisecond // for each pod, which doesn't count: by default 50 are bound in a second
+	ordinaryAttempt = 20 * time.Millisecond  // doesn't count: by default 50 pods are bound in a second
+	ordinaryPlacing = 100 * time.Millisecond // nor does this, for each pod that gets a node: a large gang shall get its nodes in one go
 	slowAttempts    = 5 * time.Second
 	slowShare       = 0.1 // see pace.Slow
 )
@@ -51,8 +53,10 @@ type way struct {
 
 type attemptTimes struct {
 	pace.Slow
-	pods   []*v1.Pod // of the attempt that is under way
-	begun  time.Time
+	pods   []*v1.Pod     // of the attempt that is under way
+	delay  time.Duration // that it has caused until since
+	since  time.Time
+	paused bool      // the scheduler writes statuses, which may wait behind the requests for all other pods
 	others time.Time // when they were last seen waiting
 }
 
@@ -99,17 +103,43 @@ func (w *way) begin(pods []*v1.Pod) bool {
 	default:
 		t.Level()
 	}
-	t.pods, t.begun = pods, time.Now()
+	t.pods, t.delay, t.since, t.paused = pods, -ordinaryAttempt, time.Now(), false
 	return true
 }
 
-// failed ends the attempt of a pod early. The patch of its status may wait behind the requests for all other pods.
+// failed notes that a pod is handed back, which may be one of an earlier attempt.
 func (w *way) failed(uid types.UID) {
 	t := w.times.Lock()
 	defer w.times.Unlock()
-	if slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
-		w.end(t)
+	if !t.paused && slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
+		t.pause()
 	}
+}
+
+func (t *attemptTimes) pause() {
+	now := time.Now()
+	t.delay, t.since, t.paused = t.delay+now.Sub(t.since), now, true
+}
+
+// RunReservePluginsReserve has the time count again: a group's pods fail or get their nodes one after the other.
+func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
+	if t := f.way.times.Lock(); t.paused {
+		t.since, t.paused = time.Now(), false
+	}
+	f.way.times.Unlock()
+	return f.Framework.RunReservePluginsReserve(ctx, state, pod, node)
+}
+
+// RunPermitPlugins notes that a pod has got its node.
+func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) (map[string]time.Duration, *fwk.Status) {
+	waits, status := f.Framework.RunPermitPlugins(ctx, state, pod, node)
+	t := f.way.times.Lock()
+	defer f.way.times.Unlock()
+	if t.pods != nil && (status.IsSuccess() || status.IsWait()) {
+		t.pause()
+		t.delay -= ordinaryPlacing
+	}
+	return waits, status
 }
 
 func (w *way) end(t *attemptTimes) {
@@ -117,11 +147,13 @@ func (w *way) end(t *attemptTimes) {
 	if t.pods = nil; len(pods) == 0 {
 		return
 	}
-	delay := time.Since(t.begun) - time.Duration(len(pods))*ordinaryAttempt
-	if delay <= 0 {
+	if !t.paused {
+		t.pause()
+	}
+	if t.delay <= 0 {
 		return
 	}
-	if names := w.policies(pods...); len(names) > 0 && t.Took(pods[0].Namespace, delay) {
+	if names := w.policies(pods...); len(names) > 0 && t.Took(pods[0].Namespace, t.delay) {
 		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", pods[0].Namespace, "policies", names)
 		for _, name := range names {
 			metrics.Limits.WithLabelValues(name, metrics.LimitAttempts).Inc()

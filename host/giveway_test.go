@@ -3,7 +3,9 @@
 package host
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
@@ -106,6 +109,53 @@ func TestGiveWay(t *testing.T) {
 	}
 }
 
+// permitting is a framework that takes some time to let a pod wait.
+type permitting struct {
+	framework.Framework
+	takes time.Duration
+}
+
+func (permitting) RunReservePluginsReserve(context.Context, fwk.CycleState, *v1.Pod, string) *fwk.Status {
+	return nil
+}
+
+func (p permitting) RunPermitPlugins(context.Context, fwk.CycleState, *v1.Pod, string) (map[string]time.Duration, *fwk.Status) {
+	time.Sleep(p.takes)
+	return nil, fwk.NewStatus(fwk.Wait)
+}
+
+// TestAttemptTime has a group of 1,000 pods, of which one fails first.
+func TestAttemptTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		simulation, permit, request time.Duration
+		slow                        bool
+	}{
+		"ordinary pods":          {permit: ordinaryPlacing},
+		"a slow API server":      {permit: ordinaryPlacing, request: time.Minute},
+		"slow after the failure": {permit: 2 * ordinaryPlacing, slow: true},
+		"no pod gets a node":     {simulation: 2 * slowAttempts, slow: true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newLane(t, "a")
+			f, group := wrapped{Framework: permitting{takes: c.permit}, way: l.way}, slices.Repeat(l.pods, 1000)
+			l.way.begin(group)
+			time.Sleep(c.simulation)
+			l.way.failed(group[0].UID)
+			for i := 1; c.permit > 0 && i < len(group); i++ {
+				time.Sleep(c.request)
+				f.RunReservePluginsReserve(t.Context(), nil, group[i], "n")
+				f.RunPermitPlugins(t.Context(), nil, group[i], "n")
+			}
+			time.Sleep(c.request)
+			times := l.way.times.Lock()
+			defer l.way.times.Unlock()
+			if l.way.end(times); times.Behind("a") != c.slow {
+				t.Errorf("want slow %t, got a delay of %s", c.slow, times.delay)
+			}
+		})
+	}
+}
+
 func TestGiveWayToChanges(t *testing.T) {
 	inBubble(t, "the queue has missed them", func(t *testing.T) {
 		l := newLane(t, "aaaaab")
@@ -117,6 +167,15 @@ func TestGiveWayToChanges(t *testing.T) {
 		l.Done(l.next().Pod.UID)
 		if got, _ := l.PendingPods(); len(got) != 1 || got[0] != changed || len(l.InFlightPods()) > 0 {
 			t.Errorf("want only the changed pod left, got %d pods and %d in flight", len(got), len(l.InFlightPods()))
+		}
+	})
+	inBubble(t, "a nomination stays", func(t *testing.T) {
+		l := newLane(t, "aab")
+		l.Done(l.next().Pod.UID)
+		l.AddNominatedPod(klog.Background(), &framework.PodInfo{Pod: l.pods[1]}, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: "n"})
+		time.Sleep(time.Minute)
+		if got := l.next().Pod; got != l.pods[2] || len(l.NominatedPodsForNode("n")) != 1 {
+			t.Errorf("want the other pod first and one nominated, got %s and %d", got.Name, len(l.NominatedPodsForNode("n")))
 		}
 	})
 	inBubble(t, "a slow API server is nobody's fault", func(t *testing.T) {

@@ -79,7 +79,7 @@ func (p *BerthPlacement) propose(ctx context.Context, state fwk.PodGroupCycleSta
 				p.host.desk.TurnedDown(cs.Cycle, cp)
 			}
 			if result != nil && len(result.Placements) > 1 {
-				cs.Proposed(cp)
+				cs.Proposed(cp, info.GetKey(), result.Placements)
 			}
 			if result != nil || status != nil {
 				return result, status

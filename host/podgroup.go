@@ -90,6 +90,9 @@ func (t *groupTalk) answer(ctx context.Context, question abi.Value, until time.T
 	if err != nil {
 		return nil, nil, err
 	}
+	if cut := t.cs.CutShort(); cut != nil { // more pods than needed would be evicted
+		return nil, nil, t.cs.Unshown(errors.New(cut.Message()))
+	}
 	if !time.Now().Before(until) && t.simulated > run.StepTime/2 { // a large group takes long to simulate, whoever asks
 		return nil, nil, t.cs.Unshown(fmt.Errorf("%w, of which its simulation took %s", run.ErrSlow, t.simulated.Round(time.Millisecond)))
 	}

@@ -46,10 +46,9 @@ func (m *wazeroModule) Instantiate(ctx context.Context, opts InstanceOptions) (_
 	i := &wazeroInstance{data: opts.Data, funcs: make(map[string]*wazeroFunc)}
 	i.memory.inst = i
 	i.ctx.inst = i
-	memory := &linearMemory{}
 	starting := &callContext{
 		inst:   i,
-		values: experimental.WithMemoryAllocator(context.Background(), memory),
+		values: experimental.WithMemoryAllocator(context.Background(), &i.linear),
 	}
 	i.state.Store(stateRunning) // the start function
 	defer func() {
@@ -57,7 +56,7 @@ func (m *wazeroModule) Instantiate(ctx context.Context, opts InstanceOptions) (_
 			err = fmt.Errorf("instantiate: panic in the engine: %v", r)
 		}
 		if err != nil {
-			memory.Free() // wazero forgets it
+			i.linear.Free() // wazero forgets it
 		}
 	}()
 	mod, err := m.runtime.InstantiateModule(starting, m.compiled, moduleConfig)
@@ -113,6 +112,7 @@ const (
 type wazeroInstance struct {
 	mod    api.Module
 	memory wazeroMemory
+	linear linearMemory
 	data   any
 	ctx    callContext
 	state  atomic.Int32
@@ -198,6 +198,10 @@ type wazeroFunc struct {
 // Go's heap, and a module can make its frames twice as large as the weaver takes them to be.
 const KeptStacks = 48 << 20
 
+// FreeStacks is how much of them is free. The rest and the linear memory together stay within that memory's
+// limit, or within KeptStacks if this is more.
+const FreeStacks = 4 << 20
+
 func (f *wazeroFunc) use(fn api.Function) {
 	f.fn, f.native, f.kept = fn, reflect.Value{}, 0
 	if engine := reflect.Indirect(reflect.ValueOf(fn)); engine.Kind() == reflect.Struct {
@@ -212,7 +216,7 @@ func (f *wazeroFunc) overflowed() bool {
 		i.stacks += f.native.Len() - f.kept
 		f.kept = f.native.Len()
 	}
-	if i.stacks <= KeptStacks {
+	if unused := max(len(i.linear.data), KeptStacks) - int(i.linear.touched); i.stacks <= min(KeptStacks, FreeStacks+unused) {
 		return false
 	}
 	for name, other := range i.funcs {

@@ -39,8 +39,9 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	p := m.policies.Lock()
 	e = decide(p)
 	before := m.Cycles.Active.Load()
+	var earlier, excluded []*run.Version
 	if e.standing != nil {
-		e.standing.enforce(e.replaced, e.forbidden)
+		earlier, excluded = e.standing.enforce(e.replaced, e.forbidden)
 	}
 	if len(e.changed) > 0 {
 		m.publish(p)
@@ -76,6 +77,9 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	m.policies.Unlock()
 
 	// These take locks under which the manager may be told of a fault: the queue's, a version's.
+	for _, v := range excluded {
+		m.exclude(v)
+	}
 	for _, name := range e.changed {
 		if !before.Same(after, name) {
 			m.Scheduler.TryAgain(name, "")
@@ -86,6 +90,7 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	}
 	if e.replaced != nil {
 		e.replaced.Release()
+		m.bound(earlier)
 	}
 	return e
 }

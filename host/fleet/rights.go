@@ -10,6 +10,7 @@ import (
 	"weak"
 
 	"github.com/berth-scheduler/berth/host/module"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
 )
@@ -51,25 +52,33 @@ func (s *standing) bind() {
 }
 
 // enforce has the rules hold for each version that may still be asked: a pod that waits keeps the version
-// that its attempt began with. If the replaced one is forbidden, so are all before it.
-func (s *standing) enforce(replaced *run.Version, forbidden bool) {
+// that its attempt began with. If the replaced one is forbidden, so are all before it. It returns the
+// replaced versions, and those of them whose module has just been excluded.
+func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier, excluded []*run.Version) {
 	if s.current != nil {
 		s.current.Rules.Store(s.rules)
 	}
 	if replaced != nil {
 		s.earlier = append(s.earlier, weak.Make(replaced))
 	}
-	s.earlier = slices.DeleteFunc(s.earlier, func(earlier weak.Pointer[run.Version]) bool {
-		v := earlier.Value()
-		switch {
-		case v == nil:
-		case forbidden:
-			v.Stop()
-		default:
-			v.Rules.Store(s.rules)
+	s.earlier = slices.DeleteFunc(s.earlier, func(p weak.Pointer[run.Version]) bool {
+		v := p.Value()
+		if v == nil {
+			return true
 		}
-		return v == nil || forbidden
+		earlier = append(earlier, v)
+		if before := v.Rules.Swap(s.rules); forbidden {
+			v.Stop()
+		} else if pinsOther(s.rules, v) && (v == replaced || !pinsOther(before, v)) {
+			excluded = append(excluded, v)
+		}
+		return false
 	})
+	return earlier, excluded
+}
+
+func pinsOther(p *policy.Policy, v *run.Version) bool {
+	return p != nil && p.Module.Digest != "" && p.Module.Digest != v.Module.Digest
 }
 
 // forbids says why a version may not go on; nil if it may.

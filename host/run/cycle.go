@@ -20,6 +20,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
@@ -132,10 +133,11 @@ type Cycles struct {
 // stage is what the scheduler is at. Who has it got it from lock.
 type stage struct {
 	*Cycles
-	open       []*Cycle    // begun, and not known to have ended: one, or those of group
-	group      *groupCycle // that the scheduler is at
-	simulating bool        // this host runs a simulation that looks for victims
-	own        int         // cycles that group had when the simulation began
+	open       []*Cycle         // begun, and not known to have ended: one, or those of group
+	group      *groupCycle      // that the scheduler is at
+	simulating bool             // this host runs a simulation that looks for victims
+	own        int              // cycles that group had when the simulation began
+	overran    expiring[string] // groups with sets of nodes that weren't tried, by key
 	kinds      kinds
 	count      uint64
 	groups     uint64
@@ -442,6 +444,16 @@ func (r *runningCycles) Needed() map[*Version]bool {
 		}
 	}
 	return needed
+}
+
+// Needing are the pods past Reserve that have a version.
+func (r *runningCycles) Needing(v *Version) (pods []types.UID) {
+	for _, c := range r.all() {
+		if c.Reserved.Load() && slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Version == v }) {
+			pods = append(pods, c.Pod.UID)
+		}
+	}
+	return pods
 }
 
 // Refuse is the status of a policy that turned the cycle's pod down.

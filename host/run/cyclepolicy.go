@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 	"weak"
 
 	fwk "k8s.io/kube-scheduler/framework"
@@ -63,8 +64,9 @@ type CyclePolicy struct {
 type turn struct {
 	isolated bool // see isolationTime
 	started  bool
-	gen      uint64 // generation of the instance that holds the states
-	states   bool   // the guest holds states of this cycle
+	gen      uint64        // generation of the instance that holds the states
+	states   bool          // the guest holds states of this cycle
+	ranked   time.Duration // the time of score_placement
 	faults   int
 	charged  bool // a fault counts for the policy's health
 	keeps    *int // session.kept that it is counted in, which may be a former's by now

@@ -200,7 +200,7 @@ func (x *Cycles) BeginGroup(state fwk.PodGroupCycleState, profile string, handle
 			continue
 		}
 		v, _ := e.AvailableTo(pods[0].Namespace, x.world.Clock())
-		if cp := (&CyclePolicy{Entry: e, Version: v}); v != nil && !s.overdue() && g.time.admits(cp) && v.Retain() {
+		if cp := (&CyclePolicy{Entry: e, Version: v}); v != nil && !s.overdue(pods[0]) && g.time.admits(cp, pods[0]) && v.Retain() {
 			cp.open(&c.Scene, nil)
 			c.Policies = append(c.Policies, cp)
 		}

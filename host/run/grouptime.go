@@ -3,6 +3,7 @@
 package run
 
 import (
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -31,71 +32,93 @@ const (
 	slowPlacements = "its sets of nodes for the pod group take too long to try"
 )
 
+// overranFor is how long a group is remembered whose sets of nodes weren't all tried.
+const overranFor = 10 * time.Minute
+
 // groupTime is the time of a group's attempt.
 type groupTime struct {
 	tried    sets.Set[types.UID]
 	took     map[*Version]*atomic.Int64
-	preempts bool        // it has come to look for victims
-	cut      *fwk.Status // why a cycle began without a policy, if one did
+	out      sets.Set[*Version] // have no time left, however many pods follow
+	preempts bool               // it has come to look for victims
+	cut      *fwk.Status        // why a cycle began without a policy, if one did
 
-	proposer *Entry // the first policy that proposed several sets of nodes: all time since then is its own
-	proposed time.Time
+	proposal *proposal // the first of several sets of nodes
+}
+
+// proposal is sets of nodes for a group. All time since then counts for the policy.
+type proposal struct {
+	by    *Entry
+	group string
+	at    time.Time
+	over  bool
 }
 
 func newGroupTime() groupTime {
-	return groupTime{tried: sets.New[types.UID](), took: map[*Version]*atomic.Int64{}}
+	return groupTime{tried: sets.New[types.UID](), took: map[*Version]*atomic.Int64{}, out: sets.New[*Version]()}
 }
 
-func (g *groupTime) most() time.Duration { return GroupTime + time.Duration(len(g.tried))*MemberTime }
+func timeFor(pods int) time.Duration { return GroupTime + time.Duration(pods)*MemberTime }
 
 // admits has a policy's time in a new cycle count, and says whether it has any left.
-func (g *groupTime) admits(cp *CyclePolicy) bool {
-	if g.took[cp.Version] == nil {
-		g.took[cp.Version] = new(atomic.Int64)
+func (g *groupTime) admits(cp *CyclePolicy, pod *v1.Pod) bool {
+	v := cp.Version
+	if g.took[v] == nil {
+		g.took[v] = new(atomic.Int64)
 	}
-	cp.inGroup = g.took[cp.Version]
-	return time.Duration(cp.inGroup.Load()) <= g.most()
+	if cp.inGroup = g.took[v]; !g.out.Has(v) && time.Duration(cp.inGroup.Load()) > timeFor(len(g.tried)) {
+		g.out.Insert(v)
+		g.cutShort(cp.Entry, pod, slowGroup)
+	}
+	return !g.out.Has(v)
+}
+
+// overdue says whether no further set of nodes is tried.
+func (s *stage) overdue(pod *v1.Pod) bool {
+	g := &s.group.time
+	p := g.proposal
+	if p != nil && !p.over && (time.Since(p.at) > timeFor(len(g.tried)) || len(s.open) >= MaxPlaced) {
+		p.over = true
+		s.overran.add(p.group, time.Now(), overranFor)
+		g.cutShort(p.by, pod, slowPlacements)
+	}
+	return p != nil && p.over
+}
+
+func (g *groupTime) cutShort(e *Entry, pod *v1.Pod, why string) {
+	e.Version.Log(pod.Namespace, abi.LogWarning, "pod "+pod.Namespace+"/"+pod.Name+": "+why)
+	g.cut = blocking(e, why).Blocked
+}
+
+// blocking is a policy that rejects a pod without being asked.
+func blocking(e *Entry, why string) *CyclePolicy {
+	return &CyclePolicy{Entry: e, Blocked: fwk.NewStatus(fwk.UnschedulableAndUnresolvable, e.Name+": "+why), Unfit: true}
 }
 
 // inTime takes the policies out of a pod's cycle that have no time left. Nobody is evicted without them.
 func (s *stage) inTime(pod *v1.Pod, pinned []*CyclePolicy, without []LeftOut) (policies []*CyclePolicy, _ []LeftOut) {
 	g := &s.group.time
 	g.tried.Insert(pod.UID)
-	overdue := s.overdue()
+	overdue := s.overdue(pod)
 	if overdue { // to ignore the policy would save no time
-		policies = append(policies, g.block(g.proposer, pod, slowPlacements))
+		policies = append(policies, blocking(g.proposal.by, slowPlacements))
 	}
 	for _, cp := range pinned {
 		v := cp.Version
-		if v == nil || !overdue && g.admits(cp) {
+		if v == nil || !overdue && g.admits(cp, pod) {
 			policies = append(policies, cp)
 			continue
 		}
-		if v.Release(); overdue { // the group holds the version, too
-			continue
-		}
-		if blocked := g.block(cp.Entry, pod, slowGroup); v.needed(InCycles) || g.preempts {
-			policies = append(policies, blocked)
-		} else {
+		v.Release() // the group holds the version, too
+		switch {
+		case overdue:
+		case v.needed(InCycles) || g.preempts:
+			policies = append(policies, blocking(cp.Entry, slowGroup))
+		default:
 			without = append(without, LeftOut{v.Name, slowGroup})
 		}
 	}
 	return policies, without
-}
-
-// block is a policy that rejects the pod without being asked.
-func (g *groupTime) block(e *Entry, pod *v1.Pod, why string) *CyclePolicy {
-	if g.cut == nil {
-		e.Version.Log(pod.Namespace, abi.LogWarning, "pod "+pod.Namespace+"/"+pod.Name+": "+why)
-	}
-	g.cut = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, e.Name+": "+why)
-	return &CyclePolicy{Entry: e, Blocked: g.cut, Unfit: true}
-}
-
-// overdue says whether no further set of nodes is tried.
-func (s *stage) overdue() bool {
-	g := &s.group.time
-	return g.proposer != nil && (time.Since(g.proposed) > g.most() || len(s.open) >= MaxPlaced)
 }
 
 // CutShort is why a group's attempt wasn't made in full, nil if it was.
@@ -105,11 +128,16 @@ func (c *Cycle) CutShort() *fwk.Status {
 	return c.group.time.cut
 }
 
-// Proposed notes that a policy has the group simulated on several sets of nodes.
-func (c *Cycle) Proposed(cp *CyclePolicy) {
-	c.Cycles.mu.Lock()
+// Proposed notes that a policy has the group simulated on several sets of nodes. If not all were tried the last
+// time, it shuffles them. The only one that fits might else never have its turn.
+func (c *Cycle) Proposed(cp *CyclePolicy, group string, placements []*fwk.Placement) {
+	s := c.Cycles.lock()
 	defer c.Cycles.mu.Unlock()
-	if g := &c.group.time; g.proposer == nil {
-		g.proposer, g.proposed = cp.Entry, time.Now()
+	g := &c.group.time
+	if g.proposal == nil {
+		g.proposal = &proposal{by: cp.Entry, group: group, at: time.Now()}
+	}
+	if s.overran.has(g.proposal.group, time.Now()) {
+		rand.Shuffle(len(placements), func(i, j int) { placements[i], placements[j] = placements[j], placements[i] })
 	}
 }

@@ -3,6 +3,7 @@
 package run
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,6 +51,9 @@ func TestGroupTime(t *testing.T) {
 			if (cs.CutShort() != nil) != (c.rejected || c.ignored) || cs.Policies[len(cs.Policies)-1].Version != x.versions[1] {
 				t.Errorf("want only the slow policy cut short, got %v", cs.CutShort())
 			}
+			if _, status = try(group, "third"); status.IsRejected() != c.rejected {
+				t.Errorf("want no new time from further pods, got %v", status)
+			}
 			x.host.cycles.stage.simulating = false
 			if cs, status = try(framework.NewCycleState(), "first"); status != nil || len(cs.Policies) != 2 {
 				t.Errorf("want new time for the next attempt, got %v", status)
@@ -78,9 +82,17 @@ func TestProposedSets(t *testing.T) {
 			}
 			cs := StateOf(state)
 			if cs.assumed.Store(true); c.proposed && placed == 0 {
-				cs.Proposed(cs.Policies[0])
-				cs.group.time.proposed = time.Now().Add(-c.ago)
+				cs.Proposed(cs.Policies[0], "g", nil)
+				cs.group.time.proposal.at = time.Now().Add(-c.ago)
 			}
+		}
+		sets := make([]*fwk.Placement, 100)
+		for i := range sets {
+			sets[i] = &fwk.Placement{}
+		}
+		again, next := slices.Clone(sets), h.cycles.Begin(groupState(framework.NewCycleState()), "berth", pod, nodes)
+		if next.Proposed(next.Policies[0], "g", again); slices.Equal(again, sets) == c.proposed {
+			t.Errorf("%s: want another order of the sets only after an attempt that was cut short", name)
 		}
 		if h.cycles.End(); placed != c.want {
 			t.Errorf("%s: want %d pods placed, got %d", name, c.want, placed)

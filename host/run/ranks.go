@@ -3,7 +3,9 @@
 package run
 
 import (
+	"errors"
 	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -41,6 +43,10 @@ func (cs *CycleState) RankPlacement(handle fwk.Handle, placement *fwk.PodGroupAs
 // rank asks one policy about a placement: what goes where, then the nodes of that.
 func (cs *CycleState) rank(i int, handle fwk.Handle, placement *fwk.PodGroupAssignments) (r rank, _ *fwk.Status) {
 	status := cs.Ask(i, abi.ScorePlacement, func(t *Talk) (*fwk.Status, error) {
+		if t.turn.ranked > timeFor(len(placement.ProposedAssignments)) { // its own, so that the best of the sets that were tried is found
+			return nil, guest.Unfit(errors.New(slowGroup))
+		}
+		defer func(begun time.Time) { t.turn.ranked += time.Since(begun) }(time.Now())
 		nodes, err := nodesOf(handle, placement)
 		if err != nil {
 			return nil, err

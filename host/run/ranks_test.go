@@ -45,6 +45,19 @@ func TestPlacementOnCutOffNode(t *testing.T) {
 	}
 }
 
+func TestRankTime(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: placer, fields: "permissions: [{action: evict}]\n"})
+	cs := x.beginGroup(framework.NewCycleState(), hosttest.Pod("p"))
+	placement := &fwk.PodGroupAssignments{Placement: &fwk.Placement{Name: "a"}, ProposedAssignments: []fwk.ProposedAssignment{assigned{node: x.nodes[0].Node().Name}}}
+	cs.Policies[0].inSession.ranked = GroupTime + MemberTime
+	if s := cs.RankPlacement(x.plugin.handle, placement); s != nil {
+		t.Fatalf("want time for one more set, got %v", s)
+	}
+	if s := cs.RankPlacement(x.plugin.handle, placement); cs.Policies[0].failed.Load() == nil || cs.Policies[0].inSession.faults > 0 {
+		t.Errorf("want the policy out of time without a fault, got %v", s)
+	}
+}
+
 // assigned is a pod that would get a node.
 type assigned struct {
 	fwk.ProposedAssignment

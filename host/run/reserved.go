@@ -15,11 +15,11 @@ func (c *Cycle) Implements(p abi.Point) bool {
 	return slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Version != nil && cp.Points[p] })
 }
 
-// outlives says whether a policy has a point outside of the scheduling cycle.
+// Outlives says whether a version has a point outside of the scheduling cycle.
+func (v *Version) Outlives() bool { return v.has(func(r *rule) bool { return r.Outside }) }
+
 func (c *Cycle) outlives() bool {
-	return slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool {
-		return cp.Version != nil && cp.has(func(r *rule) bool { return r.Outside })
-	})
+	return slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Version != nil && cp.Outlives() })
 }
 
 // give notes the node that the pod was given: outside of the scheduling cycle the snapshot is the next pod's.

@@ -170,6 +170,18 @@ func (v *Version) rest() {
 	metrics.GuestMemory.WithLabelValues(v.Name).Set(0)
 }
 
+// Shed gives back the instances of a replaced version that no pod past Reserve needs, and counts the others.
+func (v *Version) Shed() (instances int) {
+	v.Aside.rest()
+	v.pool.close()
+	s := v.lock()
+	defer s.unlock()
+	if s.isolated.inst != nil {
+		instances++
+	}
+	return instances + 1 + len(s.formers) + len(s.isolated.formers)
+}
+
 // look is what the instances take, in bytes, and how often they were called. It is
 // false while one is being asked.
 func (a *aside) look() (memory uint64, calls int, ok bool) {

@@ -123,6 +123,17 @@ func TestKeptStacks(t *testing.T) {
 	}
 }
 
+func TestStacksCountAsMemory(t *testing.T) {
+	for pages, want := range map[string]bool{"\x01": false, "\x80\x08": true} { // one, or all 1,024
+		i, _ := instanceOf(t, merging().with(secMemory, vec("\x00"+pages)))
+		run, _ := i.Func("run")
+		var trap *engine.Trap
+		if err := run.Call([]uint64{150}); (errors.As(err, &trap) && trap.Reason == engine.ReasonStack) != want {
+			t.Errorf("%d bytes of memory: want the stack refused: %t, got %v", i.Memory().Size(), want, err)
+		}
+	}
+}
+
 // An engine may copy all locals at each end, so these cost fuel though nothing stands between them.
 func TestMergesCost(t *testing.T) {
 	const merges = 100

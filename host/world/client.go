@@ -22,6 +22,7 @@ type Client struct {
 	Log    func(namespace string, level uint32, line string) // for the sake of a namespace's pod; "" for none
 	Rules  atomic.Pointer[policy.Policy]                     // the newest policy.yaml; nil is policy
 
+	stopped  atomic.Bool
 	Counts   []abi.PodCount
 	own      map[string]*ownResource // declared resources that the scheduler has itself
 	queries  queries                 // for lists of them
@@ -46,20 +47,20 @@ func (c *Client) LetGo() {
 	}
 }
 
-// nothing is a policy.yaml that grants nothing.
-var nothing policy.Policy
-
-// Stop ends a version's rights: its last cycles may still be under way.
-func (c *Client) Stop() { c.Rules.Store(&nothing) }
+// Stop ends a version's rights for good: its last cycles may still be under way.
+func (c *Client) Stop() { c.stopped.Store(true) }
 
 // granted says whether a version still has a right that its own policy.yaml gave it.
 func (c *Client) granted(g policy.Permission) bool {
 	newest := c.Rules.Load()
-	return newest == nil || newest == c.Policy || newest.Allows(g)
+	return !c.stopped.Load() && (newest == nil || newest == c.Policy || newest.Allows(g))
 }
 
 // fed says whether a version may still read a data set of its policy.yaml.
 func (c *Client) fed(name string) bool {
+	if c.stopped.Load() {
+		return false
+	}
 	newest := c.Rules.Load()
 	return newest == nil || newest == c.Policy || slices.ContainsFunc(c.Policy.DataSets, func(d policy.DataSet) bool {
 		return d.Name == name && newest.Gives(d)

@@ -67,6 +67,7 @@ var cases = []struct {
 	{"C10 endless calls", testEndless},
 	{"C10 Go guests", testGoGuest},
 	{"Fuel bounds the host's work", testFuel},
+	{"Earlier versions", testEarlierVersions},
 	{"Slow attempts", testSlowAttempts},
 	{"Slow placements", testSlowPlacements},
 	{"Reasons of others", testReasonsOfOthers},
