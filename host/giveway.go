@@ -30,7 +30,7 @@ import (
 // Pods that no policy matches never count and never back off.
 const (
 	ordinaryAttempt = 20 * time.Millisecond  // doesn't count: by default 50 pods are bound in a second
-	ordinaryPlacing = 100 * time.Millisecond // nor does this, for each pod that gets a node: a large gang shall get its nodes in one go
+	ordinaryPlacing = 100 * time.Millisecond // nor does this, for each pod that is bound: a large gang shall get its nodes in one go
 	slowAttempts    = 5 * time.Second
 	slowShare       = 0.1 // see pace.Slow
 )
@@ -137,9 +137,28 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	defer f.way.times.Unlock()
 	if t.pods != nil && (status.IsSuccess() || status.IsWait()) {
 		t.pause()
-		t.delay -= ordinaryPlacing
+		if free := min(t.delay, ordinaryPlacing); free > 0 {
+			t.delay -= free
+			state.Write(placingKey, placing(free))
+		}
 	}
 	return waits, status
+}
+
+// placing is the time that didn't count because a pod got a node.
+type placing time.Duration
+
+const placingKey fwk.StateKey = "berth-placing"
+
+func (p placing) Clone() fwk.StateData { return p }
+
+// RunReservePluginsUnreserve has that time count after all. A pod that is never bound could else take it again and again.
+func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
+	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
+	if free, err := state.Read(placingKey); err == nil {
+		f.way.charge(f.way.times.Lock(), time.Duration(free.(placing)), pod)
+		f.way.times.Unlock()
+	}
 }
 
 func (w *way) end(t *attemptTimes) {
@@ -150,10 +169,13 @@ func (w *way) end(t *attemptTimes) {
 	if !t.paused {
 		t.pause()
 	}
-	if t.delay <= 0 {
-		return
+	if t.delay > 0 {
+		w.charge(t, t.delay, pods...)
 	}
-	if names := w.policies(pods...); len(names) > 0 && t.Took(pods[0].Namespace, t.delay) {
+}
+
+func (w *way) charge(t *attemptTimes, delay time.Duration, pods ...*v1.Pod) {
+	if names := w.policies(pods...); len(names) > 0 && t.Took(pods[0].Namespace, delay) {
 		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", pods[0].Namespace, "policies", names)
 		for _, name := range names {
 			metrics.Limits.WithLabelValues(name, metrics.LimitAttempts).Inc()

@@ -119,6 +119,8 @@ func (permitting) RunReservePluginsReserve(context.Context, fwk.CycleState, *v1.
 	return nil
 }
 
+func (permitting) RunReservePluginsUnreserve(context.Context, fwk.CycleState, *v1.Pod, string) {}
+
 func (p permitting) RunPermitPlugins(context.Context, fwk.CycleState, *v1.Pod, string) (map[string]time.Duration, *fwk.Status) {
 	time.Sleep(p.takes)
 	return nil, fwk.NewStatus(fwk.Wait)
@@ -128,11 +130,12 @@ func (p permitting) RunPermitPlugins(context.Context, fwk.CycleState, *v1.Pod, s
 func TestAttemptTime(t *testing.T) {
 	for name, c := range map[string]struct {
 		simulation, permit, request time.Duration
-		slow                        bool
+		unbound, slow               bool
 	}{
 		"ordinary pods":          {permit: ordinaryPlacing},
 		"a slow API server":      {permit: ordinaryPlacing, request: time.Minute},
 		"slow after the failure": {permit: 2 * ordinaryPlacing, slow: true},
+		"never bound":            {permit: ordinaryPlacing, unbound: true, slow: true},
 		"no pod gets a node":     {simulation: 2 * slowAttempts, slow: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
@@ -143,8 +146,11 @@ func TestAttemptTime(t *testing.T) {
 			l.way.failed(group[0].UID)
 			for i := 1; c.permit > 0 && i < len(group); i++ {
 				time.Sleep(c.request)
-				f.RunReservePluginsReserve(t.Context(), nil, group[i], "n")
-				f.RunPermitPlugins(t.Context(), nil, group[i], "n")
+				state := framework.NewCycleState()
+				f.RunReservePluginsReserve(t.Context(), state, group[i], "n")
+				if f.RunPermitPlugins(t.Context(), state, group[i], "n"); c.unbound {
+					f.RunReservePluginsUnreserve(t.Context(), state, group[i], "n")
+				}
 			}
 			time.Sleep(c.request)
 			times := l.way.times.Lock()

@@ -117,7 +117,7 @@ type wazeroInstance struct {
 	ctx    callContext
 	state  atomic.Int32
 	funcs  map[string]*wazeroFunc
-	stacks int // bytes that funcs keep
+	stacks int // bytes by which those of funcs have grown
 }
 
 // attach makes a wazero instance ours; a start function may call the host before that.
@@ -207,11 +207,14 @@ func (f *wazeroFunc) use(fn api.Function) {
 	if engine := reflect.Indirect(reflect.ValueOf(fn)); engine.Kind() == reflect.Struct {
 		f.native = engine.FieldByName("stack")
 	}
+	if f.native.Kind() == reflect.Slice {
+		f.kept = f.native.Len()
+	}
 }
 
-// overflowed says whether the stacks have grown beyond that, and then drops them.
+// overflowed drops the stacks if they are beyond that, and says whether the last call has grown them so far.
 func (f *wazeroFunc) overflowed() bool {
-	i := f.inst
+	i, before := f.inst, f.kept
 	if f.native.Kind() == reflect.Slice {
 		i.stacks += f.native.Len() - f.kept
 		f.kept = f.native.Len()
@@ -219,11 +222,12 @@ func (f *wazeroFunc) overflowed() bool {
 	if unused := max(len(i.linear.data), KeptStacks) - int(i.linear.touched); i.stacks <= min(KeptStacks, FreeStacks+unused) {
 		return false
 	}
+	grown := f.kept > before
 	for name, other := range i.funcs {
 		other.use(i.mod.ExportedFunction(name))
 	}
 	i.stacks = 0
-	return true
+	return grown
 }
 
 // Call implements Func.

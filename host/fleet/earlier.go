@@ -13,43 +13,54 @@ import (
 // the version that its attempt began with, so each update could add as much memory as the policy has.
 const MaxEarlier = 4
 
-// recallEvery is how often pods are looked for that weren't waiting yet.
-const recallEvery = time.Second
+const (
+	recallEvery  = time.Second      // pods are looked for that weren't waiting yet
+	shortPreBind = 10 * time.Second // isn't cancelled: a gang that was just allowed would be bound in part
+)
 
-// bound ends the oldest of a policy's replaced versions, if they are too many.
+// bound ends the oldest of a policy's replaced versions, if they are too many. One always stays.
 func (m *Manager) bound(earlier []*run.Version) {
 	needed, kept := m.Cycles.Running.Needed(), 0
 	for _, v := range slices.Backward(earlier) {
 		if !needed[v] {
 			continue
 		}
-		if kept += v.Shed(); kept > MaxEarlier {
-			m.recall(v, "the policy was updated too often while the pod waited")
+		newest := kept == 0
+		if kept += v.Shed(); kept > MaxEarlier && !newest {
+			m.recall(v, "the policy was updated too often")
 		}
 	}
 }
 
-// exclude ends a replaced version whose module policy.yaml doesn't allow. Attempts that don't wait keep its rights for a
+// exclude ends a replaced version if policy.yaml pins another module. Attempts that don't wait keep its rights for a
 // while, or each update of a pinned policy would fail some.
 func (m *Manager) exclude(v *run.Version) {
+	if p := v.Rules.Load(); p == nil || p.Module.Digest == "" || p.Module.Digest == v.Module.Digest {
+		return
+	}
 	if v.Outlives() {
-		m.recall(v, "policy.yaml pinned another module while the pod waited")
+		m.recall(v, "policy.yaml pinned another module")
 	}
 	time.AfterFunc(LongestGrace, v.Stop)
 }
 
 // recall ends the attempts that wait with a version, for whichever plugin. Their pods return after a back-off.
 func (m *Manager) recall(v *run.Version, why string) {
+	if !v.Recalled.Swap(true) {
+		m.recallSince(time.Now(), v, v.Name+": "+why+" while the pod waited, so it is tried again")
+	}
+}
+
+func (m *Manager) recallSince(since time.Time, v *run.Version, why string) {
 	if v.Refs.Load() == 0 || m.Ctx.Err() != nil {
 		return
 	}
-	text := v.Name + ": " + why + ", so it is tried again"
 	for _, uid := range m.Cycles.Running.Needing(v) {
 		if waiting := m.Handle.GetWaitingPod(uid); waiting != nil {
-			waiting.Preempt(v.Name, text)
-		} else if binding := m.Handle.GetPodInPreBind(uid); binding != nil {
-			binding.CancelPod(text)
+			waiting.Preempt(v.Name, why)
+		} else if binding := m.Handle.GetPodInPreBind(uid); binding != nil && time.Since(since) >= shortPreBind {
+			binding.CancelPod(why)
 		}
 	}
-	time.AfterFunc(recallEvery, func() { m.recall(v, why) })
+	time.AfterFunc(recallEvery, func() { m.recallSince(since, v, why) })
 }

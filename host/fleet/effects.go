@@ -39,9 +39,9 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	p := m.policies.Lock()
 	e = decide(p)
 	before := m.Cycles.Active.Load()
-	var earlier, excluded []*run.Version
+	var earlier []*run.Version
 	if e.standing != nil {
-		earlier, excluded = e.standing.enforce(e.replaced, e.forbidden)
+		earlier = e.standing.enforce(e.replaced, e.forbidden)
 	}
 	if len(e.changed) > 0 {
 		m.publish(p)
@@ -77,7 +77,7 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	m.policies.Unlock()
 
 	// These take locks under which the manager may be told of a fault: the queue's, a version's.
-	for _, v := range excluded {
+	for _, v := range earlier {
 		m.exclude(v)
 	}
 	for _, name := range e.changed {

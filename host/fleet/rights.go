@@ -10,7 +10,6 @@ import (
 	"weak"
 
 	"github.com/berth-scheduler/berth/host/module"
-	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
 )
@@ -53,8 +52,8 @@ func (s *standing) bind() {
 
 // enforce has the rules hold for each version that may still be asked: a pod that waits keeps the version
 // that its attempt began with. If the replaced one is forbidden, so are all before it. It returns the
-// replaced versions, and those of them whose module has just been excluded.
-func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier, excluded []*run.Version) {
+// replaced versions that are still held, the oldest first.
+func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier []*run.Version) {
 	if s.current != nil {
 		s.current.Rules.Store(s.rules)
 	}
@@ -66,19 +65,15 @@ func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier, excl
 		if v == nil {
 			return true
 		}
-		earlier = append(earlier, v)
-		if before := v.Rules.Swap(s.rules); forbidden {
+		if v.Rules.Store(s.rules); forbidden {
 			v.Stop()
-		} else if pinsOther(s.rules, v) && (v == replaced || !pinsOther(before, v)) {
-			excluded = append(excluded, v)
+		}
+		if v.Refs.Load() > 0 {
+			earlier = append(earlier, v)
 		}
 		return false
 	})
-	return earlier, excluded
-}
-
-func pinsOther(p *policy.Policy, v *run.Version) bool {
-	return p != nil && p.Module.Digest != "" && p.Module.Digest != v.Module.Digest
+	return earlier
 }
 
 // forbids says why a version may not go on; nil if it may.

@@ -11,6 +11,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -53,7 +54,7 @@ func TestRankTime(t *testing.T) {
 	if s := cs.RankPlacement(x.plugin.handle, placement); s != nil {
 		t.Fatalf("want time for one more set, got %v", s)
 	}
-	if s := cs.RankPlacement(x.plugin.handle, placement); cs.Policies[0].failed.Load() == nil || cs.Policies[0].inSession.faults > 0 {
+	if s := cs.RankPlacement(x.plugin.handle, placement); s.IsSuccess() != x.versions[0].Ignores(abi.ScorePlacement, nil) || cs.Policies[0].failed.Load() == nil || cs.Policies[0].inSession.faults > 0 {
 		t.Errorf("want the policy out of time without a fault, got %v", s)
 	}
 }

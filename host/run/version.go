@@ -47,21 +47,22 @@ type keeper interface {
 type Version struct {
 	world.Client
 
-	World   *world.World
-	Keeper  keeper
-	Key     string // of the source
-	Module  *module.Module
-	config  []byte
-	Points  [64]bool
-	chunked [64]bool        // points that want every node, in chunks
-	Reads   map[string]bool // names of sections
-	byKind  bool            // its answers are kept, and its record of a pod follows from the pod alone
-	Health  Health
-	trouble trouble
-	stamp   uint64      // never reused in a process
-	asked   atomic.Bool // since the last round of awake
-	use     atomic.Int32
-	Resting atomic.Bool // it gave back what it held
+	World    *world.World
+	Keeper   keeper
+	Key      string // of the source
+	Module   *module.Module
+	config   []byte
+	Points   [64]bool
+	chunked  [64]bool        // points that want every node, in chunks
+	Reads    map[string]bool // names of sections
+	byKind   bool            // its answers are kept, and its record of a pod follows from the pod alone
+	Health   Health
+	trouble  trouble
+	stamp    uint64      // never reused in a process
+	asked    atomic.Bool // since the last round of awake
+	use      atomic.Int32
+	Resting  atomic.Bool // it gave back what it held
+	Recalled atomic.Bool // pods that wait with it are tried again
 
 	out, outAlone *fwk.Status // of pods while it is in quarantine: it may be thousands at once
 

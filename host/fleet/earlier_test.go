@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fleet
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
+	"github.com/berth-scheduler/berth/host/world"
+)
+
+// inPreBind is a framework with a pod that waits for its volume.
+type inPreBind struct {
+	hosttest.Handle
+	fwk.PodInPreBind
+	cancelled atomic.Bool
+}
+
+func (p *inPreBind) GetPodInPreBind(types.UID) fwk.PodInPreBind { return p }
+func (p *inPreBind) CancelPod(string) bool                      { return !p.cancelled.Swap(true) }
+
+func TestExcluded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const evicts = "permissions: [{action: evict}]"
+		v, handle := runtest.Version(t, "p", evicts, abi.PreBind), &inPreBind{}
+		v.Desc.Intents = []string{abi.IntentEvict}
+		m := &Manager{Ctx: t.Context(), Options: Options{Cycles: &run.Cycles{}, Handle: handle}}
+		m.Cycles.Init(v.World, nil, func(*run.Cycle) {})
+		m.Cycles.Swap(run.NewActiveSet(1, []*run.Entry{runtest.Entry(v)}))
+		cs := m.Cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("p"), hosttest.Nodes("n"))
+		defer cs.End()
+		cs.Reserved.Store(true)
+		after := func(d time.Duration, cancelled, stopped bool) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			asks := world.Asking{World: v.World, Client: &v.Client}
+			if err := asks.CarryOut(&guest.Result{Intents: []guest.Intent{{Kind: abi.IntentEvict}}}); (err != nil) != stopped || handle.cancelled.Load() != cancelled {
+				t.Errorf("want cancelled %t and stopped %t, got %t and %v", cancelled, stopped, handle.cancelled.Load(), err)
+			}
+		}
+		v.Rules.Store(hosttest.Policy(t, "p", evicts))
+		m.exclude(v)
+		after(time.Hour, false, false)
+		v.Rules.Store(hosttest.Policy(t, "p", evicts+"\nmodule: {digest: sha256:"+strings.Repeat("0", 64)+"}"))
+		m.exclude(v)
+		after(shortPreBind-recallEvery, false, false)
+		after(recallEvery, true, false)
+		after(LongestGrace-shortPreBind, true, true)
+	})
+}
