@@ -40,7 +40,8 @@ var (
 	usedUp  = berth.Unschedulable("the namespace's quota is used up")
 	noLoan  = berth.Unschedulable("the namespace's minimum is used up, and no other leaves anything to borrow")
 	badSpec = berth.UnschedulableAndUnresolvable("the namespace's quota is too large or has an invalid amount")
-	noHelp  = berth.Unschedulable("no evictions help within the quotas")
+	noQuota = berth.Unschedulable("the namespace has no quota")
+	noHelp  = berth.UnschedulableAndUnresolvable("no evictions help within the quotas") // the scheduler's own preemption knows no minimums
 )
 
 // amount is what a quota says of a resource, and what the namespace's pods ask
@@ -50,6 +51,7 @@ type amount struct {
 	min, max, used int64
 	oversized      int64 // the part of used by pods that are larger than their node, and never run
 	leaving        int64 // the part of used that is being given back
+	claimed        int64 // by pods that wait for their victims
 }
 
 // quota is a namespace's.
@@ -202,7 +204,11 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 }
 
 // PreFilterEnd turns the pod away if the quotas don't have it.
-func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status { return p.check(c, pod) }
+func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
+	u, _ := berth.StateOf[*usage](c)
+	p.countClaims(u, pod)
+	return p.check(c, pod)
+}
 
 // Filter asks the quotas again: while preemption is tried out, pods are taken off
 // them.
@@ -236,7 +242,7 @@ func (u *usage) spare(resource berth.ID, want int64) bool {
 				if i != u.own {
 					a.used = min(a.used-a.oversized, a.max)
 				}
-				left += float64(a.min) - float64(a.used)
+				left += float64(a.min) - float64(a.used) - float64(a.claimed)
 			}
 		}
 	}

@@ -374,3 +374,38 @@ func TestClaimsBounded(t *testing.T) {
 		t.Error("want a claim when the others are over")
 	}
 }
+
+// The scheduler's own preemption knows no minimums, so it isn't asked for a pod with a quota.
+func TestNobodyElseEvicts(t *testing.T) {
+	for _, test := range []struct {
+		taker, placed string
+		want          berthtest.Code
+	}{
+		{"evil", "blue", berthtest.UnschedulableAndUnresolvable},
+		{"red", "blue", berthtest.UnschedulableAndUnresolvable},
+		{"red", "without-quota", berthtest.Success},
+		{"without-quota", "blue", berthtest.Unschedulable},
+	} {
+		taker, n := pod(test.taker, "new").Priority(1), node("n", pods(test.placed, 4))
+		c := newHost(t, map[string]map[string]any{"evil": spec("0", ""), "red": spec("1", ""), "blue": spec("4", "")}).Cycle(taker)
+		c.PreFilter(n)
+		if got := c.PostFilter(berthtest.Fits(taker), n); got.Code != test.want || got.Final != (test.want == berthtest.Success) {
+			t.Errorf("%+v: got %v, final %t", test, got.Verdict, got.Final)
+		}
+	}
+}
+
+// What was taken back isn't lent again before its owner is placed.
+func TestClaimIsNotLent(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"evil": spec("0", ""), "red": spec("4", ""), "blue": spec("0", "")})
+	owner, full := pod("red", "owner"), node("n", pods("blue", 4))
+	c := h.Cycle(owner)
+	c.PreFilter(full)
+	c.PostFilter(berthtest.Fits(owner), full)
+	c.End()
+	for left, want := range map[int]berthtest.Code{3: berthtest.Unschedulable, 2: berthtest.Success} {
+		if got := h.Cycle(pod("evil", "new").Priority(1)).PreFilter(node("n", pods("blue", left))).Code; got != want {
+			t.Errorf("%d pods left: want %v, got %v", left, want, got)
+		}
+	}
+}

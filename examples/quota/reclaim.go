@@ -8,12 +8,12 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 const maxChoices = 10
 
 // PostFilter makes room. A namespace that stays within its minimum takes back
-// what others borrowed, whatever their pods' priority; else only pods of lower
-// priority in the same namespace leave.
+// what others borrowed, whatever their pods' priority. Else only pods of lower
+// priority leave: of the same namespace, or of one without a quota if the pod doesn't borrow.
 func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
 	u, ok := berth.StateOf[*usage](c.Cycle)
 	if !ok {
-		return nil, noHelp // the namespace has no quota
+		return nil, noQuota
 	}
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
@@ -33,8 +33,12 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
 			leaving := p.leaving(pod, other)
-			eligible := other.Namespace() == pod.Namespace() && other.Priority() < pod.Priority()
-			if other.Namespace() != pod.Namespace() && entitled {
+			eligible := other.Priority() < pod.Priority()
+			switch {
+			case other.Namespace() == pod.Namespace():
+			case !entitled && len(own.amounts) > 0:
+				eligible = false
+			case u.of(other.Namespace()) != nil:
 				lent = loans.giveBack(other, leaving, lack)
 				eligible = lent != nil
 			}
@@ -57,7 +61,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if entitled {
 		p.remember(pod, own, nodes[best], choices[best], c.Now())
 	}
-	return &berth.Nomination{Node: nodes[best], Victims: choices[best], AnyPriority: entitled}, nil
+	return &berth.Nomination{Node: nodes[best], Victims: choices[best], AnyPriority: entitled, Final: true}, nil
 }
 
 // claim is what a pod is about to take back. No node shows that yet.
@@ -100,6 +104,17 @@ func (p *elastic) forget(over func(x *claim, life berth.Duration) bool) {
 	for uid, x := range p.chosen {
 		if over(x, evictionTime) {
 			delete(p.chosen, uid)
+		}
+	}
+}
+
+// countClaims notes the claims of other pods. A borrower of a higher priority would else get the room that they made.
+func (p *elastic) countClaims(u *usage, pod berth.Pod) {
+	for _, x := range p.claims {
+		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() {
+			for i := range q.amounts {
+				q.amounts[i].claimed += x.requests[q.amounts[i].resource]
+			}
 		}
 	}
 }
