@@ -27,6 +27,7 @@ import (
 
 // The scheduler makes one attempt at a time. Limits bound each attempt, but not how many slow ones come in a row. So whole
 // attempts are timed, whatever makes them slow. After slowAttempts, the namespace's pods back off while others wait.
+// Within it, pods with other policies than the slow ones go first.
 // Pods that no policy matches never count and never back off.
 const (
 	ordinaryAttempt = 20 * time.Millisecond  // doesn't count: by default 50 pods are bound in a second
@@ -52,18 +53,20 @@ type way struct {
 }
 
 type attemptTimes struct {
-	pace.Slow
+	namespaces, kinds pace.Slow // see kindOf
+
 	pods   []*v1.Pod     // of the attempt that is under way
 	delay  time.Duration // that it has caused until since
 	since  time.Time
-	paused bool      // the scheduler writes statuses, which may wait behind the requests for all other pods
-	others time.Time // when they were last seen waiting
+	paused bool                    // the scheduler writes statuses, which may wait behind the requests for all other pods
+	others [withKind + 1]time.Time // when pods with less lag were last seen waiting
 }
 
 func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.Desk) *way {
+	slow := pace.Slow{Most: slowAttempts, Share: slowShare}
 	return &way{
 		queue: q, world: w, cycles: c, desk: d, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
-		times: locked.New(attemptTimes{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}),
+		times: locked.New(attemptTimes{namespaces: slow, kinds: slow}),
 	}
 }
 
@@ -88,20 +91,54 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	}
 }
 
+// lag is how far a pod is behind others.
+type lag int
+
+const (
+	notBehind lag = iota
+	withNamespace
+	withKind
+)
+
+// kindOf names the pods of a namespace that have the same policies.
+func kindOf(namespace string, policies []string) string {
+	return namespace + " " + strings.Join(policies, " ")
+}
+
+func (w *way) lagOf(t *attemptTimes, pod *v1.Pod) lag {
+	if !t.kinds.Any() && !t.namespaces.Any() {
+		return notBehind
+	}
+	switch names := w.policies(pod); {
+	case len(names) == 0:
+	case t.kinds.Behind(kindOf(pod.Namespace, names)):
+		return withKind
+	case t.namespaces.Behind(pod.Namespace):
+		return withNamespace
+	}
+	return notBehind
+}
+
 // begin begins an attempt, unless others go first.
 func (w *way) begin(pods []*v1.Pod) bool {
 	t := w.times.Lock()
 	defer w.times.Unlock()
-	behind := func(pod *v1.Pod) bool { return t.Behind(pod.Namespace) && len(w.policies(pod)) > 0 }
+	var most lag
+	for _, pod := range pods {
+		most = max(most, w.lagOf(t, pod))
+	}
 	switch {
-	case !slices.ContainsFunc(pods, behind):
-	case time.Since(t.others) < lookEvery:
+	case most == notBehind:
+	case time.Since(t.others[most]) < lookEvery:
 		return false
-	case slices.ContainsFunc(w.queue.PodsInActiveQ(), func(pod *v1.Pod) bool { return !behind(pod) }):
-		t.others = time.Now()
+	case slices.ContainsFunc(w.queue.PodsInActiveQ(), func(pod *v1.Pod) bool { return w.lagOf(t, pod) < most }):
+		t.others[most] = time.Now()
 		return false
+	case most == withKind:
+		t.kinds.Level()
+		fallthrough
 	default:
-		t.Level()
+		t.namespaces.Level()
 	}
 	t.pods, t.delay, t.since, t.paused = pods, -ordinaryAttempt, time.Now(), false
 	return true
@@ -175,8 +212,12 @@ func (w *way) end(t *attemptTimes) {
 }
 
 func (w *way) charge(t *attemptTimes, delay time.Duration, pods ...*v1.Pod) {
-	if names := w.policies(pods...); len(names) > 0 && t.Took(pods[0].Namespace, delay) {
-		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", pods[0].Namespace, "policies", names)
+	namespace, names := pods[0].Namespace, w.policies(pods...)
+	if len(names) == 0 {
+		return
+	}
+	if kind := t.kinds.Took(kindOf(namespace, names), delay); t.namespaces.Took(namespace, delay) || kind {
+		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", namespace, "policies", names)
 		for _, name := range names {
 			metrics.Limits.WithLabelValues(name, metrics.LimitAttempts).Inc()
 		}

@@ -35,9 +35,11 @@ type lane struct {
 }
 
 // newLane queues a pod for each letter, which is its namespace. Those of "h" have a high priority.
+// "H" is such a pod in the namespace "a", with a second policy.
 func newLane(t *testing.T, letters string) *lane {
 	schedulermetrics.Register()
-	h, _, handle := testHost(runtest.Entry(runtest.Version(t, "p", "match: {podSelector: {matchLabels: {matched: 'true'}}}", abi.Filter)))
+	h, _, handle := testHost(runtest.Entry(runtest.Version(t, "p", "match: {podSelector: {matchLabels: {matched: 'true'}}}", abi.Filter)),
+		runtest.Entry(runtest.Version(t, "q", "match: {podSelector: {matchLabels: {letter: H}}}", abi.Filter)))
 	handle.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
 	q := upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
 		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())))
@@ -46,7 +48,8 @@ func newLane(t *testing.T, letters string) *lane {
 	l := &lane{boundedQueue: boundQueue(h, q), t: t, handle: handle, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
 	for i, letter := range letters {
 		pod := hosttest.Pod(fmt.Sprint("p", i))
-		if pod.Namespace, pod.Labels = string(letter), map[string]string{"matched": fmt.Sprint(letter != 'u')}; letter == 'h' {
+		pod.Labels = map[string]string{"matched": fmt.Sprint(letter != 'u'), "letter": string(letter)}
+		if pod.Namespace = strings.ReplaceAll(string(letter), "H", "a"); letter == 'h' || letter == 'H' {
 			pod.Spec.Priority = new(int32(1))
 		}
 		l.must(l.store.Add(pod))
@@ -80,6 +83,8 @@ func TestGiveWay(t *testing.T) {
 		"to another namespace":    {"aaaabb", "a", slow, "aabbaa"},
 		"to an unmatched pod":     {"aaaau", "a", slow, "aauaa"},
 		"to a lower priority":     {"bhhhh", "h", slow, "hhbhh"},
+		"to other policies":       {"HHHHaa", "H", slow, "HHaaHH"},
+		"whatever the policies":   {"Haaab", "Ha", slow, "Habaa"},
 		"to nobody":               {"aaaaaa", "a", slow, "aaaaaa"},
 		"not without a policy":    {"uuuub", "u", slow, "uuuub"},
 		"not for ordinary times":  {strings.Repeat("a", 1000) + "b", "a", ordinaryAttempt, strings.Repeat("a", 1000) + "b"},
@@ -92,7 +97,7 @@ func TestGiveWay(t *testing.T) {
 			l, got := newLane(t, c.queued), ""
 			for range c.queued {
 				p := l.next()
-				if got += p.Pod.Namespace; strings.Contains(c.slow, p.Pod.Namespace) {
+				if got += p.Pod.Labels["letter"]; strings.Contains(c.slow, p.Pod.Labels["letter"]) {
 					time.Sleep(c.takes)
 				}
 				if l.Done(p.Pod.UID); p.Attempts != 1 {
@@ -155,7 +160,7 @@ func TestAttemptTime(t *testing.T) {
 			time.Sleep(c.request)
 			times := l.way.times.Lock()
 			defer l.way.times.Unlock()
-			if l.way.end(times); times.Behind("a") != c.slow {
+			if l.way.end(times); times.namespaces.Behind("a") != c.slow {
 				t.Errorf("want slow %t, got a delay of %s", c.slow, times.delay)
 			}
 		})

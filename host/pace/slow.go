@@ -3,7 +3,6 @@
 package pace
 
 import (
-	"maps"
 	"time"
 )
 
@@ -36,7 +35,6 @@ func (s *Slow) Took(namespace string, d time.Duration) bool {
 		return false
 	}
 	delete(s.by, namespace)
-	maps.DeleteFunc(s.until, func(_ string, until time.Time) bool { return !now.Before(until) })
 	s.until[namespace] = now.Add(time.Duration(b.Used * float64(time.Second)))
 	return true
 }
@@ -45,6 +43,17 @@ func (s *Slow) Took(namespace string, d time.Duration) bool {
 func (s *Slow) Behind(namespace string) bool {
 	until, ok := s.until[namespace]
 	return ok && s.now().Before(until)
+}
+
+// Any says whether any namespace is behind.
+func (s *Slow) Any() bool {
+	for namespace := range s.until {
+		if s.Behind(namespace) {
+			return true
+		}
+		delete(s.until, namespace)
+	}
+	return false
 }
 
 // Level has nobody be behind any more.
