@@ -113,6 +113,9 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		return berth.Skip()
 	}
 	p.forget(func(x *claim, life berth.Duration) bool { return c.Now().Sub(x.at) >= life })
+	for _, x := range p.claims {
+		x.running = 0
+	}
 	c.SetState(u)
 	return nil
 }
@@ -190,6 +193,9 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 		if q := u.of(other.Namespace()); q != nil {
 			if len(p.claims) > 0 {
 				delete(p.claims, other.UID()) // it is placed
+				if x := p.chosen[other.UID()]; x != nil && !other.Terminating() {
+					x.running++
+				}
 			}
 			leaving := p.leaving(pod, other)
 			for i, before := range q.amounts {

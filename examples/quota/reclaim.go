@@ -70,6 +70,8 @@ type claim struct {
 	namespace berth.ID
 	requests  map[berth.ID]int64
 	at        berth.Time
+
+	victims, running int // all of them, and those that this attempt has seen unharmed
 }
 
 const (
@@ -79,7 +81,7 @@ const (
 )
 
 func (p *elastic) remember(pod berth.Pod, own quota, node string, victims []berth.Victim, now berth.Time) {
-	x := &claim{string([]byte(pod.UID())), node, own.namespace, map[berth.ID]int64{}, now}
+	x := &claim{string([]byte(pod.UID())), node, own.namespace, map[berth.ID]int64{}, now, len(victims), 0}
 	for _, a := range own.amounts {
 		x.requests[a.resource] = pod.Resource(a.resource).Request()
 	}
@@ -108,10 +110,11 @@ func (p *elastic) forget(over func(x *claim, life berth.Duration) bool) {
 	}
 }
 
-// countClaims notes the claims of other pods. A borrower of a higher priority would else get the room that they made.
+// countClaims notes the claims of other pods whose evictions have begun. A borrower of a higher priority
+// would else get the room that they made.
 func (p *elastic) countClaims(u *usage, pod berth.Pod) {
 	for _, x := range p.claims {
-		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() {
+		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && x.running < x.victims {
 			for i := range q.amounts {
 				q.amounts[i].claimed += x.requests[q.amounts[i].resource]
 			}
