@@ -53,17 +53,16 @@ type way struct {
 }
 
 type attemptTimes struct {
-	namespaces, kinds pace.Slow // see kindOf
+	namespaces, kinds ranking
 
 	pods   []*v1.Pod     // of the attempt that is under way
 	delay  time.Duration // that it has caused until since
 	since  time.Time
-	paused bool                    // the scheduler writes statuses, which may wait behind the requests for all other pods
-	others [withKind + 1]time.Time // when pods with less lag were last seen waiting
+	paused bool // the scheduler writes statuses, which may wait behind the requests for all other pods
 }
 
 func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.Desk) *way {
-	slow := pace.Slow{Most: slowAttempts, Share: slowShare}
+	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	return &way{
 		queue: q, world: w, cycles: c, desk: d, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
 		times: locked.New(attemptTimes{namespaces: slow, kinds: slow}),
@@ -91,54 +90,45 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	}
 }
 
-// lag is how far a pod is behind others.
-type lag int
-
-const (
-	notBehind lag = iota
-	withNamespace
-	withKind
-)
-
 // kindOf names the pods of a namespace that have the same policies.
 func kindOf(namespace string, policies []string) string {
 	return namespace + " " + strings.Join(policies, " ")
 }
 
-func (w *way) lagOf(t *attemptTimes, pod *v1.Pod) lag {
-	if !t.kinds.Any() && !t.namespaces.Any() {
-		return notBehind
+// ranking is who goes first: among namespaces, or among the kinds of each.
+type ranking struct {
+	pace.Slow
+	seen  time.Time // when others were last seen waiting,
+	among string    // and for which prefix
+}
+
+// yields says whether pods are behind others that wait. Only those compete whose keys have a prefix.
+func (w *way) yields(r *ranking, pods []*v1.Pod, prefix string, keyOf func(namespace string, policies []string) string) bool {
+	behind := func(pod *v1.Pod) bool {
+		names := w.policies(pod)
+		key := keyOf(pod.Namespace, names)
+		return !strings.HasPrefix(key, prefix) || len(names) > 0 && r.Behind(key)
 	}
-	switch names := w.policies(pod); {
-	case len(names) == 0:
-	case t.kinds.Behind(kindOf(pod.Namespace, names)):
-		return withKind
-	case t.namespaces.Behind(pod.Namespace):
-		return withNamespace
+	switch {
+	case !slices.ContainsFunc(pods, behind):
+		return false
+	case r.among == prefix && time.Since(r.seen) < lookEvery:
+		return true
+	case slices.ContainsFunc(w.queue.PodsInActiveQ(), func(pod *v1.Pod) bool { return !behind(pod) }):
+		r.seen, r.among = time.Now(), prefix
+		return true
 	}
-	return notBehind
+	r.Level(prefix)
+	return false
 }
 
 // begin begins an attempt, unless others go first.
 func (w *way) begin(pods []*v1.Pod) bool {
 	t := w.times.Lock()
 	defer w.times.Unlock()
-	var most lag
-	for _, pod := range pods {
-		most = max(most, w.lagOf(t, pod))
-	}
-	switch {
-	case most == notBehind:
-	case time.Since(t.others[most]) < lookEvery:
+	if t.namespaces.Any() && w.yields(&t.namespaces, pods, "", func(namespace string, _ []string) string { return namespace }) ||
+		t.kinds.Any() && len(pods) > 0 && w.yields(&t.kinds, pods, kindOf(pods[0].Namespace, nil), kindOf) {
 		return false
-	case slices.ContainsFunc(w.queue.PodsInActiveQ(), func(pod *v1.Pod) bool { return w.lagOf(t, pod) < most }):
-		t.others[most] = time.Now()
-		return false
-	case most == withKind:
-		t.kinds.Level()
-		fallthrough
-	default:
-		t.namespaces.Level()
 	}
 	t.pods, t.delay, t.since, t.paused = pods, -ordinaryAttempt, time.Now(), false
 	return true
@@ -193,7 +183,7 @@ func (p placing) Clone() fwk.StateData { return p }
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
 	if free, err := state.Read(placingKey); err == nil {
-		f.way.charge(f.way.times.Lock(), time.Duration(free.(placing)), pod)
+		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, time.Duration(free.(placing)), pod)
 		f.way.times.Unlock()
 	}
 }
@@ -207,16 +197,16 @@ func (w *way) end(t *attemptTimes) {
 		t.pause()
 	}
 	if t.delay > 0 {
-		w.charge(t, t.delay, pods...)
+		w.charge(t, (*pace.Slow).Took, t.delay, pods...)
 	}
 }
 
-func (w *way) charge(t *attemptTimes, delay time.Duration, pods ...*v1.Pod) {
+func (w *way) charge(t *attemptTimes, note func(*pace.Slow, string, time.Duration) bool, delay time.Duration, pods ...*v1.Pod) {
 	namespace, names := pods[0].Namespace, w.policies(pods...)
 	if len(names) == 0 {
 		return
 	}
-	if kind := t.kinds.Took(kindOf(namespace, names), delay); t.namespaces.Took(namespace, delay) || kind {
+	if kind := note(&t.kinds.Slow, kindOf(namespace, names), delay); note(&t.namespaces.Slow, namespace, delay) || kind {
 		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", namespace, "policies", names)
 		for _, name := range names {
 			metrics.Limits.WithLabelValues(name, metrics.LimitAttempts).Inc()

@@ -85,6 +85,7 @@ func TestGiveWay(t *testing.T) {
 		"to a lower priority":     {"bhhhh", "h", slow, "hhbhh"},
 		"to other policies":       {"HHHHaa", "H", slow, "HHaaHH"},
 		"whatever the policies":   {"Haaab", "Ha", slow, "Habaa"},
+		"one turn for all kinds":  {"hhhhHaaa", "hHa", slow, "hhHahhaa"},
 		"to nobody":               {"aaaaaa", "a", slow, "aaaaaa"},
 		"not without a policy":    {"uuuub", "u", slow, "uuuub"},
 		"not for ordinary times":  {strings.Repeat("a", 1000) + "b", "a", ordinaryAttempt, strings.Repeat("a", 1000) + "b"},

@@ -40,7 +40,7 @@ var (
 	usedUp  = berth.Unschedulable("the namespace's quota is used up")
 	noLoan  = berth.Unschedulable("the namespace's minimum is used up, and no other leaves anything to borrow")
 	badSpec = berth.UnschedulableAndUnresolvable("the namespace's quota is too large or has an invalid amount")
-	noQuota = berth.Unschedulable("the namespace has no quota")
+	noQuota = berth.Unschedulable("the namespace has no valid quota")
 	noHelp  = berth.UnschedulableAndUnresolvable("no evictions help within the quotas") // the scheduler's own preemption knows no minimums
 )
 
@@ -271,8 +271,12 @@ func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign 
 	if q == nil {
 		return nil
 	}
+	x := p.claims[other.UID()]
 	for i := range q.amounts {
-		q.amounts[i].add(other.Resource(q.amounts[i].resource).Request(), node, sign)
+		a := &q.amounts[i]
+		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil && x.begun() { // a nominated pod counts once
+			a.claimed -= sign * x.requests[a.resource]
+		}
 	}
 	return nil
 }

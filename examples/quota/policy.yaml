@@ -11,7 +11,7 @@ spec:
     schedulerNames: [berth]
   permissions:
   - resource: example.com/v1alpha1/quotas
-  - action: evict   # pods of lower priority of the same namespace
+  - action: evict   # pods of lower priority
   - action: reclaim # pods that run on what their namespace borrowed
   limits:
     fuel:

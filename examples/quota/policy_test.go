@@ -408,4 +408,9 @@ func TestClaimIsNotLent(t *testing.T) {
 			t.Errorf("%d pods left: want %v, got %v", left, want, got)
 		}
 	}
+	c, n := h.Cycle(pod("evil", "new")), node("n", pods("blue", 2))
+	c.PreFilter(n)
+	if c.AddPod(owner, n); c.Filter(n)[0].Code != berthtest.Success {
+		t.Error("want the nominated owner counted once")
+	}
 }

@@ -110,11 +110,13 @@ func (p *elastic) forget(over func(x *claim, life berth.Duration) bool) {
 	}
 }
 
+func (x *claim) begun() bool { return x.running < x.victims }
+
 // countClaims notes the claims of other pods whose evictions have begun. A borrower of a higher priority
 // would else get the room that they made.
 func (p *elastic) countClaims(u *usage, pod berth.Pod) {
 	for _, x := range p.claims {
-		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && x.running < x.victims {
+		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && x.begun() {
 			for i := range q.amounts {
 				q.amounts[i].claimed += x.requests[q.amounts[i].resource]
 			}

@@ -3,6 +3,8 @@
 package pace
 
 import (
+	"maps"
+	"strings"
 	"time"
 )
 
@@ -24,10 +26,15 @@ func (s *Slow) now() time.Time { return time.Now().Add(-s.delays) }
 
 // Took notes a delay that has just ended, and says whether the namespace is behind others from now on.
 func (s *Slow) Took(namespace string, d time.Duration) bool {
+	s.delays += d
+	return s.Owes(namespace, d)
+}
+
+// Owes is Took for a delay of some time ago. To turn the clock back now would keep others behind for longer.
+func (s *Slow) Owes(namespace string, d time.Duration) bool {
 	if s.by == nil || len(s.by) >= maxRates {
 		s.by, s.until = map[string]Budget{}, map[string]time.Time{}
 	}
-	s.delays += d
 	b, now := s.by[namespace], s.now()
 	b.Spent(now, 0, s.Share)
 	if b.Used += d.Seconds(); b.Used < s.Most.Seconds() {
@@ -56,5 +63,7 @@ func (s *Slow) Any() bool {
 	return false
 }
 
-// Level has nobody be behind any more.
-func (s *Slow) Level() { clear(s.until) }
+// Level has nobody be behind any more whose name has a prefix.
+func (s *Slow) Level(prefix string) {
+	maps.DeleteFunc(s.until, func(name string, _ time.Time) bool { return strings.HasPrefix(name, prefix) })
+}

@@ -22,3 +22,14 @@ func TestSlowForgives(t *testing.T) {
 		})
 	}
 }
+
+func TestOwedDelaysNobodyElse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := Slow{Most: time.Second}
+		s.Took("a", time.Second)
+		s.Owes("b", time.Minute)
+		if time.Sleep(time.Second); s.Behind("a") || !s.Behind("b") {
+			t.Errorf("want only b behind, got a %t and b %t", s.Behind("a"), s.Behind("b"))
+		}
+	})
+}
