@@ -75,6 +75,7 @@ func TestUnreadSuccessor(t *testing.T) {
 	f.save(version(keyP, "u", "a"))
 	next := version(keyP, "u", "b")
 	next.Module, next.Read = nil, func(context.Context) ([]byte, error) { return nil, source.ErrUnread }
+	f.SetLeading(false) // or a worker would write the same copy meanwhile
 	f.Save(next)
 	if err := f.writeCopy(f.ctx, keyP); err == nil || len(f.load()) > 0 {
 		t.Errorf("want an error and no last good version, got %v and %d", err, len(f.load()))
