@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -42,7 +43,12 @@ func (q *postFilter) dryRuns(list abi.Value, until time.Time) ([]any, error) {
 	ctx, cancel := context.WithDeadline(q.ctx, until)
 	defer cancel()
 	q.handle.Parallelizer().Until(ctx, len(trials), func(i int) {
-		answers[i] = world.StatusTree(q.dryRun(ctx, trials[i]))
+		d := &q.draft
+		if len(trials) > 1 {
+			d = new(draft)
+			defer d.end()
+		}
+		answers[i] = world.StatusTree(q.dryRun(ctx, d, trials[i]))
 	}, Name)
 	if q.ctx.Err() == nil && ctx.Err() != nil {
 		return nil, run.ErrSlow
@@ -79,48 +85,93 @@ func trialOf(placed *world.PodFinder, v abi.Value) (trial, error) {
 // dryRun runs the filters of all plugins on a copy of a node without some pods.
 // A node that no change of pods can help isn't tried: what PreFilter left out
 // isn't filtered either.
-func (q *postFilter) dryRun(ctx context.Context, t trial) *fwk.Status {
-	if s := q.cs.Statuses.Get(t.node.Node().Name); s.Code() == fwk.UnschedulableAndUnresolvable {
+func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status {
+	name := t.node.Node().Name
+	if s := q.cs.Statuses.Get(name); s.Code() == fwk.UnschedulableAndUnresolvable {
 		return s.Clone()
 	}
-	state := q.state.Clone()
-	return q.host.try(state, func() *fwk.Status { return q.fitsWithout(ctx, state, t) })
+	return q.host.try(q.cs, func() *fwk.Status {
+		t.remove = slices.DeleteFunc(t.remove, func(p world.PlacedPod) bool { return q.spares(p.Pod.GetPod()) })
+		add, remove := except(d.without, t.remove), except(t.remove, d.without)
+		// Only a change frees the copy that the last filters made for nominated pods.
+		if changes := len(add) + len(remove); changes == 0 || changes >= len(t.remove) || !d.serves(t) || !q.cs.PutsBack() {
+			d.begin(q.state, t.node)
+			add, remove = nil, t.remove
+		}
+		if s := q.change(ctx, d, add, remove); !s.IsSuccess() {
+			d.end()
+			return s
+		}
+		d.without = t.remove
+		return q.handle.RunFilterPluginsWithNominatedPods(q.ctx, d.state, q.pod, d.nodes[name])
+	})
 }
 
-func (q *postFilter) fitsWithout(ctx context.Context, state fwk.CycleState, t trial) *fwk.Status {
-	logger := klog.FromContext(q.ctx)
-	copies := map[string]fwk.NodeInfo{t.node.Node().Name: view.Copy(t.node)}
-	for _, p := range t.remove {
+// draft is a copy of the cycle's state and of nodes, without some pods. A search for victims asks about nearly the same
+// pods again and again. To remove them all each time would take the square of their number, and tenants choose that.
+type draft struct {
+	state   fwk.CycleState
+	copies  *run.Trial
+	nodes   map[string]fwk.NodeInfo
+	without []world.PlacedPod
+}
+
+func (d *draft) begin(state fwk.CycleState, node fwk.NodeInfo) {
+	d.end()
+	d.state, d.nodes = state.Clone(), map[string]fwk.NodeInfo{node.Node().Name: view.Copy(node)}
+	d.copies = run.StateOf(d.state).Try()
+}
+
+func (d *draft) end() {
+	d.copies.End()
+	*d = draft{}
+}
+
+// serves says whether a trial can go on with the draft. PodTopologySpread can only put pods back on a single node.
+func (d *draft) serves(t trial) bool {
+	elsewhere := func(p world.PlacedPod) bool { return p.Node.Node().Name != t.node.Node().Name }
+	return len(d.nodes) == 1 && d.nodes[t.node.Node().Name] != nil && !slices.ContainsFunc(t.remove, elsewhere)
+}
+
+// except are the pods that aren't among others.
+func except(pods, others []world.PlacedPod) []world.PlacedPod {
+	known := make(map[types.UID]bool, len(others))
+	for _, p := range others {
+		known[p.Pod.GetPod().UID] = true
+	}
+	return slices.DeleteFunc(slices.Clone(pods), func(p world.PlacedPod) bool { return known[p.Pod.GetPod().UID] })
+}
+
+// change puts pods back into a draft, takes others out, and tells all plugins.
+func (q *postFilter) change(ctx context.Context, d *draft, add, remove []world.PlacedPod) *fwk.Status {
+	for i, p := range slices.Concat(add, remove) {
 		if err := ctx.Err(); err != nil {
 			return fwk.AsStatus(err)
 		}
-		if q.spares(p.Pod.GetPod()) {
-			continue
-		}
 		name := p.Node.Node().Name
-		ni := copies[name]
-		if ni == nil {
-			ni = view.Copy(p.Node)
-			copies[name] = ni
+		if d.nodes[name] == nil {
+			d.nodes[name] = view.Copy(p.Node)
 		}
-		if err := ni.RemovePod(logger, p.Pod.GetPod()); err != nil {
+		ni, tell := d.nodes[name], q.handle.RunPreFilterExtensionRemovePod
+		if i < len(add) {
+			ni.AddPodInfo(p.Pod)
+			tell = q.handle.RunPreFilterExtensionAddPod
+		} else if err := ni.RemovePod(klog.FromContext(q.ctx), p.Pod.GetPod()); err != nil {
 			return fwk.AsStatus(err)
 		}
-		if s := q.handle.RunPreFilterExtensionRemovePod(q.ctx, state, q.pod, p.Pod, ni); !s.IsSuccess() {
+		if s := tell(q.ctx, d.state, q.pod, p.Pod, ni); !s.IsSuccess() {
 			return s
 		}
 	}
-	return q.handle.RunFilterPluginsWithNominatedPods(q.ctx, state, q.pod, copies[t.node.Node().Name])
+	return nil
 }
 
-// try searches for victims with a copy of a state, which is freed then. If a policy has no time for that, the pod is
-// tried again when it has. No further search begins: the framework would log an error for each.
-func (h *Host) try(state fwk.CycleState, search func() *fwk.Status) *fwk.Status {
-	cs := run.StateOf(state)
+// try searches for victims. If a policy has no time for that, the pod is tried again when it has.
+// No further search begins: the framework would log an error for each.
+func (h *Host) try(cs *run.CycleState, search func() *fwk.Status) *fwk.Status {
 	if refused, _ := cs.OutOfTime(); refused != nil {
 		return refused
 	}
-	defer cs.Try().End()
 	status := search()
 	if _, wait := cs.OutOfTime(); wait > 0 {
 		h.desk.WakeSpaced(wait, cs.Pod)

@@ -5,20 +5,29 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
 	fwk "k8s.io/kube-scheduler/framework"
+	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/parallelize"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -54,6 +63,18 @@ func (oneNode) Get(string) (fwk.NodeInfo, error) {
 	return ni, nil
 }
 
+func dryRunOf(t *testing.T, questions ...any) abi.Value {
+	record, err := abi.EncodeValue(map[string]any{"dry_run": questions})
+	if err != nil {
+		t.Fatal(err)
+	}
+	root, err := abi.OpenValue(record)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root.At(0)
+}
+
 // A policy can't have the host ask all filters about more nodes, or for longer,
 // than its limits say.
 func TestDryRunsBounded(t *testing.T) {
@@ -63,16 +84,7 @@ func TestDryRunsBounded(t *testing.T) {
 		for i := range list {
 			list[i] = map[string]any{"node": "n1"}
 		}
-		record, err := abi.EncodeValue(map[string]any{"dry_run": list})
-		if err != nil {
-			t.Fatal(err)
-		}
-		root, err := abi.OpenValue(record)
-		if err != nil {
-			t.Fatal(err)
-		}
-		v, _ := root.Get("dry_run")
-		return v
+		return dryRunOf(t, list...)
 	}
 	statuses := framework.NewDefaultNodeToStatus()
 	statuses.Set("n1", fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "told"))
@@ -93,5 +105,134 @@ func TestDryRunsBounded(t *testing.T) {
 	q.ctx = ended
 	if _, err := q.dryRuns(questions(1), later); errors.Is(err, run.ErrSlow) {
 		t.Error("want no fault of the policy's where the scheduler ends")
+	}
+}
+
+// fullNodes are nodes that have rejected a pod, with some pods on each.
+func fullNodes(nodes, podsEach int) (*hosttest.Handle, fwk.NodeToStatusReader) {
+	var pods []*v1.Pod
+	var list []*v1.Node
+	statuses := framework.NewDefaultNodeToStatus()
+	for i := range nodes {
+		name := fmt.Sprint("n", i)
+		list = append(list, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		statuses.Set(name, fwk.NewStatus(fwk.Unschedulable, "full"))
+		for j := range podsEach {
+			p := hosttest.Pod(fmt.Sprint(name, "-", j))
+			p.Spec.NodeName = name
+			pods = append(pods, p)
+		}
+	}
+	return &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0), Snapshot: internalcache.NewSnapshot(pods, list)}, statuses
+}
+
+// tarpit is onePod with pods that are slow to remove.
+type tarpit struct {
+	onePod
+	status *fwk.Status
+}
+
+func (h tarpit) RunPreFilterExtensionRemovePod(context.Context, fwk.CycleState, *v1.Pod, fwk.PodInfo, fwk.NodeInfo) *fwk.Status {
+	time.Sleep(10 * time.Millisecond)
+	return h.status
+}
+
+// Pods that are slow to simulate don't keep a policy from making room, however many there are.
+func TestSlowVictims(t *testing.T) {
+	schedulermetrics.Register()
+	for _, c := range []struct {
+		nodes, pods int
+		removal     *fwk.Status
+		want        string
+	}{
+		{1, 100, nil, "evicting 100 pods"},
+		{100, 20, nil, "evicting 20 pods"},
+		{300, 1, fwk.NewStatus(fwk.Error, "no"), "there was no time to look for victims on all nodes"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newCluster(t, settings{
+				wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+				fields: "permissions: [{action: evict}]\n",
+			})
+			handle, statuses := fullNodes(c.nodes, c.pods)
+			x.host.options.Evict, x.plugin.handle = func([]*v1.Pod) {}, tarpit{onePod{handle}, c.removal}
+			pod, state := hosttest.Pod("x"), framework.NewCycleState()
+			pod.Spec.Priority = new(int32(100))
+			list, _ := handle.Snapshot.List()
+			defer x.host.cycles.Begin(state, "berth", pod, list).End()
+			_, s := x.plugin.PostFilter(t.Context(), state, pod, statuses)
+			if !strings.Contains(s.Message(), c.want) {
+				t.Errorf("%d nodes: want %q, got %v", c.nodes, c.want, s)
+			}
+			if _, again := x.host.desk.Waker.Agenda.Pods[pod.UID]; again == s.IsSuccess() {
+				t.Errorf("%d nodes: want the pod tried again unless it has room, got %v after %v", c.nodes, again, s)
+			}
+		})
+	}
+}
+
+// gone is a plugin's state: the names of the pods that it was told are removed.
+type gone struct{ sets.Set[string] }
+
+func (g gone) Clone() fwk.StateData { return gone{g.Set.Clone()} }
+
+func goneIn(state fwk.CycleState) gone {
+	d, _ := state.Read("gone")
+	return d.(gone)
+}
+
+// noting is a handle whose filter names the pods that are gone, and counts those that are left.
+type noting struct {
+	onePod
+	added *int
+}
+
+func (noting) RunPreFilterExtensionRemovePod(_ context.Context, state fwk.CycleState, _ *v1.Pod, p fwk.PodInfo, _ fwk.NodeInfo) *fwk.Status {
+	goneIn(state).Insert(p.GetPod().Name)
+	return nil
+}
+
+func (h noting) RunPreFilterExtensionAddPod(_ context.Context, state fwk.CycleState, _ *v1.Pod, p fwk.PodInfo, _ fwk.NodeInfo) *fwk.Status {
+	*h.added++
+	goneIn(state).Delete(p.GetPod().Name)
+	return nil
+}
+
+func (noting) RunFilterPluginsWithNominatedPods(_ context.Context, state fwk.CycleState, _ *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	return fwk.NewStatus(fwk.Unschedulable, fmt.Sprint(sets.List(goneIn(state).Set), len(ni.GetPods())))
+}
+
+// A dry run that goes on from the last one answers as a new one does.
+func TestDryRunsGoOn(t *testing.T) {
+	schedulermetrics.Register()
+	for putsBack, points := range map[bool][]abi.Point{true: {abi.RemovePod, abi.AddPod}, false: {abi.RemovePod}} {
+		handle, statuses := fullNodes(2, 8)
+		nodes, _ := handle.Snapshot.List()
+		cycle := &run.Cycle{Scene: world.Scene{Statuses: statuses}, Policies: []*run.CyclePolicy{{Version: runtest.Version(t, "p", "", points...)}}}
+		added, r := 0, rand.New(rand.NewPCG(1, 2))
+		q := &postFilter{
+			room:  room{Berth: &Berth{handle: noting{onePod{handle}, &added}}, ctx: t.Context(), cs: &run.CycleState{Cycle: cycle}},
+			state: framework.NewCycleState(), nodes: handle.Snapshot,
+		}
+		q.state.Write("gone", gone{sets.New[string]()})
+		for i := range 500 {
+			node, remove := nodes[i/10%2], []any{}
+			for _, ni := range nodes {
+				for _, p := range ni.GetPods() {
+					if n := r.IntN(40); n == 0 || ni == node && n < 30 {
+						remove = append(remove, map[string]any{"node": ni.Node().Name, "uid": string(p.GetPod().UID)})
+					}
+				}
+			}
+			question, until := map[string]any{"node": node.Node().Name, "remove": remove}, time.Now().Add(time.Minute)
+			got, err := q.dryRuns(dryRunOf(t, question), until)
+			want, _ := q.dryRuns(dryRunOf(t, question, question), until) // these have copies of their own
+			if err != nil || !cmp.Equal(want[0], got[0]) {
+				t.Fatalf("question %d: want %v, got %v, %v", i, want, got, err)
+			}
+		}
+		if added > 0 != putsBack {
+			t.Errorf("%v: want pods put back only with add_pod, got %d", points, added)
+		}
 	}
 }

@@ -83,7 +83,9 @@ type trying struct {
 }
 
 func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) (chosen []*v1.Pod, violations int, status *fwk.Status) {
-	status = t.host.try(state, func() *fwk.Status {
+	cs := run.StateOf(state)
+	defer cs.Try().End()
+	status = t.host.try(cs, func() *fwk.Status {
 		chosen, violations, status = t.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 		return status
 	})

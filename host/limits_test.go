@@ -105,6 +105,7 @@ var callLimits = []limit{
 	{"nominated pods of a node that a policy sees", world.ShownNominated, "", "", "shownNominated", "host/evict_test.go TestNominated"},
 	{"simulations in one question", abi.MaxDryRuns, "", badResult, "dry_run: want at most 256 questions, got 257", "host/dryrun_test.go TestDryRunsBounded"},
 	{"time of one `post_filter`, with all simulations", run.StepTime, "", fuelFault, "within 10s", "host/dryrun_test.go TestDryRunsBounded"},
+	{"time of the simulations of one `post_filter`, after which it gets no further candidates", searchTime, "", "", "no time to look for victims", "host/dryrun_test.go TestSlowVictims"},
 	{"time of a policy to look at nodes for one ordinary pod, of all its instances together and in addition to 20 µs per node and KiB. Its time to bind pods of the same namespace meanwhile also counts.", run.LargeTime, "", "", "too much time", "host/run/large_test.go TestSlowAttempt"},
 	{"time of a policy to look at nodes in one attempt, for pods with over 8 KiB of data or in simulations of preemption", run.LargeTime, "", "", "too much time", "host/run/large_test.go TestLargePodsShare"},
 	{"share of the time for such pods, for each policy and namespace", run.LargeShare, "", "", "too much time", "host/run/large_test.go TestLargePodsShare"},

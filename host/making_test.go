@@ -187,6 +187,10 @@ func (onePod) RunPreFilterExtensionRemovePod(context.Context, fwk.CycleState, *v
 	return nil
 }
 
+func (onePod) RunPreFilterExtensionAddPod(context.Context, fwk.CycleState, *v1.Pod, fwk.PodInfo, fwk.NodeInfo) *fwk.Status {
+	return nil
+}
+
 func (onePod) RunFilterPluginsWithNominatedPods(_ context.Context, _ fwk.CycleState, _ *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
 	if len(ni.GetPods()) > 0 {
 		return fwk.NewStatus(fwk.Unschedulable, "full")

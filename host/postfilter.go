@@ -28,7 +28,15 @@ type postFilter struct {
 	pod        *v1.Pod
 	nodes      fwk.NodeInfoLister // of the snapshot
 	candidates []fwk.NodeInfo     // where the pod was rejected for what may change, in the list's order
+
+	draft    draft         // of the last dry run
+	searched time.Duration // in dry runs; see searchTime
+	hurried  bool          // a policy hasn't seen all candidates
 }
+
+// searchTime is how long a policy's dry runs may take until it gets no further candidates. It then takes the best node
+// so far. A search that went on to its limits would lose that node, because of pods that anybody may have put on others.
+const searchTime = run.LargeTime / 2
 
 // PostFilter asks the policies to make room for a pod that fits no node: see room.make. A pod whose
 // victims haven't ended isn't asked about: it must not choose others.
@@ -62,7 +70,13 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	slices.SortFunc(q.candidates, func(x, y fwk.NodeInfo) int { return int(index.Place(x)) - int(index.Place(y)) })
 	cs.Statuses = m
 	defer func() { cs.Statuses = nil }()
-	switch end := q.make(q); {
+	defer q.draft.end()
+	end := q.make(q)
+	if q.hurried && end.plan == nil {
+		b.host.desk.WakeSpaced(run.StepTime, pod)
+		end.status = fwk.NewStatus(end.status.Code(), slices.Concat(end.status.Reasons(), []string{"there was no time to look for victims on all nodes, so the pod is tried again"})...)
+	}
+	switch {
 	case end.passed:
 		return b.noRoom(true, end.status.Reasons()...)
 	case end.final: // as DefaultPreemption when it finds nothing: a nomination from before is of no use any more
@@ -94,6 +108,8 @@ func (b *Berth) noRoom(asked bool, reasons ...string) (*fwk.PostFilterResult, *f
 }
 
 func (q *postFilter) conversation(cp *run.CyclePolicy) (run.Conversation, error) {
+	q.searched = 0
+	q.draft.end()
 	arg, err := abi.EncodeValue(map[string]any{"candidates": len(q.candidates)})
 	return run.Conversation{Fuel: cp.Policy.Limits.Fuel.Base, Arg: arg, Answer: q.answer}, err
 }
@@ -107,6 +123,10 @@ func (q *postFilter) answer(_ context.Context, question abi.Value, until time.Ti
 		if from < 0 {
 			return nil, nil, guest.Wrong("candidates: want 0 or more, got %d", from)
 		}
+		if q.searched > searchTime {
+			q.searched, q.hurried = 0, true
+			return nil, nil, nil
+		}
 		lo := min(int(min(from, abi.MaxListLen*100)), len(q.candidates))
 		return q.candidates[lo:min(lo+run.MaxChunk, len(q.candidates))], nil, nil
 	case "nodes":
@@ -114,7 +134,9 @@ func (q *postFilter) answer(_ context.Context, question abi.Value, until time.Ti
 		return nodes, nil, err
 	}
 	q.tried = true
+	begun := time.Now()
 	answers, err := q.dryRuns(what, until)
+	q.searched += time.Since(begun)
 	switch {
 	case errors.Is(err, run.ErrSlow):
 		return nil, nil, err

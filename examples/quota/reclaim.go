@@ -4,7 +4,7 @@ package main
 
 import "github.com/berth-scheduler/berth/guest-sdk/berth"
 
-// maxChoices is how many nodes are compared. Trials are slow here: each calls RemovePod for each pod.
+// maxChoices is how many nodes are compared. Trials are slow here: they call RemovePod and AddPod for each pod.
 const maxChoices = 10
 
 // PostFilter makes room. A namespace that stays within its minimum takes back

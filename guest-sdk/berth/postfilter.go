@@ -66,7 +66,7 @@ func (c *PostFilterCycle) CandidateCount() int { return c.candidates }
 // rejected the pod otherwise than with UnschedulableAndUnresolvable. The body may
 // ask questions; its node is gone after one.
 //
-// It ends early when SelectVictims and its like have used their share of the fuel: take the
+// It ends early when SelectVictims and its like have used their share of the fuel, or dry runs were slow: take the
 // best node so far. Among more than 100 nodes or pods it therefore begins elsewhere in each attempt.
 func (c *PostFilterCycle) Candidates() iter.Seq[Node] { return c.candidatesFrom(0, true) }
 

@@ -35,6 +35,13 @@ func (t *Trial) add(cs *CycleState) *CycleState {
 	return cs
 }
 
+// PutsBack says whether AddPod undoes RemovePod for all policies.
+func (c *Cycle) PutsBack() bool {
+	return !slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool {
+		return cp.Version != nil && cp.Points[abi.AddPod] != cp.Points[abi.RemovePod]
+	})
+}
+
 // End has the policies free what they copied.
 func (t *Trial) End() { t.keep(0) }
 

@@ -39,7 +39,7 @@ func (e *Encoder) EndTrials() { e.tried, e.moved = nil, nil }
 // maxMovedBytes is the room for the records of pods that trials add or remove.
 const maxMovedBytes = 4 << 20
 
-// keepMoved keeps a pod's record during trials. A search among 250 pods removes each up to 240 times.
+// keepMoved keeps a pod's record during trials. A search moves each pod several times.
 func (e *Encoder) keepMoved(pod *v1.Pod, record []byte) {
 	if e.tried == nil {
 		return
