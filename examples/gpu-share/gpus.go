@@ -123,7 +123,7 @@ type annotatedPod interface {
 	Annotation(berth.Key) (string, bool)
 }
 
-// annotated are the GPUs in a pod's annotation. Users can edit it, so there are none unless it
+// annotated are the GPUs in a pod's annotation. It may be a user's, so there are none unless it
 // names exactly as many of the node's GPUs as the share needs.
 func annotated[Pod annotatedPod](p *gpuShare, pod Pod, share int64) set {
 	text, _ := pod.Annotation(index)
