@@ -121,16 +121,6 @@ func fromZone(resource string, request int64, guaranteed bool) bool {
 	return strings.Contains(resource, "/")
 }
 
-// guaranteed says whether a pod on a node is of that QoS class.
-func guaranteed(pod berth.NodePod) bool {
-	for _, resource := range []berth.Key{berth.CPU, berth.Memory} {
-		if request := pod.Requests().Get(resource); request == 0 || request != pod.Limits().Get(resource) {
-			return false
-		}
-	}
-	return true
-}
-
 // zone is what a NUMA zone has, by the names of resources: CPU in millicores.
 type zone map[string]has
 
@@ -200,7 +190,7 @@ const reportTime = 5 * 60 * berth.Second
 func unreported(zones []zone, n need, node berth.Node, now berth.Time) int64 {
 	var sum, young int64
 	for pod := range node.Pods().All() {
-		if request := pod.Requests().Get(n.resource); request > 0 && fromZone(n.name, request, guaranteed(pod)) {
+		if request := pod.Requests().Get(n.resource); request > 0 && fromZone(n.name, request, pod.Guaranteed()) {
 			request = min(request, 1<<48) // no overflow: a pod that names its node can request any amount
 			sum += request
 			if started := pod.Started(); started == 0 || now.Sub(started) < reportTime {

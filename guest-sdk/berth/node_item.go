@@ -114,6 +114,12 @@ func (p NodePod) Terminating() bool {
 	return item(p).u32(abi.NodePodFlags)&abi.NodePodTerminating != 0
 }
 
+// Guaranteed says whether the pod is of that QoS class. Requests and Limits are sums,
+// which can also be equal for a Burstable pod.
+func (p NodePod) Guaranteed() bool {
+	return item(p).u32(abi.NodePodFlags)&abi.NodePodGuaranteed != 0
+}
+
 // Incomplete says that the pod has more labels, annotations, resources or affinity terms than a
 // policy is shown of another pod. Those lists are empty then, except for its requests of resources
 // that the node has. It is also true if the owner's name is too long, which is left out.

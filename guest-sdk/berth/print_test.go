@@ -180,7 +180,7 @@ func printSections(p *printer, sections []func()) {
 
 func printNodePod(p *printer, o NodePod) {
 	p.id("namespace", o.Namespace())
-	p.num("flags", bit(o.Nominated(), 1)|bit(o.Terminating(), 2)|bit(o.Incomplete(), 4))
+	p.num("flags", bit(o.Nominated(), 1)|bit(o.Terminating(), 2)|bit(o.Incomplete(), 4)|bit(o.Guaranteed(), 8))
 	p.str("name", o.Name())
 	p.str("uid", o.UID())
 	p.num("priority", o.Priority())

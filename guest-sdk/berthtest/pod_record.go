@@ -127,6 +127,9 @@ func (p *PodBuilder) onNode(r *record, at uint32) {
 	if p.deletion != 0 {
 		flags = abi.NodePodTerminating
 	}
+	if p.qos() == abi.QoSGuaranteed {
+		flags |= abi.NodePodGuaranteed
+	}
 	if len(labels) > abi.MaxPodLabels {
 		flags, labels = flags|abi.NodePodIncomplete, nil
 	}

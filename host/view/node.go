@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -284,6 +285,9 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	flags := uint32(0)
 	if pod.DeletionTimestamp != nil {
 		flags |= abi.NodePodTerminating
+	}
+	if qos.GetPodQOS(pod) == v1.PodQOSGuaranteed {
+		flags |= abi.NodePodGuaranteed
 	}
 	e.w.text(off+abi.NodePodName, pod.Name)
 	e.w.text(off+abi.NodePodUID, string(pod.UID))

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -261,6 +262,9 @@ func (o oracle) node(ni *framework.NodeInfo) record {
 		}
 		if p.DeletionTimestamp != nil {
 			f["flags"] = int64(abi.NodePodTerminating)
+		}
+		if qos.GetPodQOS(p) == v1.PodQOSGuaranteed {
+			f["flags"] = f["flags"].(int64) | abi.NodePodGuaranteed
 		}
 		if c := metav1.GetControllerOf(p); c != nil {
 			f["owner_kind"], f["owner_name"], f["owner_uid"] = clean(c.Kind), clean(c.Name), clean(string(c.UID))

@@ -79,3 +79,17 @@ func TestNuma(t *testing.T) {
 		t.Errorf("want next on numa-000, got %s", node)
 	}
 }
+
+// A Burstable pod takes no CPUs from a zone, even if its requests equal its limits in sum.
+func TestNumaBurstable(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("burstable", 1)})
+	g.apply(topologies)
+	g.topology("burstable-000", "2", "2")
+	g.load("numa", nil)
+	g.create(g.pod("burstable", "2", guaranteed, func(p *corev1.Pod) {
+		p.Spec.InitContainers = []corev1.Container{{Name: "init", Image: "registry.test/init:1"}}
+	}))
+	g.bound("burstable")
+	g.create(g.pod("pinned", "1", guaranteed))
+	g.bound("pinned")
+}
