@@ -32,6 +32,7 @@ import (
 const (
 	ordinaryAttempt = 20 * time.Millisecond  // doesn't count: by default 50 pods are bound in a second
 	ordinaryPlacing = 100 * time.Millisecond // nor does this, for each pod that is bound: a large gang shall get its nodes in one go
+	undonePlacing   = 3 * ordinaryAttempt    // the status writes for a pod that gives its node back, which all other requests wait behind
 	slowAttempts    = 5 * time.Second
 	slowShare       = 0.1 // see pace.Slow
 )
@@ -53,7 +54,7 @@ type way struct {
 }
 
 type attemptTimes struct {
-	namespaces, kinds ranking
+	namespaces, cohorts ranking
 
 	pods   []*v1.Pod     // of the attempt that is under way
 	delay  time.Duration // that it has caused until since
@@ -65,7 +66,7 @@ func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	return &way{
 		queue: q, world: w, cycles: c, desk: d, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
-		times: locked.New(attemptTimes{namespaces: slow, kinds: slow}),
+		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow}),
 	}
 }
 
@@ -90,12 +91,12 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	}
 }
 
-// kindOf names the pods of a namespace that have the same policies.
-func kindOf(namespace string, policies []string) string {
+// cohortOf names the pods of a namespace that have the same policies.
+func cohortOf(namespace string, policies []string) string {
 	return namespace + " " + strings.Join(policies, " ")
 }
 
-// ranking is who goes first: among namespaces, or among the kinds of each.
+// ranking is who goes first: among namespaces, or among the cohorts of each.
 type ranking struct {
 	pace.Slow
 	seen  time.Time // when others were last seen waiting,
@@ -105,9 +106,11 @@ type ranking struct {
 // yields says whether pods are behind others that wait. Only those compete whose keys have a prefix.
 func (w *way) yields(r *ranking, pods []*v1.Pod, prefix string, keyOf func(namespace string, policies []string) string) bool {
 	behind := func(pod *v1.Pod) bool {
+		if !strings.HasPrefix(keyOf(pod.Namespace, nil), prefix) {
+			return true
+		}
 		names := w.policies(pod)
-		key := keyOf(pod.Namespace, names)
-		return !strings.HasPrefix(key, prefix) || len(names) > 0 && r.Behind(key)
+		return len(names) > 0 && r.Behind(keyOf(pod.Namespace, names))
 	}
 	switch {
 	case !slices.ContainsFunc(pods, behind):
@@ -127,7 +130,7 @@ func (w *way) begin(pods []*v1.Pod) bool {
 	t := w.times.Lock()
 	defer w.times.Unlock()
 	if t.namespaces.Any() && w.yields(&t.namespaces, pods, "", func(namespace string, _ []string) string { return namespace }) ||
-		t.kinds.Any() && len(pods) > 0 && w.yields(&t.kinds, pods, kindOf(pods[0].Namespace, nil), kindOf) {
+		t.cohorts.Any() && len(pods) > 0 && w.yields(&t.cohorts, pods, cohortOf(pods[0].Namespace, nil), cohortOf) {
 		return false
 	}
 	t.pods, t.delay, t.since, t.paused = pods, -ordinaryAttempt, time.Now(), false
@@ -164,10 +167,9 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	defer f.way.times.Unlock()
 	if t.pods != nil && (status.IsSuccess() || status.IsWait()) {
 		t.pause()
-		if free := min(t.delay, ordinaryPlacing); free > 0 {
-			t.delay -= free
-			state.Write(placingKey, placing(free))
-		}
+		free := max(min(t.delay, ordinaryPlacing), 0)
+		t.delay -= free
+		state.Write(placingKey, placing(free))
 	}
 	return waits, status
 }
@@ -183,7 +185,7 @@ func (p placing) Clone() fwk.StateData { return p }
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
 	if free, err := state.Read(placingKey); err == nil {
-		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, time.Duration(free.(placing)), pod)
+		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, time.Duration(free.(placing))+undonePlacing, pod)
 		f.way.times.Unlock()
 	}
 }
@@ -206,7 +208,7 @@ func (w *way) charge(t *attemptTimes, note func(*pace.Slow, string, time.Duratio
 	if len(names) == 0 {
 		return
 	}
-	if kind := note(&t.kinds.Slow, kindOf(namespace, names), delay); note(&t.namespaces.Slow, namespace, delay) || kind {
+	if cohort := note(&t.cohorts.Slow, cohortOf(namespace, names), delay); note(&t.namespaces.Slow, namespace, delay) || cohort {
 		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", namespace, "policies", names)
 		for _, name := range names {
 			metrics.Limits.WithLabelValues(name, metrics.LimitAttempts).Inc()

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/component-base/metrics/testutil"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
 
@@ -80,19 +82,19 @@ func TestGiveWay(t *testing.T) {
 		takes        time.Duration
 		want         string
 	}{
-		"to another namespace":    {"aaaabb", "a", slow, "aabbaa"},
-		"to an unmatched pod":     {"aaaau", "a", slow, "aauaa"},
-		"to a lower priority":     {"bhhhh", "h", slow, "hhbhh"},
-		"to other policies":       {"HHHHaa", "H", slow, "HHaaHH"},
-		"whatever the policies":   {"Haaab", "Ha", slow, "Habaa"},
-		"one turn for all kinds":  {"hhhhHaaa", "hHa", slow, "hhHahhaa"},
-		"to nobody":               {"aaaaaa", "a", slow, "aaaaaa"},
-		"not without a policy":    {"uuuub", "u", slow, "uuuub"},
-		"not for ordinary times":  {strings.Repeat("a", 1000) + "b", "a", ordinaryAttempt, strings.Repeat("a", 1000) + "b"},
-		"both are slow":           {"hhhhhhaaaa", "ha", slow, "hhaahhaahh"},
-		"others don't repay":      {"hhhhaabbccd", "habc", slow, "hhaabbccdhh"},
-		"for as long as it took":  {"hhhhuuuu", "hu", slow, "hhuuhhuu"},
-		"one attempt can do that": {"aab", "a", time.Minute, "aba"},
+		"to another namespace":     {"aaaabb", "a", slow, "aabbaa"},
+		"to an unmatched pod":      {"aaaau", "a", slow, "aauaa"},
+		"to a lower priority":      {"bhhhh", "h", slow, "hhbhh"},
+		"to other policies":        {"HHHHaa", "H", slow, "HHaaHH"},
+		"whatever the policies":    {"Haaab", "Ha", slow, "Habaa"},
+		"one turn for all cohorts": {"hhhhHaaa", "hHa", slow, "hhHahhaa"},
+		"to nobody":                {"aaaaaa", "a", slow, "aaaaaa"},
+		"not without a policy":     {"uuuub", "u", slow, "uuuub"},
+		"not for ordinary times":   {strings.Repeat("a", 1000) + "b", "a", ordinaryAttempt, strings.Repeat("a", 1000) + "b"},
+		"both are slow":            {"hhhhhhaaaa", "ha", slow, "hhaahhaahh"},
+		"others don't repay":       {"hhhhaabbccd", "habc", slow, "hhaabbccdhh"},
+		"for as long as it took":   {"hhhhuuuu", "hu", slow, "hhuuhhuu"},
+		"one attempt can do that":  {"aab", "a", time.Minute, "aba"},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l, got := newLane(t, c.queued), ""
@@ -163,6 +165,30 @@ func TestAttemptTime(t *testing.T) {
 			defer l.way.times.Unlock()
 			if l.way.end(times); times.namespaces.Behind("a") != c.slow {
 				t.Errorf("want slow %t, got a delay of %s", c.slow, times.delay)
+			}
+		})
+	}
+}
+
+// A gang that gives its nodes back is quick to try, but all requests wait behind those for its pods.
+func TestUndonePlacings(t *testing.T) {
+	metrics.Register()
+	for pods, want := range map[int]string{10: "a", 1000: "b"} {
+		inBubble(t, fmt.Sprint(pods), func(t *testing.T) {
+			l, limited := newLane(t, "ab"), metrics.Limits.WithLabelValues("p", metrics.LimitAttempts)
+			before, _ := testutil.GetCounterMetricValue(limited)
+			f, state := wrapped{Framework: permitting{}, way: l.way}, framework.NewCycleState()
+			l.way.begin(l.pods[:1])
+			for range pods {
+				f.RunPermitPlugins(t.Context(), state, l.pods[0], "n")
+				f.RunReservePluginsUnreserve(t.Context(), state, l.pods[0], "n")
+			}
+			time.Sleep(time.Duration(pods) * ordinaryAttempt)
+			if got := l.next().Pod.Namespace; got != want {
+				t.Errorf("want namespace %s first, got %s", want, got)
+			}
+			if after, _ := testutil.GetCounterMetricValue(limited); after > before != (want == "b") {
+				t.Errorf("want it counted if others go first, got %v after %v", after, before)
 			}
 		})
 	}

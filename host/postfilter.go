@@ -124,7 +124,7 @@ func (q *postFilter) answer(_ context.Context, question abi.Value, until time.Ti
 			return nil, nil, guest.Wrong("candidates: want 0 or more, got %d", from)
 		}
 		if q.searched > searchTime {
-			q.searched, q.hurried = 0, true
+			q.hurried = true
 			return nil, nil, nil
 		}
 		lo := min(int(min(from, abi.MaxListLen*100)), len(q.candidates))
@@ -161,6 +161,7 @@ func namedNodes(all fwk.NodeInfoLister, names abi.Value) (nodes []fwk.NodeInfo, 
 }
 
 func (q *postFilter) plan(reply abi.Value) (*evictor.Preemption, error) {
+	q.searched = 0 // if its victims are protected, the policy searches again
 	p := &evictor.Preemption{Kind: "pod", UID: q.pod.UID, Object: q.pod, Priority: corev1.PodPriority(q.pod)}
 	if node, _ := reply.Get("node"); node.Text() != "" {
 		if _, err := q.nodes.Get(node.Text()); err != nil {

@@ -147,6 +147,8 @@ type attempt struct {
 	room   int64    // how many pods like this one fit at most
 	most   int64    // the same without pods of lower priority
 	hosts  []string // nodes with pods of other gangs that have a lower priority
+
+	permitted bool // the pod has come as far as Permit
 }
 
 // Clone copies what AddPod and RemovePod could change, were there any.
@@ -378,8 +380,11 @@ func (p *gang) Reserve(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status 
 }
 
 // Unreserve follows when a pod of the gang could not keep its node: its time was
-// over, or it was rejected. Then none keeps one.
+// over, or it was rejected. Then none keeps one. It also ends each simulation of a PodGroup, which gives nothing up.
 func (p *gang) Unreserve(c *berth.Cycle, pod berth.Pod, _ berth.Node) {
+	if a, ok := berth.StateOf[*attempt](c); ok && !a.permitted && pod.Group() != "" {
+		return
+	}
 	if name := p.identity(pod); name != "" {
 		p.disband(c, name)
 	}
@@ -401,6 +406,7 @@ func (p *gang) Permit(c *berth.Cycle, pod berth.Pod, _ berth.Node) (*berth.Statu
 		return nil, 0
 	}
 	a, _ := berth.StateOf[*attempt](c)
+	a.permitted = true
 	if a.placed+1 < a.size {
 		c.HoldAs(name)
 		return waiting, berth.Duration(p.timeout) * berth.Second

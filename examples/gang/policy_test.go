@@ -148,6 +148,21 @@ func TestUnreserve(t *testing.T) {
 	}
 }
 
+// The scheduler undoes each simulation of a PodGroup, and may then try other nodes.
+func TestSimulationIsNoGivingUp(t *testing.T) {
+	for _, permitted := range []bool{false, true} {
+		h, n := newHost(t), node("n1", 4)
+		c := h.Cycle(worker("g", "a", "3").Group("g"))
+		if c.PreFilter(n); permitted {
+			c.Permit(n)
+		}
+		c.Unreserve(n)
+		if pauses := h.Stored(paused+"default/g") != nil; pauses != permitted {
+			t.Errorf("want a pause only after Permit, got %t with Permit %t", pauses, permitted)
+		}
+	}
+}
+
 // Victims of gangs take the rest of their gang along.
 func TestPostFilter(t *testing.T) {
 	h := newHost(t)

@@ -7,7 +7,7 @@ kind: SchedulerPolicy
 metadata:
   name: preemption-toleration
 spec:
-  order: 50
+  order: 25 # before gang, whose preemption knows no tolerations
   failurePolicy: Fail # without an answer nothing is evicted
   match:
     schedulerNames: [berth]

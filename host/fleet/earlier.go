@@ -22,7 +22,7 @@ const (
 func (m *Manager) bound(earlier []*run.Version) {
 	needed, kept := m.Cycles.Running.Needed(), 0
 	for _, v := range slices.Backward(earlier) {
-		if !needed[v] {
+		if needed[v] == nil {
 			continue
 		}
 		newest := kept == 0
@@ -35,7 +35,7 @@ func (m *Manager) bound(earlier []*run.Version) {
 // exclude ends a replaced version if policy.yaml pins another module. Attempts that don't wait keep its rights for a
 // while, or each update of a pinned policy would fail some.
 func (m *Manager) exclude(v *run.Version) {
-	if p := v.Rules.Load(); p == nil || p.Module.Digest == "" || p.Module.Digest == v.Module.Digest {
+	if p := v.Rules.Load(); p == nil || p.Module.Admits(v.Module.Digest) {
 		return
 	}
 	if v.Outlives() {
@@ -55,7 +55,7 @@ func (m *Manager) recallSince(since time.Time, v *run.Version, why string) {
 	if v.Refs.Load() == 0 || m.Ctx.Err() != nil {
 		return
 	}
-	for _, uid := range m.Cycles.Running.Needing(v) {
+	for _, uid := range m.Cycles.Running.Needed()[v] {
 		if waiting := m.Handle.GetWaitingPod(uid); waiting != nil {
 			waiting.Preempt(v.Name, why)
 		} else if binding := m.Handle.GetPodInPreBind(uid); binding != nil && time.Since(since) >= shortPreBind {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/berth-scheduler/berth/host/policy"
@@ -38,9 +39,30 @@ type places struct {
 type place struct {
 	source.Fetcher
 	turns chan struct{}
+	hung  *atomic.Int32 // fetches that ran out of time
 }
 
-func newPlace(f source.Fetcher) place { return place{f, make(chan struct{}, fetches)} }
+func newPlace(f source.Fetcher) place {
+	return place{f, make(chan struct{}, fetches), new(atomic.Int32)}
+}
+
+// get fetches a module. While all pods wait, a place that hangs gets no time for further modules.
+func (at place) get(ctx context.Context, d *source.Document, podsWait bool) source.Document {
+	limit := fetchTime
+	switch {
+	case podsWait && at.hung.Load() >= fetches:
+		limit = 0
+	case podsWait:
+		limit = startFetchTime
+	}
+	ctx, stop := context.WithTimeout(ctx, limit)
+	defer stop()
+	fetched := d.Fetch(ctx, at)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		at.hung.Add(1)
+	}
+	return fetched
+}
 
 func (m *Manager) newPlaces() (p *places, err error) {
 	args := m.Args
@@ -102,13 +124,7 @@ func (m *Manager) fetch(key string) bool {
 			defer leave()
 		case <-ctx.Done():
 		}
-		limit := fetchTime
-		if m.Scheduler.Waits() {
-			limit = startFetchTime
-		}
-		timed, stop := context.WithTimeout(ctx, limit)
-		defer stop()
-		fetched := d.Fetch(timed, at)
+		fetched := at.get(ctx, d, m.Scheduler.Waits())
 		p := m.policies.Lock()
 		delete(p.fetching, key)
 		newest := p.pending[key] == d

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -89,4 +90,29 @@ func TestAgainIsTheNewest(t *testing.T) {
 	if got := p.pending["p"]; got == nil || got.Name != "newer" {
 		t.Errorf("want the version that is being loaded, got %+v", got)
 	}
+}
+
+// All pods wait for the first policies, so a registry that hangs doesn't get its time for each module.
+func TestHangingAtStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		at, begun := newPlace(silent{}), time.Now()
+		for range 10 {
+			at.get(t.Context(), &source.Document{}, true)
+		}
+		if got := time.Since(begun); got != 10*time.Second {
+			t.Errorf("want 10s for all modules, got %s", got)
+		}
+		begun = time.Now()
+		if at.get(t.Context(), &source.Document{}, false); time.Since(begun) != fetchTime {
+			t.Errorf("want %s once pods are scheduled, got %s", fetchTime, time.Since(begun))
+		}
+	})
+}
+
+// silent is a place that never answers.
+type silent struct{}
+
+func (silent) Fetch(ctx context.Context, _ *policy.Policy) ([]byte, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
 }

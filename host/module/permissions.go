@@ -26,8 +26,8 @@ func CheckPolicy(d *abi.Description, p *policy.Policy) error {
 // its own: with the module that this one pins, if it pins any, and with no
 // permission and no data set that it doesn't give. digest is that of the version's module.
 func CheckRights(d *abi.Description, digest string, own, newer *policy.Policy) error {
-	if want := newer.Module.Digest; want != "" && want != digest {
-		return fmt.Errorf("policy.yaml: spec.module.digest: want %s, got %s", want, digest)
+	if !newer.Module.Admits(digest) {
+		return fmt.Errorf("policy.yaml: spec.module.digest: want %s, got %s", newer.Module.Digest, digest)
 	}
 	if newer.Mode == policy.Shadow && own.Mode != policy.Shadow {
 		return errors.New("policy.yaml: spec.mode: want a version that decides nothing, got one that decides")

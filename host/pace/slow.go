@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Slow knows which namespaces have held everybody up. One that did so for Most is behind the others for
+// Slow knows which parties, such as namespaces, have held everybody up. One that did so for Most is behind the others for
 // as long as it took. Short delays are forgiven, for Share of the time.
 //
-// Its clock stands still during these delays. Several namespaces would else repay each other's.
+// Its clock stands still during these delays. Several parties would else repay each other's.
 // It is for one goroutine.
 type Slow struct {
 	Most  time.Duration
@@ -24,41 +24,44 @@ type Slow struct {
 
 func (s *Slow) now() time.Time { return time.Now().Add(-s.delays) }
 
-// Took notes a delay that has just ended, and says whether the namespace is behind others from now on.
-func (s *Slow) Took(namespace string, d time.Duration) bool {
+// Took notes a delay that has just ended, and says whether the party is behind others from now on.
+func (s *Slow) Took(party string, d time.Duration) bool {
 	s.delays += d
-	return s.Owes(namespace, d)
+	return s.Owes(party, d)
 }
 
 // Owes is Took for a delay of some time ago. To turn the clock back now would keep others behind for longer.
-func (s *Slow) Owes(namespace string, d time.Duration) bool {
+func (s *Slow) Owes(party string, d time.Duration) bool {
 	if s.by == nil || len(s.by) >= maxRates {
 		s.by, s.until = map[string]Budget{}, map[string]time.Time{}
 	}
-	b, now := s.by[namespace], s.now()
+	b, now := s.by[party], s.now()
 	b.Spent(now, 0, s.Share)
 	if b.Used += d.Seconds(); b.Used < s.Most.Seconds() {
-		s.by[namespace] = b
+		s.by[party] = b
 		return false
 	}
-	delete(s.by, namespace)
-	s.until[namespace] = now.Add(time.Duration(b.Used * float64(time.Second)))
+	delete(s.by, party)
+	if s.Behind(party) {
+		now = s.until[party]
+	}
+	s.until[party] = now.Add(time.Duration(b.Used * float64(time.Second)))
 	return true
 }
 
-// Behind says whether others go before a namespace.
-func (s *Slow) Behind(namespace string) bool {
-	until, ok := s.until[namespace]
+// Behind says whether others go before a party.
+func (s *Slow) Behind(party string) bool {
+	until, ok := s.until[party]
 	return ok && s.now().Before(until)
 }
 
-// Any says whether any namespace is behind.
+// Any says whether any party is behind.
 func (s *Slow) Any() bool {
-	for namespace := range s.until {
-		if s.Behind(namespace) {
+	for party := range s.until {
+		if s.Behind(party) {
 			return true
 		}
-		delete(s.until, namespace)
+		delete(s.until, party)
 	}
 	return false
 }

@@ -155,6 +155,9 @@ type Module struct {
 	Signature string `json:"signature,omitempty"`
 }
 
+// Admits says whether a module with a digest may run: no other is pinned.
+func (m *Module) Admits(digest string) bool { return m.Digest == "" || m.Digest == digest }
+
 // Apart reports whether the module isn't beside policy.yaml.
 func (m *Module) Apart() bool { return m.ConfigMap != nil || m.Image != "" }
 

@@ -430,30 +430,20 @@ func (cs *CycleState) note(pod *v1.Pod, ni fwk.NodeInfo, by int) {
 	}
 }
 
-// Needed are the versions that decided about pods past Reserve: what they keep for these is
+// Needed are the versions that decided about pods past Reserve, with these pods: what they keep for them is
 // in their instances. A cycle before Reserve that nobody has asked a version in for so long
 // is over, which the framework doesn't say.
-func (r *runningCycles) Needed() map[*Version]bool {
-	needed := map[*Version]bool{}
+func (r *runningCycles) Needed() map[*Version][]types.UID {
+	needed := map[*Version][]types.UID{}
 	for _, c := range r.all() {
 		if !c.Reserved.Load() {
 			continue
 		}
 		for _, cp := range c.Policies {
-			needed[cp.Version] = true
+			needed[cp.Version] = append(needed[cp.Version], c.Pod.UID)
 		}
 	}
 	return needed
-}
-
-// Needing are the pods past Reserve that have a version.
-func (r *runningCycles) Needing(v *Version) (pods []types.UID) {
-	for _, c := range r.all() {
-		if c.Reserved.Load() && slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Version == v }) {
-			pods = append(pods, c.Pod.UID)
-		}
-	}
-	return pods
 }
 
 // Refuse is the status of a policy that turned the cycle's pod down.

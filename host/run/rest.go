@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/berth-scheduler/berth/host/metrics"
 )
 
@@ -128,10 +130,10 @@ func (a *Awake) longest() []*Version {
 
 // RestIdle has idle versions rest until the others are within restBytes. Those that are
 // needed stay.
-func (a *Awake) RestIdle(needed map[*Version]bool) {
+func (a *Awake) RestIdle(needed map[*Version][]types.UID) {
 	var sum uint64
 	for _, v := range a.longest() {
-		if sum += v.spare(); sum > restBytes && !needed[v] {
+		if sum += v.spare(); sum > restBytes && needed[v] == nil {
 			v.rest()
 		}
 	}

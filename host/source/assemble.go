@@ -100,8 +100,8 @@ func (d *Document) setModule(wasm []byte) error {
 		return err
 	}
 	digest := Digest(wasm)
-	if want := d.Policy.Module.Digest; want != "" && want != digest {
-		return fmt.Errorf("want digest %s, got %s", want, digest)
+	if !d.Policy.Module.Admits(digest) {
+		return fmt.Errorf("want digest %s, got %s", d.Policy.Module.Digest, digest)
 	}
 	d.Module, d.ModuleDigest = wasm, digest
 	return nil
