@@ -30,6 +30,29 @@ const (
 // A speaker waits for a processor for processorWait at most, so that no policy's long call stops another policy.
 const processorWait = 20 * time.Millisecond
 
+// processors are those that are taken.
+type processors chan struct{}
+
+// take is false if the caller has to go on without one.
+func (p processors) take() bool {
+	// Timers fire just when the queue waits for an answer, and Go runs their goroutines before that call. [measured: queue_lock_ms]
+	defer runtime.Gosched()
+	select {
+	case p <- struct{}{}:
+		return true
+	case <-time.After(processorWait):
+		return false
+	}
+}
+
+// walk does work for each of some pods, with a processor if they are many.
+func (p processors) walk(pods int, work func()) {
+	if pods > MaxMoved && p.take() {
+		defer func() { <-p }()
+	}
+	work()
+}
+
 // party is a namespace in one of its roles.
 type party struct {
 	role      role
@@ -57,11 +80,11 @@ type floor struct {
 // floors are those of all policies, by name. It is safe for concurrent use.
 type floors struct {
 	by         locked.Value[map[string]*locked.Value[floor]]
-	processors chan struct{} // that speakers have
+	processors processors
 }
 
 func newFloors() *floors {
-	return &floors{locked.New(map[string]*locked.Value[floor]{}), make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	return &floors{locked.New(map[string]*locked.Value[floor]{}), make(processors, max(1, runtime.GOMAXPROCS(0)/2))}
 }
 
 // busy says whether speakers have all their processors.
@@ -76,7 +99,7 @@ type speaker struct {
 	since   time.Time // it has the floor; zero if it hasn't
 	before  time.Duration
 
-	processors chan struct{}
+	processors processors
 	running    bool          // it has one of them
 	idled      time.Duration // with the floor, until it got one
 }
@@ -128,11 +151,7 @@ func (s *speaker) await() bool {
 	select {
 	case <-s.called:
 		called := time.Now()
-		select {
-		case s.processors <- struct{}{}:
-			s.running = true
-		case <-time.After(processorWait):
-		}
+		s.running = s.processors.take()
 		s.since = time.Now()
 		s.idled = s.since.Sub(called)
 		return true

@@ -303,8 +303,8 @@ func (d *Desk) convene(of sender) {
 	s := d.floors.speaker(of.policy, party{sends, of.namespace}, of.about(), time.Now().Add(HearingMost))
 	s.await() // to list the pods takes time, too
 	helped, unsure := d.helped(of, d.Hearings.next(of), s)
-	s.leave()
 	slices.SortStableFunc(helped, byPriority) // the scheduler begins with the first that are back
+	s.leave()
 	d.TryAgain(of.policy, helped)
 	d.Waker.wakeInTurn(unsure)
 	time.AfterFunc(hearingDelay, func() { d.convene(of) })

@@ -233,9 +233,13 @@ func (d *Desk) TryAgain(policyName string, pods []*v1.Pod) {
 
 // bringBack is TryAgain for pods that only had to wait for the desk.
 func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
-	pods = d.onePerGroup(pods)
+	d.floors.processors.walk(len(pods), func() { pods = d.due(policyName, d.onePerGroup(pods)) })
+	d.activateInTurns(pods)
+}
+
+// due are the pods that needn't wait for their back-off. The others are woken after it.
+func (d *Desk) due(policyName string, pods []*v1.Pod) (due []*v1.Pod) {
 	waits := d.Rejections.backoffs(pods, time.Now())
-	var due []*v1.Pod
 	for i, pod := range pods {
 		if wait := waits[i]; wait > 0 && !d.early(policyName, pod) {
 			d.Waker.wakePods(wait, pod)
@@ -243,7 +247,7 @@ func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
 			due = append(due, pod)
 		}
 	}
-	d.activateInTurns(due)
+	return due
 }
 
 // slowToTry says whether a pod may not skip its back-off. The attempts of groups and large pods take so
