@@ -93,8 +93,7 @@ func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status 
 	return q.host.try(q.cs, func() *fwk.Status {
 		t.remove = slices.DeleteFunc(t.remove, func(p world.PlacedPod) bool { return q.spares(p.Pod.GetPod()) })
 		add, remove := except(d.without, t.remove), except(t.remove, d.without)
-		// Only a change frees the copy that the last filters made for nominated pods.
-		if changes := len(add) + len(remove); changes == 0 || changes >= len(t.remove) || !d.serves(t) || !q.cs.PutsBack() {
+		if !d.serves(t, len(add)+len(remove)) || !q.cs.PutsBack() {
 			d.begin(q.state, t.node)
 			add, remove = nil, t.remove
 		}
@@ -102,7 +101,7 @@ func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status 
 			d.end()
 			return s
 		}
-		d.without = t.remove
+		d.without, d.changes = t.remove, d.changes+len(add)+len(remove)
 		return q.handle.RunFilterPluginsWithNominatedPods(q.ctx, d.state, q.pod, d.nodes[name])
 	})
 }
@@ -114,6 +113,7 @@ type draft struct {
 	copies  *run.Trial
 	nodes   map[string]fwk.NodeInfo
 	without []world.PlacedPod
+	changes int
 }
 
 func (d *draft) begin(state fwk.CycleState, node fwk.NodeInfo) {
@@ -127,8 +127,13 @@ func (d *draft) end() {
 	*d = draft{}
 }
 
-// serves says whether a trial can go on with the draft. PodTopologySpread can only put pods back on a single node.
-func (d *draft) serves(t trial) bool {
+// serves says whether a trial goes on with the draft, which takes some changes.
+func (d *draft) serves(t trial, changes int) bool {
+	// Only a change frees the last copy for nominated pods, and the state keeps all changes that a policy counts.
+	if changes == 0 || changes >= len(t.remove) || d.changes > 8*len(t.node.GetPods()) {
+		return false
+	}
+	// PodTopologySpread can only put pods back on a single node.
 	elsewhere := func(p world.PlacedPod) bool { return p.Node.Node().Name != t.node.Node().Name }
 	return len(d.nodes) == 1 && d.nodes[t.node.Node().Name] != nil && !slices.ContainsFunc(t.remove, elsewhere)
 }

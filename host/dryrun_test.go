@@ -129,25 +129,26 @@ func fullNodes(nodes, podsEach int) (*hosttest.Handle, fwk.NodeToStatusReader) {
 // tarpit is onePod with pods that are slow to remove.
 type tarpit struct {
 	onePod
-	status *fwk.Status
+	only string // the node on which that helps, if not on all
 }
 
-func (h tarpit) RunPreFilterExtensionRemovePod(context.Context, fwk.CycleState, *v1.Pod, fwk.PodInfo, fwk.NodeInfo) *fwk.Status {
-	time.Sleep(10 * time.Millisecond)
-	return h.status
+func (h tarpit) RunPreFilterExtensionRemovePod(_ context.Context, _ fwk.CycleState, _ *v1.Pod, _ fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
+	if time.Sleep(10 * time.Millisecond); h.only != "" && h.only != ni.Node().Name {
+		return fwk.NewStatus(fwk.Error, "no")
+	}
+	return nil
 }
 
 // Pods that are slow to simulate don't keep a policy from making room, however many there are.
 func TestSlowVictims(t *testing.T) {
 	schedulermetrics.Register()
 	for _, c := range []struct {
-		nodes, pods int
-		removal     *fwk.Status
-		want        string
+		nodes, pods, attempts int
+		onlyLast              bool
 	}{
-		{1, 100, nil, "evicting 100 pods"},
-		{100, 20, nil, "evicting 20 pods"},
-		{300, 1, fwk.NewStatus(fwk.Error, "no"), "there was no time to look for victims on all nodes"},
+		{1, 100, 1, false},
+		{100, 20, 1, false},
+		{300, 1, 2, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			x := newCluster(t, settings{
@@ -155,17 +156,31 @@ func TestSlowVictims(t *testing.T) {
 				fields: "permissions: [{action: evict}]\n",
 			})
 			handle, statuses := fullNodes(c.nodes, c.pods)
-			x.host.options.Evict, x.plugin.handle = func([]*v1.Pod) {}, tarpit{onePod{handle}, c.removal}
-			pod, state := hosttest.Pod("x"), framework.NewCycleState()
-			pod.Spec.Priority = new(int32(100))
 			list, _ := handle.Snapshot.List()
-			defer x.host.cycles.Begin(state, "berth", pod, list).End()
-			_, s := x.plugin.PostFilter(t.Context(), state, pod, statuses)
-			if !strings.Contains(s.Message(), c.want) {
-				t.Errorf("%d nodes: want %q, got %v", c.nodes, c.want, s)
+			slow, pod := tarpit{onePod: onePod{handle}}, hosttest.Pod("x")
+			if c.onlyLast {
+				slow.only = list[len(list)-1].Node().Name
 			}
-			if _, again := x.host.desk.Waker.Agenda.Pods[pod.UID]; again == s.IsSuccess() {
-				t.Errorf("%d nodes: want the pod tried again unless it has room, got %v after %v", c.nodes, again, s)
+			x.host.options.Evict, x.plugin.handle, pod.Spec.Priority = func([]*v1.Pod) {}, slow, new(int32(100))
+			for left := c.attempts; left > 0; left-- {
+				state := framework.NewCycleState()
+				cs := x.host.cycles.Begin(state, "berth", pod, list)
+				_, s := x.plugin.PostFilter(t.Context(), state, pod, statuses)
+				cs.End()
+				code, want := fwk.Success, fmt.Sprintf("evicting %d pods", c.pods)
+				if left > 1 {
+					code, want = fwk.UnschedulableAndUnresolvable, "no time to look for victims"
+				}
+				if s.Code() != code || !strings.Contains(s.Message(), want) {
+					t.Fatalf("%d nodes: want %v and %q, got %v", c.nodes, code, want, s)
+				}
+				if _, again := x.host.desk.Waker.Agenda.Pods[pod.UID]; left > 1 && !again {
+					t.Errorf("%d nodes: want the pod tried again", c.nodes)
+				}
+			}
+			x.host.podGone(pod)
+			if _, kept := x.host.searches.Load(pod.UID); kept {
+				t.Error("want a deleted pod forgotten")
 			}
 		})
 	}

@@ -95,6 +95,7 @@ type Host struct {
 	commit     commit
 	evictor    *evictor.Evictor
 	making     pace.Turns // that all policies took to make room; for the scheduling goroutine
+	searches   sync.Map   // unfinished, by the UID of the pod
 	keys       sortKeys
 	awake      run.Awake
 	shadow     *shadow.Observer
@@ -236,6 +237,7 @@ func (h *Host) forgetDeleted(ctx context.Context) {
 
 // forgetPod drops all that is kept by a pod's UID and doesn't end by itself.
 func (h *Host) forgetPod(uid types.UID) {
+	h.searches.Delete(uid)
 	h.desk.Rejections.Forget(uid)
 	h.evictor.Forget(uid)
 	h.keys.forget(uid)

@@ -18,6 +18,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -31,12 +32,30 @@ type postFilter struct {
 
 	draft    draft         // of the last dry run
 	searched time.Duration // in dry runs; see searchTime
-	hurried  bool          // a policy hasn't seen all candidates
+	next     int           // the candidate that a hurried policy didn't get
 }
 
 // searchTime is how long a policy's dry runs may take until it gets no further candidates. It then takes the best node
 // so far. A search that went on to its limits would lose that node, because of pods that anybody may have put on others.
 const searchTime = run.LargeTime / 2
+
+// unfinished is where a pod's next search begins, and how many have ended so without a node.
+type unfinished struct{ from, times int }
+
+// resume is room.make from where the pod's last search ended. If this one isn't finished either, the pod is tried again.
+func (q *postFilter) resume() roomEnd {
+	defer q.draft.end()
+	known, _ := q.host.searches.Load(q.pod.UID)
+	last, _ := known.(unfinished)
+	from := last.from % max(len(q.candidates), 1)
+	q.candidates = append(q.candidates[from:], q.candidates[:from]...)
+	end := q.make(q)
+	if q.hurried && end.plan == nil {
+		q.host.searches.Store(q.pod.UID, unfinished{from + q.next, last.times + 1})
+		q.host.desk.WakeSpaced(pace.Backoff(run.StepTime, evictor.LongestWait, last.times), q.pod)
+	}
+	return end
+}
 
 // PostFilter asks the policies to make room for a pod that fits no node: see room.make. A pod whose
 // victims haven't ended isn't asked about: it must not choose others.
@@ -70,13 +89,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	slices.SortFunc(q.candidates, func(x, y fwk.NodeInfo) int { return int(index.Place(x)) - int(index.Place(y)) })
 	cs.Statuses = m
 	defer func() { cs.Statuses = nil }()
-	defer q.draft.end()
-	end := q.make(q)
-	if q.hurried && end.plan == nil {
-		b.host.desk.WakeSpaced(run.StepTime, pod)
-		end.status = fwk.NewStatus(end.status.Code(), slices.Concat(end.status.Reasons(), []string{"there was no time to look for victims on all nodes, so the pod is tried again"})...)
-	}
-	switch {
+	switch end := q.resume(); {
 	case end.passed:
 		return b.noRoom(true, end.status.Reasons()...)
 	case end.final: // as DefaultPreemption when it finds nothing: a nomination from before is of no use any more
@@ -107,9 +120,14 @@ func (b *Berth) noRoom(asked bool, reasons ...string) (*fwk.PostFilterResult, *f
 	return framework.NewPostFilterResultWithNominatedNode(""), status
 }
 
-func (q *postFilter) conversation(cp *run.CyclePolicy) (run.Conversation, error) {
+// anew makes ready for another search.
+func (q *postFilter) anew() {
 	q.searched = 0
 	q.draft.end()
+}
+
+func (q *postFilter) conversation(cp *run.CyclePolicy) (run.Conversation, error) {
+	q.anew()
 	arg, err := abi.EncodeValue(map[string]any{"candidates": len(q.candidates)})
 	return run.Conversation{Fuel: cp.Policy.Limits.Fuel.Base, Arg: arg, Answer: q.answer}, err
 }
@@ -123,11 +141,13 @@ func (q *postFilter) answer(_ context.Context, question abi.Value, until time.Ti
 		if from < 0 {
 			return nil, nil, guest.Wrong("candidates: want 0 or more, got %d", from)
 		}
-		if q.searched > searchTime {
-			q.hurried = true
+		lo := min(int(min(from, abi.MaxListLen*100)), len(q.candidates))
+		if q.searched > searchTime && lo < len(q.candidates) {
+			if !q.hurried {
+				q.hurried, q.next = true, lo
+			}
 			return nil, nil, nil
 		}
-		lo := min(int(min(from, abi.MaxListLen*100)), len(q.candidates))
 		return q.candidates[lo:min(lo+run.MaxChunk, len(q.candidates))], nil, nil
 	case "nodes":
 		nodes, err = namedNodes(q.nodes, what)
@@ -161,7 +181,7 @@ func namedNodes(all fwk.NodeInfoLister, names abi.Value) (nodes []fwk.NodeInfo, 
 }
 
 func (q *postFilter) plan(reply abi.Value) (*evictor.Preemption, error) {
-	q.searched = 0 // if its victims are protected, the policy searches again
+	q.anew() // if its victims are protected, the policy searches again
 	p := &evictor.Preemption{Kind: "pod", UID: q.pod.UID, Object: q.pod, Priority: corev1.PodPriority(q.pod)}
 	if node, _ := reply.Get("node"); node.Text() != "" {
 		if _, err := q.nodes.Get(node.Text()); err != nil {

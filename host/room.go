@@ -26,8 +26,9 @@ type room struct {
 	cs    *run.CycleState
 	point abi.Point
 
-	spared sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
-	tried  bool             // the policy has asked for one
+	spared  sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
+	tried   bool             // the policy has asked for one
+	hurried bool             // it hasn't got all candidates; see searchTime
 }
 
 // roomTalk is what differs between a pod and a pod group.
@@ -63,6 +64,7 @@ func (r *room) make(t roomTalk) roomEnd {
 		if !makes(cp) {
 			continue
 		}
+		r.hurried = false
 		plan, verdict, f := r.search(t, i, refusing)
 		switch {
 		case r.ctx.Err() != nil:
@@ -73,6 +75,9 @@ func (r *room) make(t roomTalk) roomEnd {
 			}
 		case verdict.Code == abi.Success:
 			return roomEnd{plan: plan, status: r.begin(plan, verdict)}
+		case r.hurried && verdict.Code != abi.Error: // or tenants could have the next plugin evict
+			why := cp.Name + ": there was no time to look for victims on all nodes, so the pod is tried again"
+			return roomEnd{status: r.cs.Refuse(cp, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)), final: true}
 		case verdict.Code == abi.UnschedulableAndUnresolvable:
 			return roomEnd{status: r.cs.Refuse(cp, run.Status(verdict)), final: true}
 		case verdict.Code != abi.Error:

@@ -33,7 +33,7 @@ type PreFilterNodesPlugin interface {
 // would be if a pod came or went: in preemption, and for pods that are nominated
 // to a node. State that nodes' pods have no part in needs none.
 type PreFilterExtensions interface {
-	// AddPod is told that other would be on node, which doesn't hold it yet.
+	// AddPod is told that other would be on node, which already holds it. It must undo RemovePod.
 	AddPod(c *Cycle, pod, other Pod, node Node) *Status
 	// RemovePod is told that other would be gone from node.
 	RemovePod(c *Cycle, pod, other Pod, node Node) *Status

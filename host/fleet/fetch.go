@@ -39,27 +39,26 @@ type places struct {
 type place struct {
 	source.Fetcher
 	turns chan struct{}
-	hung  *atomic.Int32 // fetches that ran out of time
+	hung  *atomic.Int32 // fetches in a row that ran out of time
 }
 
 func newPlace(f source.Fetcher) place {
 	return place{f, make(chan struct{}, fetches), new(atomic.Int32)}
 }
 
-// get fetches a module. While all pods wait, a place that hangs gets no time for further modules.
+// get fetches a module. While all pods wait, a place that hangs gets less and less time for further modules.
 func (at place) get(ctx context.Context, d *source.Document, podsWait bool) source.Document {
 	limit := fetchTime
-	switch {
-	case podsWait && at.hung.Load() >= fetches:
-		limit = 0
-	case podsWait:
-		limit = startFetchTime
+	if podsWait {
+		limit = startFetchTime >> (at.hung.Load() / fetches)
 	}
 	ctx, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	fetched := d.Fetch(ctx, at)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		at.hung.Add(1)
+	} else if fetched.Err == nil {
+		at.hung.Store(0)
 	}
 	return fetched
 }

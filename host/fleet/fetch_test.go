@@ -96,11 +96,11 @@ func TestAgainIsTheNewest(t *testing.T) {
 func TestHangingAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		at, begun := newPlace(silent{}), time.Now()
-		for range 10 {
+		for range 100 {
 			at.get(t.Context(), &source.Document{}, true)
 		}
-		if got := time.Since(begun); got != 10*time.Second {
-			t.Errorf("want 10s for all modules, got %s", got)
+		if got := time.Since(begun); got > fetches*10*time.Second {
+			t.Errorf("want 10s for each turn, got %s", got)
 		}
 		begun = time.Now()
 		if at.get(t.Context(), &source.Document{}, false); time.Since(begun) != fetchTime {

@@ -22,6 +22,9 @@ type Slow struct {
 	until  map[string]time.Time
 }
 
+// carried is how many times Most of earlier delays still count with a new one.
+const carried = 5
+
 func (s *Slow) now() time.Time { return time.Now().Add(-s.delays) }
 
 // Took notes a delay that has just ended, and says whether the party is behind others from now on.
@@ -43,7 +46,7 @@ func (s *Slow) Owes(party string, d time.Duration) bool {
 	}
 	delete(s.by, party)
 	if s.Behind(party) {
-		now = s.until[party]
+		now = now.Add(min(s.until[party].Sub(now), carried*s.Most))
 	}
 	s.until[party] = now.Add(time.Duration(b.Used * float64(time.Second)))
 	return true

@@ -195,3 +195,22 @@ func TestQueueAsksNobodyWhileBusy(t *testing.T) {
 		h.world.Closing.Wait()
 	})
 }
+
+// To bring thousands of pods back takes milliseconds for each policy, and needs one of the speakers' processors.
+func TestManyPodsNeedProcessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, _ := testHost()
+		for range cap(h.desk.floors.processors) {
+			h.desk.floors.processors.take()
+		}
+		for n, want := range map[int]time.Duration{MaxMoved: 0, MaxMoved + 1: processorWait} {
+			pods, begun := make([]*v1.Pod, n), time.Now()
+			for i := range pods {
+				pods[i] = hosttest.Pod(fmt.Sprint(i))
+			}
+			if h.desk.TryAgain("p", pods); time.Since(begun) != want {
+				t.Errorf("%d pods: want a wait of %s, got %s", n, want, time.Since(begun))
+			}
+		}
+	})
+}
