@@ -58,6 +58,10 @@ value: 100000
 	// Nobody but training is less important now.
 	g.create(g.pod("waits", "1", class("normal")))
 	g.says("waits", "preemption-toleration: preemption: the pods in the way still tolerate it")
+	g.load("gang", nil) // which evicts, too
+	g.create(g.pod("in-gang", "1", class("normal"), labels("example.com/gang", "g", "example.com/gang-size", "1")))
+	g.says("in-gang", "still tolerate it")
+	g.delete("in-gang")
 	g.create(g.pod("urgent", "1", class("urgent")))
 	g.gone("training")
 	g.bound("urgent")
