@@ -59,7 +59,8 @@ type attemptTimes struct {
 	pods   []*v1.Pod     // of the attempt that is under way
 	delay  time.Duration // that it has caused until since
 	since  time.Time
-	paused bool // the scheduler writes statuses, which may wait behind the requests for all other pods
+	paused bool          // the scheduler writes statuses, which may wait behind the requests for all other pods
+	writes time.Duration // of that pause, so much counts all the same
 }
 
 func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.Desk) *way {
@@ -133,16 +134,20 @@ func (w *way) begin(pods []*v1.Pod) bool {
 		t.cohorts.Any() && len(pods) > 0 && w.yields(&t.cohorts, pods, cohortOf(pods[0].Namespace, nil), cohortOf) {
 		return false
 	}
-	t.pods, t.delay, t.since, t.paused = pods, -ordinaryAttempt, time.Now(), false
+	t.pods, t.delay, t.since, t.paused, t.writes = pods, -ordinaryAttempt, time.Now(), false, 0
 	return true
 }
 
-// failed notes that a pod is handed back, which may be one of an earlier attempt.
-func (w *way) failed(uid types.UID) {
+// failed notes that a pod is handed back, which may be one of an earlier attempt. If a policy orders the queue, pods
+// that fail again can come first each time. The writes of their statuses then count, or they could follow each other without end.
+func (w *way) failed(uid types.UID, again bool) {
 	t := w.times.Lock()
 	defer w.times.Unlock()
 	if !t.paused && slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
 		t.pause()
+		if again && w.cycles.Active.Load().KeyGiver() != nil {
+			t.writes = time.Duration(len(t.pods)) * ordinaryAttempt
+		}
 	}
 }
 
@@ -198,8 +203,8 @@ func (w *way) end(t *attemptTimes) {
 	if !t.paused {
 		t.pause()
 	}
-	if t.delay > 0 {
-		w.charge(t, (*pace.Slow).Took, t.delay, pods...)
+	if delay := max(t.delay, 0) + min(time.Since(t.since), t.writes); delay > 0 {
+		w.charge(t, (*pace.Slow).Took, delay, pods...)
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
 
@@ -151,7 +152,7 @@ func TestAttemptTime(t *testing.T) {
 			f, group := wrapped{Framework: permitting{takes: c.permit}, way: l.way}, slices.Repeat(l.pods, 1000)
 			l.way.begin(group)
 			time.Sleep(c.simulation)
-			l.way.failed(group[0].UID)
+			l.way.failed(group[0].UID, false)
 			for i := 1; c.permit > 0 && i < len(group); i++ {
 				time.Sleep(c.request)
 				state := framework.NewCycleState()
@@ -189,6 +190,35 @@ func TestUndonePlacings(t *testing.T) {
 			}
 			if after, _ := testutil.GetCounterMetricValue(limited); after > before != (want == "b") {
 				t.Errorf("want it counted if others go first, got %v after %v", after, before)
+			}
+		})
+	}
+}
+
+func TestRepeatedFailures(t *testing.T) {
+	for name, c := range map[string]struct {
+		point         abi.Point
+		write         time.Duration
+		again, behind bool
+	}{
+		"a policy orders the queue": {abi.QueueKey, ordinaryAttempt, true, true},
+		"first failures":            {abi.QueueKey, ordinaryAttempt, false, false},
+		"the status stays":          {abi.QueueKey, 0, true, false},
+		"the queue's own order":     {abi.Filter, ordinaryAttempt, true, false},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newLane(t, strings.Repeat("a", 300)+"b")
+			l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{runtest.Entry(runtest.Version(t, "p", "", c.point))}))
+			before := 0
+			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
+				if before++; c.again {
+					p.Pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled}}
+				}
+				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+				time.Sleep(c.write)
+			}
+			if before < 300 != c.behind {
+				t.Errorf("want the other namespace early %t, got it after %d pods", c.behind, before)
 			}
 		})
 	}
