@@ -20,7 +20,7 @@ import (
 // scheduler runs.
 func Wrap(h *Host, s *scheduler.Scheduler) {
 	q := boundQueue(h, s.SchedulingQueue)
-	s.SchedulingQueue, s.NextEntity = q, q.way.next
+	s.SchedulingQueue, s.NextEntity, s.FailureHandler = q, q.way.next, q.way.writes.around(s.FailureHandler)
 	for name, f := range s.Profiles {
 		for _, p := range f.EnqueueExtensions() {
 			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {

@@ -51,6 +51,7 @@ type way struct {
 	desk   *queue.Desk
 	events pace.Rates // by namespace
 	times  locked.Value[attemptTimes]
+	writes statusWrites
 }
 
 type attemptTimes struct {
@@ -86,6 +87,10 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			return true
 		})
 		if w.begin(pods) {
+			if w.writes.await(pods) { // behind the requests for all other pods
+				w.times.Lock().since = time.Now()
+				w.times.Unlock()
+			}
 			return entity, nil
 		}
 		w.backOff(logger, entity)
@@ -138,17 +143,23 @@ func (w *way) begin(pods []*v1.Pod) bool {
 	return true
 }
 
-// failed notes that a pod is handed back, which may be one of an earlier attempt. If a policy orders the queue, pods
-// that fail again can come first each time. The writes of their statuses then count, or they could follow each other without end.
-func (w *way) failed(uid types.UID, again bool) {
+// failed notes that a pod is handed back, which may be one of an earlier attempt.
+func (w *way) failed(uid types.UID, recurs bool) {
 	t := w.times.Lock()
 	defer w.times.Unlock()
 	if !t.paused && slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
 		t.pause()
-		if again && w.cycles.Active.Load().KeyGiver() != nil {
+		if recurs {
 			t.writes = time.Duration(len(t.pods)) * ordinaryAttempt
 		}
 	}
+}
+
+// recurs says whether a pod fails again, and a policy may be why it fails or comes first. The write
+// of its status then counts, or such writes could follow each other without end.
+func (w *way) recurs(p *framework.QueuedPodInfo) bool {
+	by := p.UnschedulablePlugins
+	return failedBefore(p.Pod) && (len(by) == 0 || by.Has(Name) || w.cycles.Active.Load().KeyGiver() != nil)
 }
 
 func (t *attemptTimes) pause() {
@@ -190,7 +201,11 @@ func (p placing) Clone() fwk.StateData { return p }
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
 	if free, err := state.Read(placingKey); err == nil {
-		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, time.Duration(free.(placing))+undonePlacing, pod)
+		owed := time.Duration(free.(placing))
+		if failedBefore(pod) { // anybody can take the room that a gang needs
+			owed += undonePlacing
+		}
+		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, owed, pod)
 		f.way.times.Unlock()
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/cache"
@@ -174,11 +175,15 @@ func TestAttemptTime(t *testing.T) {
 // A gang that gives its nodes back is quick to try, but all requests wait behind those for its pods.
 func TestUndonePlacings(t *testing.T) {
 	metrics.Register()
-	for pods, want := range map[int]string{10: "a", 1000: "b"} {
+	const firstTime = 600
+	for pods, want := range map[int]string{10: "a", firstTime: "a", 1000: "b"} {
 		inBubble(t, fmt.Sprint(pods), func(t *testing.T) {
 			l, limited := newLane(t, "ab"), metrics.Limits.WithLabelValues("p", metrics.LimitAttempts)
 			before, _ := testutil.GetCounterMetricValue(limited)
 			f, state := wrapped{Framework: permitting{}, way: l.way}, framework.NewCycleState()
+			if pods != firstTime {
+				l.pods[0].Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled}}
+			}
 			l.way.begin(l.pods[:1])
 			for range pods {
 				f.RunPermitPlugins(t.Context(), state, l.pods[0], "n")
@@ -197,20 +202,23 @@ func TestUndonePlacings(t *testing.T) {
 
 func TestRepeatedFailures(t *testing.T) {
 	for name, c := range map[string]struct {
+		by            string
 		point         abi.Point
 		write         time.Duration
 		again, behind bool
 	}{
-		"a policy orders the queue": {abi.QueueKey, ordinaryAttempt, true, true},
-		"first failures":            {abi.QueueKey, ordinaryAttempt, false, false},
-		"the status stays":          {abi.QueueKey, 0, true, false},
-		"the queue's own order":     {abi.Filter, ordinaryAttempt, true, false},
+		"a policy orders the queue": {"NodePorts", abi.QueueKey, ordinaryAttempt, true, true},
+		"first failures":            {"NodePorts", abi.QueueKey, ordinaryAttempt, false, false},
+		"the status stays":          {"NodePorts", abi.QueueKey, 0, true, false},
+		"the queue's own order":     {"NodePorts", abi.Filter, ordinaryAttempt, true, false},
+		"a policy rejects":          {Name, abi.Filter, ordinaryAttempt, true, true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newLane(t, strings.Repeat("a", 300)+"b")
 			l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{runtest.Entry(runtest.Version(t, "p", "", c.point))}))
 			before := 0
 			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
+				p.UnschedulablePlugins = sets.New(c.by)
 				if before++; c.again {
 					p.Pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled}}
 				}
@@ -222,6 +230,28 @@ func TestRepeatedFailures(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOneWritePerPod(t *testing.T) {
+	inBubble(t, "a pod fails after Permit", func(t *testing.T) {
+		l := newLane(t, "ab")
+		fail := l.way.writes.around(func(_ context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+			_ = l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle())
+			time.Sleep(time.Minute)
+		})
+		begun := time.Now()
+		go fail(t.Context(), nil, l.next(), nil, nil, begun)
+		for _, want := range []time.Duration{0, time.Minute} {
+			if p := l.next(); time.Since(begun) != want {
+				t.Errorf("namespace %s: want an attempt after %s, got %s", p.Pod.Namespace, want, time.Since(begun))
+			}
+		}
+		times := l.way.times.Lock()
+		defer l.way.times.Unlock()
+		if l.way.end(times); times.namespaces.Any() {
+			t.Error("want the wait to count for nobody")
+		}
+	})
 }
 
 func TestGiveWayToChanges(t *testing.T) {

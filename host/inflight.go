@@ -96,7 +96,7 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 // AddUnschedulablePodIfNotPresent has the queue look for no events that it hasn't kept: a pod that no plugin
 // rejected is tried again anyway. For the pods of a group it never looks.
 func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
-	q.way.failed(pod.Pod.UID, len(pod.Pod.Status.Conditions) > 0)
+	q.way.failed(pod.Pod.UID, q.way.recurs(pod))
 	if q.forget(pod.Pod.UID) && !queue.InGroup(pod.Pod) {
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
 	}
