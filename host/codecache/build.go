@@ -174,7 +174,7 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 		return took, memory, c.memoryError()
 	case cmd.ProcessState.ExitCode() == exitError:
 		return took, memory, errors.New(strings.TrimSpace(stdout.String()))
-	case killed(cmd.ProcessState) && took >= c.opts.Time*9/10:
+	case killed(cmd.ProcessState) && took >= c.opts.Time/2: // the kernel counts whole ticks, which is more on a busy machine
 		return took, memory, c.timeError()
 	case memory >= most*3/4: // where memory is refused to a thread's start, the process just crashes
 		return took, memory, c.memoryError()
