@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"slices"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -68,16 +69,20 @@ func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event f
 	}
 }
 
+var crowds = sync.Pool{New: func() any { return queue.Crowd{} }}
+
 // move has the queue pass over pods that wait for policies alone, if they are many: see queue/alone.go.
 func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
-	many := q.desk.Rejections.CountAlone()
-	if many <= queue.MaxMoved || framework.ClusterEventIsWildCard(event) {
+	crowd := crowds.Get().(queue.Crowd)
+	defer crowds.Put(crowd)
+	defer clear(crowd)
+	if q.desk.Rejections.Crowd(crowd); len(crowd) == 0 || framework.ClusterEventIsWildCard(event) {
 		q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
 		return
 	}
-	alone := make([]*v1.Pod, 0, many)
+	alone := make([]*v1.Pod, 0, len(crowd))
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, func(pod *v1.Pod) bool {
-		if q.desk.Rejections.PassedOver(pod) {
+		if crowd.Has(pod) {
 			alone = append(alone, pod)
 			return false
 		}

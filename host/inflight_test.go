@@ -150,8 +150,9 @@ func TestPassedOver(t *testing.T) {
 			for _, pod := range pods {
 				q.Done(pod.UID)
 			}
-			if n := h.desk.Rejections.CountAlone(); n > 0 {
-				t.Errorf("want no pod counted that has left the queue, got %d", n)
+			left := queue.Crowd{}
+			if h.desk.Rejections.Crowd(left); len(left) > 0 {
+				t.Errorf("want no pod counted that has left the queue, got %d", len(left))
 			}
 		})
 	}

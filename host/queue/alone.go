@@ -88,19 +88,29 @@ func (r *rejections) Updated(pod *v1.Pod) {
 	}
 }
 
-// PassedOver says whether the queue is to pass over a pod. Its lock must be held: the entry says whether
-// a plugin has gated the pod since.
-func (r *rejections) PassedOver(pod *v1.Pod) bool {
+// Crowd are the pods that the queue passes over for one event. It is a copy, made outside the queue's lock: to look each
+// pod up in the records would take their lock, and miss the processor's cache. [measured: queue_lock_ms]
+// A pod that is tried or gated after the copy is made has seen what the event is about.
+type Crowd map[*v1.Pod]*framework.QueuedPodInfo
+
+// Crowd fills an empty one, if over MaxMoved pods wait for policies alone, or have moved and weren't tried since.
+func (r *rejections) Crowd(c Crowd) {
 	all := &r.records.RLock().alone
 	defer r.records.RUnlock()
-	l, alone := all.pods[pod]
-	return alone && *l.count*len(all.counts) > MaxWalked && (l.entry == nil || l.entry.GatingPlugin == "")
+	if len(all.pods) <= MaxMoved {
+		return
+	}
+	for pod, l := range all.pods {
+		if *l.count*len(all.counts) > MaxWalked {
+			c[pod] = l.entry
+		}
+	}
 }
 
-// CountAlone is how many pods wait for policies alone, or have moved and weren't tried since.
-func (r *rejections) CountAlone() int {
-	defer r.records.RUnlock()
-	return len(r.records.RLock().alone.pods)
+// Has needs the queue's lock: the entry says whether a plugin has gated the pod since.
+func (c Crowd) Has(pod *v1.Pod) bool {
+	entry, alone := c[pod]
+	return alone && (entry == nil || entry.GatingPlugin == "")
 }
 
 // HearOfAll is Hear for pods that the queue has passed over, and isn't called under its lock. None moves at once.
