@@ -38,7 +38,7 @@ var _ resourcelock.Interface = (*watchedLock)(nil)
 //
 // It waits for begin, too, at the begin of each hold, before it starts to
 // schedule and renews the lease; so begin's context ends when half of the lease's
-// duration has passed.
+// duration has passed. begin comes before setLeading, so that nothing outdated is written.
 func watchLock(lock resourcelock.Interface, setLeading func(bool), begin func(context.Context)) resourcelock.Interface {
 	return &watchedLock{Interface: lock, setLeading: setLeading, begin: begin}
 }
@@ -80,18 +80,21 @@ func (l *watchedLock) Update(ctx context.Context, record resourcelock.LeaderElec
 // hold notes a write of our identity that was begun at the given time.
 func (l *watchedLock) hold(ctx context.Context, begun time.Time, record resourcelock.LeaderElectionRecord) {
 	duration := time.Duration(record.LeaseDurationSeconds) * time.Second
-	if l.extend(begun.Add(duration)) {
+	l.mu.Lock()
+	leading := l.leading
+	l.mu.Unlock()
+	if !leading {
 		ctx, cancel := context.WithDeadline(ctx, begun.Add(duration/2))
 		defer cancel()
 		l.begin(ctx)
 	}
+	l.extend(begun.Add(duration))
 }
 
-// extend moves the deadline of our hold, and says whether it begins.
-func (l *watchedLock) extend(deadline time.Time) bool {
+// extend moves the deadline of our hold.
+func (l *watchedLock) extend(deadline time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.leading
 	l.deadline = deadline
 	left := time.Until(l.deadline)
 	if l.expiry == nil {
@@ -100,7 +103,6 @@ func (l *watchedLock) extend(deadline time.Time) bool {
 		l.expiry.Reset(left)
 	}
 	l.change(left > 0)
-	return l.leading && !before
 }
 
 // lose ends our hold, if there is one.

@@ -11,6 +11,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 )
 
@@ -46,6 +48,55 @@ func (m *Manager) catchUp(ctx context.Context) error {
 			return errors.Join(err, last)
 		}
 	}
+	err := m.followCopies(ctx)
+	return errors.Join(err, m.awaitLoads(ctx))
+}
+
+// followCopies is for policies whose policy.yaml can't be read. This process may have missed one before it that
+// took rights back. If the last leader stored something else than what runs here, they are loaded as after a restart.
+func (m *Manager) followCopies(ctx context.Context) error {
+	if m.store == nil {
+		return nil
+	}
+	versions := m.policies.RLock().unreadable()
+	m.policies.RUnlock()
+	var errs []error
+	for _, v := range versions {
+		other, err := m.store.Contradicts(ctx, v.Key, v.Module.Digest, v.Policy)
+		if errs = append(errs, err); other {
+			m.store.Abandon(v.Key)
+			*m.copies.Lock() = nil
+			m.copies.Unlock()
+			m.change(func(p *policies) effects { return p.restarted(v) })
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// unreadable are the versions that decide although their newest policy.yaml can't be read.
+func (p *policies) unreadable() (versions []*run.Version) {
+	for key, d := range p.newest() {
+		if s := p.known[key]; d != nil && d.Policy == nil && s != nil && s.current != nil {
+			versions = append(versions, s.current)
+		}
+	}
+	return versions
+}
+
+// restarted drops a version and what was known of its rights, and has its policy loaded again.
+func (p *policies) restarted(v *run.Version) effects {
+	s := p.of(v)
+	if s == nil {
+		return effects{}
+	}
+	s.current, s.rules, s.narrow, s.quarantined = nil, nil, nil, ""
+	p.unsettled[s.key] = struct{}{}
+	e := p.again(func(key string, _ *source.Document) bool { return key == s.key })
+	e.standing, e.replaced, e.changed = s, v, []string{s.name}
+	return e
+}
+
+func (m *Manager) awaitLoads(ctx context.Context) error {
 	if err := wait.PollUntilContextCancel(ctx, catchUpPoll, true, func(context.Context) (bool, error) {
 		return m.undecided() == 0, nil
 	}); err != nil {

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/klog/v2"
 
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
 )
 
@@ -79,6 +80,19 @@ func (s *Store) Versions(ctx context.Context, key string) (versions []Copy, err 
 	}
 	return versions, nil
 }
+
+// Contradicts says whether the last good version of a key is another one, or was retired. It is false if nothing is stored.
+func (s *Store) Contradicts(ctx context.Context, key, digest string, p *policy.Policy) (bool, error) {
+	c, err := s.Read(ctx, key)
+	if apierrors.IsNotFound(err) {
+		retired, err := s.Versions(ctx, key)
+		return len(retired) > 0, err
+	}
+	return err == nil && (c.ModuleDigest != digest || !c.Policy.Equal(p)), err
+}
+
+// Abandon leaves the copies of a key as they are, whatever was to be written.
+func (s *Store) Abandon(key string) { s.want(key, func(p *pendingCopy) { *p = pendingCopy{} }) }
 
 // copyPage is how many copies are held at once while they are listed.
 const copyPage = 16

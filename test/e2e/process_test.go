@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/test/lab"
 )
 
@@ -69,6 +70,49 @@ func TestStandbyTakesOver(t *testing.T) {
 // it asks what there is before its first pod.
 func TestStandbyCatchesUp(t *testing.T) {
 	w := newWorld(t)
+	w.failOverAfter(func() {
+		w.put("team-pools", poolsYAML(ruleTwo), modules[v2])
+		w.active("team-pools", v2)
+	})
+	w.follow(w.running("after", 20), ruleTwo)
+}
+
+// The standby never sees the policy.yaml before the one that can't be read.
+func TestStandbyMissesUpdate(t *testing.T) {
+	w := newWorld(t)
+	w.failOverAfter(func() {
+		w.put("team-pools", poolsYAML(ruleTwo), modules[v2])
+		w.stored(source.Digest(modules[v2]))
+		w.put("team-pools", "typo", modules[v2])
+	})
+	w.follow(w.running("after", 20), ruleTwo)
+}
+
+func TestStandbyMissesRevocation(t *testing.T) {
+	w := newWorld(t)
+	w.failOverAfter(func() {
+		w.stored(source.Digest(modules[v1]))
+		w.put("team-pools", strings.Replace(poolsYAML(ruleOne), "spec:\n", "spec:\n  module: {digest: "+source.Digest(nil)+"}\n", 1), modules[v1])
+		w.stored("")
+		w.put("team-pools", "typo", modules[v1])
+	})
+	w.createPods("no-pool", 1, "team-z") // which the revoked version would reject
+	w.running("no-pool", 1)
+	w.stored("")
+}
+
+// stored waits until the last working copy has a digest, or with "" until there is none.
+func (w *world) stored(digest string) {
+	w.t.Helper()
+	w.until("the stored copy to be "+digest, func() bool {
+		l, err := cluster.Client.CoreV1().ConfigMaps(w.state()).List(w.ctx, metav1.ListOptions{LabelSelector: "berth.dev/state=last-good"})
+		w.check(err)
+		return len(l.Items) == 0 && digest == "" || len(l.Items) == 1 && l.Items[0].Annotations["berth.dev/module-digest"] == digest
+	})
+}
+
+// failOverAfter has a standby with the first version of team-pools miss some changes. Then it takes over, while the pods "after" wait.
+func (w *world) failOverAfter(changes func()) {
 	proxy, err := cluster.StartProxy("scheduler", "system:masters")
 	w.check(err)
 	// A leader that is new may take half of this to ask.
@@ -94,16 +138,12 @@ func TestStandbyCatchesUp(t *testing.T) {
 	})
 	proxy.CutWatches()
 	w.until("the standby to miss its watch", func() bool { return refused.Load() > 0 })
-	w.put("team-pools", poolsYAML(ruleTwo), modules[v2])
-	w.active("team-pools", v2)
+	changes()
 
 	w.check(first.Kill())
 	w.createPods("after", 20, "team-a", "team-b")
 	w.release()
-	w.follow(w.running("after", 20), ruleTwo)
-	if !says(`"Policies are up to date"`) {
-		t.Error("want the standby to say that it caught up")
-	}
+	w.until("the standby to say that it caught up", func() bool { return says(`"Policies are up to date"`) })
 }
 
 // release gives the lease back, as a leader does that ends in order: the standby
