@@ -32,7 +32,6 @@ import (
 const (
 	ordinaryAttempt = 20 * time.Millisecond  // doesn't count: by default 50 pods are bound in a second
 	ordinaryPlacing = 100 * time.Millisecond // nor does this, for each pod that is bound: a large gang shall get its nodes in one go
-	undonePlacing   = 3 * ordinaryAttempt    // the status writes for a pod that gives its node back, which all other requests wait behind
 	slowAttempts    = 5 * time.Second
 	slowShare       = 0.1 // see pace.Slow
 )
@@ -60,8 +59,8 @@ type attemptTimes struct {
 	pods   []*v1.Pod     // of the attempt that is under way
 	delay  time.Duration // that it has caused until since
 	since  time.Time
-	paused bool          // the scheduler writes statuses, which may wait behind the requests for all other pods
-	writes time.Duration // of that pause, so much counts all the same
+	paused bool          // the scheduler writes statuses, which take turns with other requests
+	counts time.Duration // so much of that pause, all the same
 }
 
 func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.Desk) *way {
@@ -78,7 +77,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	w.times.Unlock()
 	for {
 		entity, err := w.queue.Pop(logger)
-		if entity == nil || err != nil || len(w.cycles.Active.Load().Entries) == 0 {
+		if entity == nil || err != nil {
 			return entity, err
 		}
 		pods := make([]*v1.Pod, 0, entity.Size())
@@ -86,12 +85,12 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			pods = append(pods, p.Pod)
 			return true
 		})
-		if w.begin(pods) {
-			if w.writes.await(pods) { // behind the requests for all other pods
-				w.times.Lock().since = time.Now()
-				w.times.Unlock()
-			}
+		switch {
+		case slices.ContainsFunc(pods, w.writes.has):
+		case len(w.cycles.Active.Load().Entries) == 0 || w.begin(pods):
 			return entity, nil
+		default:
+			w.tell(pods)
 		}
 		w.backOff(logger, entity)
 	}
@@ -139,7 +138,7 @@ func (w *way) begin(pods []*v1.Pod) bool {
 		t.cohorts.Any() && len(pods) > 0 && w.yields(&t.cohorts, pods, cohortOf(pods[0].Namespace, nil), cohortOf) {
 		return false
 	}
-	t.pods, t.delay, t.since, t.paused, t.writes = pods, -ordinaryAttempt, time.Now(), false, 0
+	t.pods, t.delay, t.since, t.paused, t.counts = pods, -ordinaryAttempt, time.Now(), false, 0
 	return true
 }
 
@@ -150,7 +149,7 @@ func (w *way) failed(uid types.UID, recurs bool) {
 	if !t.paused && slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
 		t.pause()
 		if recurs {
-			t.writes = time.Duration(len(t.pods)) * ordinaryAttempt
+			t.counts = time.Duration(len(t.pods)) * ordinaryAttempt
 		}
 	}
 }
@@ -158,8 +157,11 @@ func (w *way) failed(uid types.UID, recurs bool) {
 // recurs says whether a pod fails again, and a policy may be why it fails or comes first. The write
 // of its status then counts, or such writes could follow each other without end.
 func (w *way) recurs(p *framework.QueuedPodInfo) bool {
-	by := p.UnschedulablePlugins
-	return failedBefore(p.Pod) && (len(by) == 0 || by.Has(Name) || w.cycles.Active.Load().KeyGiver() != nil)
+	again := slices.ContainsFunc(p.Pod.Status.Conditions, func(c v1.PodCondition) bool {
+		return c.Type == v1.PodScheduled && c.Reason != v1.PodReasonSchedulingGated
+	})
+	by := p.UnschedulablePlugins // none after an error, and if the pod's group fails
+	return again && (len(by) == 0 || by.Has(Name) || w.cycles.Active.Load().KeyGiver() != nil)
 }
 
 func (t *attemptTimes) pause() {
@@ -201,11 +203,8 @@ func (p placing) Clone() fwk.StateData { return p }
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
 	if free, err := state.Read(placingKey); err == nil {
-		owed := time.Duration(free.(placing))
-		if failedBefore(pod) { // anybody can take the room that a gang needs
-			owed += undonePlacing
-		}
-		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, owed, pod)
+		f.way.writes.expect(pod)
+		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, time.Duration(free.(placing)), pod)
 		f.way.times.Unlock()
 	}
 }
@@ -218,7 +217,7 @@ func (w *way) end(t *attemptTimes) {
 	if !t.paused {
 		t.pause()
 	}
-	if delay := max(t.delay, 0) + min(time.Since(t.since), t.writes); delay > 0 {
+	if delay := max(t.delay, 0) + min(time.Since(t.since), t.counts); delay > 0 {
 		w.charge(t, (*pace.Slow).Took, delay, pods...)
 	}
 }
@@ -246,16 +245,22 @@ func (w *way) policies(pods ...*v1.Pod) (names []string) {
 	return names
 }
 
+// tell writes events about pods that give way.
+func (w *way) tell(pods []*v1.Pod) {
+	for _, pod := range pods {
+		if ok, _ := w.events.Take(pod.Namespace); ok {
+			w.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, delayedReason, world.EventAction, "%s", world.CutNote(
+				"other pods go first, because scheduling attempts in this namespace are slow. Policies for this pod: "+strings.Join(w.policies(pod), ", ")))
+		}
+	}
+}
+
 // backOff hands a pod or a group back as after its first error, which waits for no event. It keeps its nomination and its status.
 func (w *way) backOff(logger klog.Logger, entity framework.QueuedEntityInfo) {
 	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
 		if !w.refresh(p) {
 			w.queue.Done(p.Pod.UID)
 			return true
-		}
-		if ok, _ := w.events.Take(p.Pod.Namespace); ok {
-			w.world.Handle.EventRecorder().Eventf(p.Pod, nil, v1.EventTypeWarning, delayedReason, world.EventAction, "%s", world.CutNote(
-				"other pods go first, because scheduling attempts in this namespace are slow. Policies for this pod: "+strings.Join(w.policies(p.Pod), ", ")))
 		}
 		w.desk.Rejections.BacksOff(p.Pod)
 		untried(&p.QueueingParams)

@@ -29,8 +29,8 @@ import (
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
 
-// lane is a running queue, with a policy for the pods of all namespaces but "u".
-type lane struct {
+// street is a running queue, with a policy for the pods of all namespaces but "u".
+type street struct {
 	*boundedQueue
 	t      *testing.T
 	handle *hosttest.Handle
@@ -38,9 +38,9 @@ type lane struct {
 	pods   []*v1.Pod
 }
 
-// newLane queues a pod for each letter, which is its namespace. Those of "h" have a high priority.
+// newStreet queues a pod for each letter, which is its namespace. Those of "h" have a high priority.
 // "H" is such a pod in the namespace "a", with a second policy.
-func newLane(t *testing.T, letters string) *lane {
+func newStreet(t *testing.T, letters string) *street {
 	schedulermetrics.Register()
 	h, _, handle := testHost(runtest.Entry(runtest.Version(t, "p", "match: {podSelector: {matchLabels: {matched: 'true'}}}", abi.Filter)),
 		runtest.Entry(runtest.Version(t, "q", "match: {podSelector: {matchLabels: {letter: H}}}", abi.Filter)))
@@ -49,7 +49,7 @@ func newLane(t *testing.T, letters string) *lane {
 		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())))
 	q.Run(klog.Background())
 	t.Cleanup(q.Close)
-	l := &lane{boundedQueue: boundQueue(h, q), t: t, handle: handle, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
+	l := &street{boundedQueue: boundQueue(h, q), t: t, handle: handle, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
 	for i, letter := range letters {
 		pod := hosttest.Pod(fmt.Sprint("p", i))
 		pod.Labels = map[string]string{"matched": fmt.Sprint(letter != 'u'), "letter": string(letter)}
@@ -64,14 +64,14 @@ func newLane(t *testing.T, letters string) *lane {
 	return l
 }
 
-func (l *lane) must(err error) {
+func (l *street) must(err error) {
 	l.t.Helper()
 	if err != nil {
 		l.t.Fatal(err)
 	}
 }
 
-func (l *lane) next() *framework.QueuedPodInfo {
+func (l *street) next() *framework.QueuedPodInfo {
 	entity, err := l.way.next(klog.Background())
 	l.must(err)
 	return entity.(*framework.QueuedPodInfo)
@@ -79,6 +79,8 @@ func (l *lane) next() *framework.QueuedPodInfo {
 
 func TestGiveWay(t *testing.T) {
 	const slow = slowAttempts/2 + time.Second
+	metrics.Register()
+	limited := metrics.Limits.WithLabelValues("p", metrics.LimitAttempts)
 	for name, c := range map[string]struct {
 		queued, slow string
 		takes        time.Duration
@@ -99,7 +101,8 @@ func TestGiveWay(t *testing.T) {
 		"one attempt can do that":  {"aab", "a", time.Minute, "aba"},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l, got := newLane(t, c.queued), ""
+			l, got := newStreet(t, c.queued), ""
+			before, _ := testutil.GetCounterMetricValue(limited)
 			for range c.queued {
 				p := l.next()
 				if got += p.Pod.Labels["letter"]; strings.Contains(c.slow, p.Pod.Labels["letter"]) {
@@ -111,6 +114,9 @@ func TestGiveWay(t *testing.T) {
 			}
 			if got != c.want {
 				t.Errorf("want the order %s, got %s", c.want, got)
+			}
+			if after, _ := testutil.GetCounterMetricValue(limited); c.want != c.queued && after == before {
+				t.Error("want it counted that others go first")
 			}
 			if events := strings.Join(l.handle.Events(), "\n"); strings.Contains(events, "other pods go first") != (c.want != c.queued) {
 				t.Errorf("want events only about pods that gave way, got %q", events)
@@ -149,7 +155,7 @@ func TestAttemptTime(t *testing.T) {
 		"no pod gets a node":     {simulation: 2 * slowAttempts, slow: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l := newLane(t, "a")
+			l := newStreet(t, "a")
 			f, group := wrapped{Framework: permitting{takes: c.permit}, way: l.way}, slices.Repeat(l.pods, 1000)
 			l.way.begin(group)
 			time.Sleep(c.simulation)
@@ -172,34 +178,6 @@ func TestAttemptTime(t *testing.T) {
 	}
 }
 
-// A gang that gives its nodes back is quick to try, but all requests wait behind those for its pods.
-func TestUndonePlacings(t *testing.T) {
-	metrics.Register()
-	const firstTime = 600
-	for pods, want := range map[int]string{10: "a", firstTime: "a", 1000: "b"} {
-		inBubble(t, fmt.Sprint(pods), func(t *testing.T) {
-			l, limited := newLane(t, "ab"), metrics.Limits.WithLabelValues("p", metrics.LimitAttempts)
-			before, _ := testutil.GetCounterMetricValue(limited)
-			f, state := wrapped{Framework: permitting{}, way: l.way}, framework.NewCycleState()
-			if pods != firstTime {
-				l.pods[0].Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled}}
-			}
-			l.way.begin(l.pods[:1])
-			for range pods {
-				f.RunPermitPlugins(t.Context(), state, l.pods[0], "n")
-				f.RunReservePluginsUnreserve(t.Context(), state, l.pods[0], "n")
-			}
-			time.Sleep(time.Duration(pods) * ordinaryAttempt)
-			if got := l.next().Pod.Namespace; got != want {
-				t.Errorf("want namespace %s first, got %s", want, got)
-			}
-			if after, _ := testutil.GetCounterMetricValue(limited); after > before != (want == "b") {
-				t.Errorf("want it counted if others go first, got %v after %v", after, before)
-			}
-		})
-	}
-}
-
 func TestRepeatedFailures(t *testing.T) {
 	for name, c := range map[string]struct {
 		by            string
@@ -211,14 +189,15 @@ func TestRepeatedFailures(t *testing.T) {
 		"first failures":            {"NodePorts", abi.QueueKey, ordinaryAttempt, false, false},
 		"the status stays":          {"NodePorts", abi.QueueKey, 0, true, false},
 		"the queue's own order":     {"NodePorts", abi.Filter, ordinaryAttempt, true, false},
+		"no plugin is named":        {"", abi.Filter, ordinaryAttempt, true, true},
 		"a policy rejects":          {Name, abi.Filter, ordinaryAttempt, true, true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l := newLane(t, strings.Repeat("a", 300)+"b")
+			l := newStreet(t, strings.Repeat("a", 300)+"b")
 			l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{runtest.Entry(runtest.Version(t, "p", "", c.point))}))
 			before := 0
 			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
-				p.UnschedulablePlugins = sets.New(c.by)
+				p.UnschedulablePlugins = sets.New(strings.Fields(c.by)...)
 				if before++; c.again {
 					p.Pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled}}
 				}
@@ -233,30 +212,30 @@ func TestRepeatedFailures(t *testing.T) {
 }
 
 func TestOneWritePerPod(t *testing.T) {
-	inBubble(t, "a pod fails after Permit", func(t *testing.T) {
-		l := newLane(t, "ab")
-		fail := l.way.writes.around(func(_ context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
-			_ = l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle())
-			time.Sleep(time.Minute)
-		})
-		begun := time.Now()
-		go fail(t.Context(), nil, l.next(), nil, nil, begun)
-		for _, want := range []time.Duration{0, time.Minute} {
-			if p := l.next(); time.Since(begun) != want {
-				t.Errorf("namespace %s: want an attempt after %s, got %s", p.Pod.Namespace, want, time.Since(begun))
+	for _, namespace := range []string{"a", "u"} {
+		inBubble(t, namespace, func(t *testing.T) {
+			l, begun := newStreet(t, namespace), time.Now()
+			f, state, p := wrapped{Framework: permitting{}, way: l.way}, framework.NewCycleState(), l.next()
+			f.RunPermitPlugins(t.Context(), state, p.Pod, "n")
+			f.RunReservePluginsUnreserve(t.Context(), state, p.Pod, "n")
+			fail := l.way.writes.around(func(context.Context, framework.Framework, *framework.QueuedPodInfo, *fwk.Status, *fwk.NominatingInfo, time.Time) {
+				_ = l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle())
+				time.Sleep(time.Minute)
+			})
+			go fail(t.Context(), nil, p, nil, nil, begun)
+			time.AfterFunc(30*time.Second, func() { l.Add(t.Context(), hosttest.Pod("other")) })
+			for _, want := range []time.Duration{30 * time.Second, time.Minute} {
+				if p := l.next(); time.Since(begun).Truncate(5*time.Second) != want {
+					t.Errorf("pod %s: want an attempt after %s, got %s", p.Pod.Name, want, time.Since(begun))
+				}
 			}
-		}
-		times := l.way.times.Lock()
-		defer l.way.times.Unlock()
-		if l.way.end(times); times.namespaces.Any() {
-			t.Error("want the wait to count for nobody")
-		}
-	})
+		})
+	}
 }
 
 func TestGiveWayToChanges(t *testing.T) {
 	inBubble(t, "the queue has missed them", func(t *testing.T) {
-		l := newLane(t, "aaaaab")
+		l := newStreet(t, "aaaaab")
 		l.Done(l.next().Pod.UID)
 		time.Sleep(time.Minute)
 		bound, replaced, changed := l.pods[2].DeepCopy(), l.pods[3].DeepCopy(), l.pods[4].DeepCopy()
@@ -268,7 +247,7 @@ func TestGiveWayToChanges(t *testing.T) {
 		}
 	})
 	inBubble(t, "a nomination stays", func(t *testing.T) {
-		l := newLane(t, "aab")
+		l := newStreet(t, "aab")
 		l.Done(l.next().Pod.UID)
 		l.AddNominatedPod(klog.Background(), &framework.PodInfo{Pod: l.pods[1]}, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: "n"})
 		time.Sleep(time.Minute)
@@ -277,7 +256,7 @@ func TestGiveWayToChanges(t *testing.T) {
 		}
 	})
 	inBubble(t, "a slow API server is nobody's fault", func(t *testing.T) {
-		l := newLane(t, "aab")
+		l := newStreet(t, "aab")
 		l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), l.next(), l.SchedulingCycle()))
 		time.Sleep(time.Minute)
 		if got := l.next().Pod; got != l.pods[1] {

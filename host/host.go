@@ -63,6 +63,8 @@ type Options struct {
 	// Dynamic is what declared resources and nodeMetrics are read with. The
 	// default is made from the scheduler's own connection.
 	Dynamic dynamic.Interface
+	// OwnsClient says that only the scheduler uses its client. Namespaces then take turns at its limit on requests.
+	OwnsClient bool
 	// Instead are policies that take the place of those of the same names in the sources:
 	// to see what they would decide.
 	// They decide in mode Shadow, too.
@@ -158,6 +160,9 @@ func (h *Host) newPlugin(ctx context.Context, obj runtime.Object, handle fwk.Han
 			return nil, fmt.Errorf("profile %q: arguments of plugin %s: want those of profile %q, since they concern the process", b.profile, Name, h.first.profile)
 		}
 		return b, nil
+	}
+	if err := h.shareRequests(handle); err != nil {
+		return nil, err
 	}
 	metrics.Register()
 	h.world.Offline = h.options.Offline

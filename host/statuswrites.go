@@ -4,7 +4,6 @@ package host
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -12,39 +11,33 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
-// statusWrites are those that are under way for pods that have failed. A pod that fails after Permit is back in the
-// queue before its status is written. If it were tried meanwhile, a policy could pile up requests without end.
+// statusWrites are those for pods that have failed after Permit. Such a pod is back in the queue before its status is
+// written. If it were tried meanwhile, a policy could pile up requests without end, and a newer one could overtake this one.
 type statusWrites struct {
-	done sync.Map // a channel, by the pod's UID
+	pods sync.Map // by UID
 }
 
-// around notes the writes of the scheduler's handler.
+// expect is called before the scheduler's handler is.
+func (s *statusWrites) expect(pod *v1.Pod) { s.pods.Store(pod.UID, nil) }
+
+func (s *statusWrites) has(pod *v1.Pod) bool {
+	_, ok := s.pods.Load(pod.UID)
+	return ok
+}
+
+// around notes when the scheduler's handler has written a status. After a failure in the scheduling cycle all pods wait for
+// that, so the request doesn't line up behind those of its namespace.
 func (s *statusWrites) around(handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
 	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, nominating *fwk.NominatingInfo, start time.Time) {
-		done := make(chan struct{})
-		s.done.Store(p.Pod.UID, done)
-		defer close(done)
-		defer s.done.CompareAndDelete(p.Pod.UID, done)
+		if s.has(p.Pod) {
+			defer s.pods.Delete(p.Pod.UID)
+		} else {
+			ctx = pace.InLane(ctx, "scheduling cycle")
+		}
 		handle(ctx, f, p, status, nominating, start)
 	}
-}
-
-// await waits for those of some pods, as the scheduler does after any failure before Permit. It is false if there were none.
-func (s *statusWrites) await(pods []*v1.Pod) (waited bool) {
-	for _, pod := range pods {
-		if done, ok := s.done.Load(pod.UID); ok {
-			<-done.(chan struct{})
-			waited = true
-		}
-	}
-	return waited
-}
-
-// failedBefore says whether a pod has the status of an earlier attempt.
-func failedBefore(pod *v1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {
-		return c.Type == v1.PodScheduled && c.Reason != v1.PodReasonSchedulingGated
-	})
 }

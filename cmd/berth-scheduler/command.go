@@ -201,6 +201,7 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 	opts.InformerName = informerName
 
 	h := host.New(host.Options{
+		OwnsClient: true,
 		SuspendAll: own.suspendAll,
 		Engine:     own.engine,
 		CacheDir:   own.cacheDir, CacheBytes: int64(own.cacheSize),

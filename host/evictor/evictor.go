@@ -121,7 +121,7 @@ type record struct {
 
 // New returns an Evictor. activate moves pods to the active queue.
 func New(activate func(pods []*v1.Pod)) *Evictor {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(pace.InLane(context.Background(), "evictions"))
 	return &Evictor{
 		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, longest: LongestWait,
 		records: map[types.UID]*record{}, failures: map[types.UID]int{}, lanes: map[string]*lane{},

@@ -80,7 +80,7 @@ var putOff = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, run.NotAskedYet)
 // workOff brings the pods back until there are none. Each priority of each namespace has its
 // turn, the highest and the oldest first. A strict order would let one tenant keep all others out.
 func (d *Desk) workOff() {
-	var waiting line[fwk.EntityKey]
+	var waiting pace.Line[fwk.EntityKey]
 	inLine := map[fwk.EntityKey]*v1.Pod{}
 	for !d.world.Closed.Load() {
 		pods := d.backlog.take(len(inLine) > 0)
@@ -93,13 +93,13 @@ func (d *Desk) workOff() {
 		for _, pod := range pods {
 			if e := d.entity(pod); inLine[e] == nil {
 				inLine[e] = pod
-				waiting.put(fmt.Sprint(pod.Namespace, "/", corev1.PodPriority(pod)), e)
+				waiting.Put(fmt.Sprint(pod.Namespace, "/", corev1.PodPriority(pod)), e)
 			}
 		}
 		clear(pods)
 		batch := make([]*v1.Pod, min(len(inLine), lateBatch))
 		for i := range batch {
-			e, _ := waiting.take()
+			e, _ := waiting.Take()
 			batch[i] = inLine[e]
 			delete(inLine, e)
 		}

@@ -12,6 +12,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // wakeDelay is how long a wake-up waits for others: one change often comes with
@@ -50,7 +52,7 @@ type agenda struct {
 	policies map[string]*duePolicy
 	next     time.Time // when run looks again; zero is never
 	turn     time.Time // of the next pod in line; zero without any
-	line     line[types.UID]
+	line     pace.Line[types.UID]
 	inLine   map[types.UID]bool
 	spaced   map[string]time.Time // by namespace: the next free time of WakeSpaced
 }
@@ -135,7 +137,7 @@ func (w *waker) wakeInTurn(pods []*v1.Pod) {
 		for _, p := range pods {
 			if !a.inLine[p.UID] {
 				a.inLine[p.UID] = true
-				a.line.put(p.Namespace, p.UID)
+				a.line.Put(p.Namespace, p.UID)
 			}
 		}
 		a.turn = earliest(a.turn, time.Now().Add(time.Second/EarlySecond))
@@ -146,7 +148,7 @@ func (w *waker) wakeInTurn(pods []*v1.Pod) {
 // takeTurn takes the next pod in line that still waits, if it is time for one.
 func (a *agenda) takeTurn(now time.Time, waiting func(types.UID) *v1.Pod) *v1.Pod {
 	for isDue(a.turn, now) {
-		uid, ok := a.line.take()
+		uid, ok := a.line.Take()
 		if delete(a.inLine, uid); !ok {
 			a.turn = time.Time{}
 		} else if pod := waiting(uid); pod != nil {

@@ -48,6 +48,7 @@ type gallery struct {
 type gallerySetup struct {
 	Nodes   []*corev1.Node    // made for the test and deleted after it
 	Plugins map[string]string // of the profile, beside or instead of the usual: point: YAML of what is enabled and disabled there
+	Config  string            // more lines of the scheduler's configuration
 	Args    []string          // of the scheduler, as --feature-gates=GenericWorkload=true
 }
 
@@ -65,7 +66,7 @@ func openGallery(t *testing.T, setup gallerySetup) *gallery {
 	g.apply(string(config.RBAC))
 	kubeconfig, err := cluster.ServiceAccountKubeconfig(g.ctx, g.policies(), "berth-scheduler")
 	g.check(err)
-	g.options = lab.SchedulerOptions{ConfigYAML: g.profile(setup.Plugins), Kubeconfig: kubeconfig, Args: setup.Args}
+	g.options = lab.SchedulerOptions{ConfigYAML: g.profile(setup.Plugins) + setup.Config, Kubeconfig: kubeconfig, Args: setup.Args}
 	g.scheduler = g.start(g.options)
 	return g
 }

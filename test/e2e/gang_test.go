@@ -114,3 +114,24 @@ func TestGangPreemptsJobs(t *testing.T) {
 	g.gone("low-1")
 	g.until("the second gang to be placed", func() bool { return g.placed("example.com/gang=high") == 2 })
 }
+
+// Each pod that waits needs a request for its nominated node. No other request waits for all of those.
+func TestWaitingPodsShareRequests(t *testing.T) {
+	const waiting = 600
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("requests", 8, cores("100")), Config: "clientConnection: {qps: 10, burst: 50}"})
+	g.load("gang", func(spec map[string]any) { spec["config"] = map[string]any{"timeoutSeconds": 300} })
+	var halves []*corev1.Pod
+	for i := range waiting {
+		halves = append(halves, g.gangOf(fmt.Sprint("half", i), 2, 1)...)
+	}
+	g.check(cluster.CreatePods(g.ctx, halves))
+	g.create(g.pod("too-large", "1000"))
+	g.says("too-large", "Insufficient cpu")
+	g.create(g.pod("single", "1"))
+	g.bound("single")
+	nominated, err := cluster.Client.CoreV1().Pods(g.name).List(g.ctx, metav1.ListOptions{FieldSelector: "status.nominatedNodeName!="})
+	g.check(err)
+	if n := len(nominated.Items); n == 0 || n > waiting*3/4 {
+		t.Errorf("want other pods served while many of %d nominations aren't written yet, got %d written", waiting, n)
+	}
+}
