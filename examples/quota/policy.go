@@ -17,16 +17,20 @@ var policy = berth.Policy{
 	Actions: []berth.Action{berth.ActionEvict, berth.ActionReclaim},
 }
 
-func init() { berth.Register(&policy, &elastic{}) }
+func init() { berth.Register(&policy, newElastic()) }
 
 // quotas are the quotas; of a namespace's several the first by name counts.
 const quotas = "example.com/v1alpha1/quotas"
 
 // elastic is the plugin.
 type elastic struct {
-	claims map[string]*claim // by the UID of the pod that takes something back
-	chosen map[string]*claim // by the UIDs of its victims
+	claims claims // of nominated pods
+	chosen claims // by the UIDs of their victims
+
+	unconfirmed map[string][]*claim // claims by node, from PreFilterBegin to PreFilterEnd
 }
+
+func newElastic() *elastic { return &elastic{claims: claims{}, chosen: claims{}} }
 
 var (
 	_ berth.PreFilterNodesPlugin = &elastic{}
@@ -112,10 +116,8 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if u.own < 0 {
 		return berth.Skip()
 	}
-	p.forget(func(x *claim, life berth.Duration) bool { return c.Now().Sub(x.at) >= life })
-	for _, x := range p.claims {
-		x.running = 0
-	}
+	p.chosen.forget(func(x *claim) bool { return c.Now().Sub(x.at) >= evictionTime })
+	p.unconfirmed = p.claims.byNode()
 	c.SetState(u)
 	return nil
 }
@@ -189,13 +191,11 @@ func (a *amount) add(request int64, node berth.Node, sign int64) {
 // PreFilterNode counts what a node's pods ask for.
 func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
+	p.confirm(c, node.Name(), p.unconfirmed[node.Name()])
 	for other := range node.Pods().All() {
 		if q := u.of(other.Namespace()); q != nil {
 			if len(p.claims) > 0 {
 				delete(p.claims, other.UID()) // it is placed
-				if x := p.chosen[other.UID()]; x != nil && !other.Terminating() {
-					x.running++
-				}
 			}
 			leaving := p.leaving(pod, other)
 			for i, before := range q.amounts {
@@ -212,7 +212,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 // PreFilterEnd turns the pod away if the quotas don't have it.
 func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
-	p.countClaims(u, pod)
+	p.countClaims(c, u, pod)
 	return p.check(c, pod)
 }
 
@@ -274,7 +274,7 @@ func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign 
 	x := p.claims[other.UID()]
 	for i := range q.amounts {
 		a := &q.amounts[i]
-		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil && x.begun() { // a nominated pod counts once
+		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil { // a nominated pod counts once
 			a.claimed -= sign * x.requests[a.resource]
 		}
 	}

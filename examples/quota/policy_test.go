@@ -16,7 +16,7 @@ import (
 
 func newHost(t *testing.T, specs map[string]map[string]any) *berthtest.Host {
 	t.Helper()
-	h := berthtest.New(t, &policy, &elastic{}, nil)
+	h := berthtest.New(t, &policy, newElastic(), nil)
 	for namespace, spec := range specs {
 		h.SetObject(quotas, namespace, "quota", map[string]any{"metadata": map[string]any{"namespace": namespace, "name": "quota"}, "spec": spec})
 	}
@@ -261,6 +261,9 @@ func TestLoanTakenOnce(t *testing.T) {
 			c.PreFilter(nodes...)
 			victims := c.PostFilter(berthtest.Fits(taker), nodes[i]).Victims
 			c.End()
+			if len(victims) > 0 {
+				h.SetNominated(strconv.Itoa(i), taker)
+			}
 			if evicted += len(victims); seen && len(victims) > 0 {
 				blue[i].Deleted(time.Unix(1, 0))
 				h.SetNow(time.Now().Add(time.Hour))
@@ -319,6 +322,7 @@ func TestTwoClaimsOnANode(t *testing.T) {
 		if got := c.PostFilter(withNominated, n); len(got.Victims) != i+1 {
 			t.Errorf("%s: want %d victims, got %v", name, i+1, got.Victims)
 		}
+		h.SetNominated("n", pod("red", name))
 		c.End()
 	}
 }
@@ -354,23 +358,25 @@ func TestLeavingFrees(t *testing.T) {
 	}
 }
 
-// A namespace can't have so many claims that others run out of fuel. They end by themselves.
+// A namespace can't have so many claims that others run out of fuel. They end with their nominations.
 func TestClaimsBounded(t *testing.T) {
 	h, n := newHost(t, map[string]map[string]any{"evil": spec("1000", "")}), node("n", pods("evil", 4))
+	var nominated []*berthtest.PodBuilder
 	claims := func(name string) bool {
 		taker := pod("evil", name).Priority(1)
+		h.SetNominated("n", nominated...)
+		nominated = append(nominated, taker)
 		c := h.Cycle(taker)
 		defer c.End()
 		c.PreFilter(n)
 		return c.PostFilter(berthtest.Fits(taker), n).AnyPriority
 	}
-	h.SetNow(time.Unix(1, 0))
 	for i := range maxClaims + 1 {
 		if got := claims(strconv.Itoa(i)); got != (i < maxClaims) {
 			t.Fatalf("pod %d: want %d claims, got one: %t", i, maxClaims, got)
 		}
 	}
-	if h.SetNow(time.Unix(1, int64(claimTime))); !claims("later") {
+	if nominated = nil; !claims("later") {
 		t.Error("want a claim when the others are over")
 	}
 }
@@ -403,6 +409,7 @@ func TestClaimIsNotLent(t *testing.T) {
 	c.PreFilter(full)
 	c.PostFilter(berthtest.Fits(owner), full)
 	c.End()
+	h.SetNominated("n", owner)
 	for left, want := range map[int]berthtest.Code{3: berthtest.Unschedulable, 2: berthtest.Success} {
 		if got := h.Cycle(pod("evil", "new").Priority(1)).PreFilter(node("n", pods("blue", left))).Code; got != want {
 			t.Errorf("%d pods left: want %v, got %v", left, want, got)

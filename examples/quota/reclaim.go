@@ -18,9 +18,10 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
-	p.forget(func(x *claim, _ berth.Duration) bool { return x.uid == pod.UID() }) // it chooses anew
+	delete(p.claims, pod.UID()) // it chooses anew
+	p.chosen.forget(func(x *claim) bool { return x.uid == pod.UID() })
 	own := u.quotas[u.own]
-	entitled, claimed := p.entitled(own, pod), p.claimsByNode()
+	entitled, claimed := p.entitled(own, pod), p.claims.byNode()
 	var nodes []string
 	var choices [][]berth.Victim
 	loans := u.Clone().(*usage)
@@ -59,106 +60,9 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		return nil, noHelp
 	}
 	if entitled {
-		p.remember(pod, own, nodes[best], choices[best], c.Now())
+		p.remember(newClaim(pod, own, nodes[best], c.Now()), choices[best])
 	}
 	return &berth.Nomination{Node: nodes[best], Victims: choices[best], AnyPriority: entitled, Final: true}, nil
-}
-
-// claim is what a pod is about to take back. No node shows that yet.
-type claim struct {
-	uid, node string
-	namespace berth.ID
-	requests  map[berth.ID]int64
-	at        berth.Time
-
-	victims, running int // all of them, and those that this attempt has seen unharmed
-}
-
-const (
-	evictionTime = 30 * berth.Second // until victims are seen terminating
-	claimTime    = 2 * berth.Minute  // until a pod that isn't placed is taken to be gone
-	maxClaims    = 64                // of one namespace: all others pay for looking at them
-)
-
-func (p *elastic) remember(pod berth.Pod, own quota, node string, victims []berth.Victim, now berth.Time) {
-	x := &claim{string([]byte(pod.UID())), node, own.namespace, map[berth.ID]int64{}, now, len(victims), 0}
-	for _, a := range own.amounts {
-		x.requests[a.resource] = pod.Resource(a.resource).Request()
-	}
-	if p.claims == nil {
-		p.claims, p.chosen = map[string]*claim{}, map[string]*claim{}
-	}
-	p.claims[x.uid] = x
-	for _, v := range victims {
-		if p.chosen[v.UID] == nil { // the first eviction goes on, whatever becomes of this claim
-			p.chosen[v.UID] = x
-		}
-	}
-}
-
-// forget drops claims that are over. life is how long they are kept at most.
-func (p *elastic) forget(over func(x *claim, life berth.Duration) bool) {
-	for uid, x := range p.claims {
-		if over(x, claimTime) {
-			delete(p.claims, uid)
-		}
-	}
-	for uid, x := range p.chosen {
-		if over(x, evictionTime) {
-			delete(p.chosen, uid)
-		}
-	}
-}
-
-func (x *claim) begun() bool { return x.running < x.victims }
-
-// countClaims notes the claims of other pods whose evictions have begun. A borrower of a higher priority
-// would else get the room that they made.
-func (p *elastic) countClaims(u *usage, pod berth.Pod) {
-	for _, x := range p.claims {
-		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && x.begun() {
-			for i := range q.amounts {
-				q.amounts[i].claimed += x.requests[q.amounts[i].resource]
-			}
-		}
-	}
-}
-
-func (p *elastic) claimsByNode() map[string][]*claim {
-	by := map[string][]*claim{}
-	for _, x := range p.claims {
-		by[x.node] = append(by[x.node], x)
-	}
-	return by
-}
-
-// leaving says whether another pod is gone soon, without the help of the pod that is tried.
-func (p *elastic) leaving(pod berth.Pod, other berth.NodePod) bool {
-	if len(p.chosen) > 0 {
-		if x := p.chosen[other.UID()]; x != nil && x.uid != pod.UID() {
-			return true
-		}
-	}
-	return other.Terminating()
-}
-
-// entitled says whether the namespace stays within its minimum with the pod, and with those that have claims.
-func (p *elastic) entitled(own quota, pod berth.Pod) bool {
-	var claims []*claim
-	for _, x := range p.claims {
-		if x.namespace == own.namespace {
-			claims = append(claims, x)
-		}
-	}
-	for _, a := range own.amounts {
-		for _, x := range claims {
-			a.used += x.requests[a.resource]
-		}
-		if pod.Resource(a.resource).Request() > a.min-a.used {
-			return false
-		}
-	}
-	return len(own.amounts) > 0 && len(claims) < maxClaims
 }
 
 // giveBack takes a pod off its namespace's quota if that has more than its minimum of something

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import "github.com/berth-scheduler/berth/guest-sdk/berth"
+
+// claim is the room that a pod waits for. No node shows that yet.
+type claim struct {
+	uid, node string
+	namespace berth.ID
+	requests  map[berth.ID]int64
+	at        berth.Time
+	confirmed bool // this attempt has seen the pod's nomination
+}
+
+const (
+	evictionTime   = 30 * berth.Second // until victims are seen terminating
+	maxClaims      = 64                // of one namespace: all others pay for looking at them
+	shownNominated = 100               // Cycle.Nominated lists no more pods
+)
+
+func newClaim(pod berth.Pod, own quota, node string, now berth.Time) *claim {
+	x := &claim{uid: string([]byte(pod.UID())), node: string([]byte(node)), namespace: own.namespace, requests: map[berth.ID]int64{}, at: now}
+	for _, a := range own.amounts {
+		x.requests[a.resource] = pod.Resource(a.resource).Request()
+	}
+	return x
+}
+
+// claims are indexed by a pod's UID.
+type claims map[string]*claim
+
+func (all claims) forget(over func(*claim) bool) {
+	for uid, x := range all {
+		if over(x) {
+			delete(all, uid)
+		}
+	}
+}
+
+// full says whether a namespace may have no further claim.
+func (all claims) full(namespace berth.ID) bool {
+	n := 0
+	for _, x := range all {
+		if x.namespace == namespace {
+			n++
+		}
+	}
+	return n >= maxClaims
+}
+
+func (all claims) byNode() map[string][]*claim {
+	by := map[string][]*claim{}
+	for _, x := range all {
+		by[x.node] = append(by[x.node], x)
+	}
+	return by
+}
+
+func (p *elastic) remember(x *claim, victims []berth.Victim) {
+	p.claims[x.uid] = x
+	for _, v := range victims {
+		if p.chosen[v.UID] == nil { // the first eviction goes on, whatever becomes of this claim
+			p.chosen[v.UID] = x
+		}
+	}
+}
+
+// confirm marks the claims of the pods that are nominated to a node. In doubt, it marks all claims on the node.
+func (p *elastic) confirm(c *berth.Cycle, node string, onNode []*claim) {
+	if len(onNode) == 0 {
+		return
+	}
+	nominated, s := c.Nominated(node)
+	for _, x := range onNode {
+		x.confirmed = s != nil || nominated.Len() >= shownNominated
+	}
+	for other := range nominated.All() {
+		if x := p.claims[other.Get("uid").Text()]; x != nil {
+			x.confirmed = true
+		}
+	}
+}
+
+// countClaims notes the claims of other pods. A claim lasts as long as its nomination, which holds the room.
+func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
+	p.claims.forget(func(x *claim) bool { return !x.confirmed })
+	for _, x := range p.claims {
+		x.confirmed = false
+		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() {
+			for i := range q.amounts {
+				q.amounts[i].claimed += x.requests[q.amounts[i].resource]
+			}
+		}
+	}
+	if node := pod.NominatedNode(); node != "" && p.claims[pod.UID()] == nil && !p.claims.full(pod.Namespace()) {
+		p.remember(newClaim(pod, u.quotas[u.own], node, c.Now()), nil) // nominations outlast a restart
+	}
+}
+
+// leaving says whether another pod is gone soon, without the help of the pod that is tried.
+func (p *elastic) leaving(pod berth.Pod, other berth.NodePod) bool {
+	if len(p.chosen) > 0 {
+		if x := p.chosen[other.UID()]; x != nil && x.uid != pod.UID() {
+			return true
+		}
+	}
+	return other.Terminating()
+}
+
+// entitled says whether the namespace stays within its minimum with the pod, and with those that have claims.
+func (p *elastic) entitled(own quota, pod berth.Pod) bool {
+	for _, a := range own.amounts {
+		if pod.Resource(a.resource).Request() > a.min-a.used-a.claimed {
+			return false
+		}
+	}
+	return len(own.amounts) > 0 && !p.claims.full(own.namespace)
+}
