@@ -8,6 +8,7 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 type claim struct {
 	uid, node string
 	namespace berth.ID
+	priority  int32
 	requests  map[berth.ID]int64
 	at        berth.Time
 	confirmed bool // this attempt has seen the pod's nomination
@@ -15,12 +16,16 @@ type claim struct {
 
 const (
 	evictionTime   = 30 * berth.Second // until victims are seen terminating
+	keepTime       = 2 * berth.Minute  // until a borrower that isn't placed is taken to be gone
 	maxClaims      = 64                // of one namespace: all others pay for looking at them
 	shownNominated = 100               // Cycle.Nominated lists no more pods
 )
 
 func newClaim(pod berth.Pod, own quota, node string, now berth.Time) *claim {
-	x := &claim{uid: string([]byte(pod.UID())), node: string([]byte(node)), namespace: own.namespace, requests: map[berth.ID]int64{}, at: now}
+	x := &claim{
+		uid: string([]byte(pod.UID())), node: string([]byte(node)), namespace: own.namespace,
+		priority: pod.Priority(), requests: map[berth.ID]int64{}, at: now,
+	}
 	for _, a := range own.amounts {
 		x.requests[a.resource] = pod.Resource(a.resource).Request()
 	}
@@ -96,6 +101,27 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 	if node := pod.NominatedNode(); node != "" && p.claims[pod.UID()] == nil && !p.claims.full(pod.Namespace()) {
 		p.remember(newClaim(pod, u.quotas[u.own], node, c.Now()), nil) // nominations outlast a restart
 	}
+}
+
+// aheadOf are the borrowers whose room a pod must not take. Otherwise the replacements
+// of their victims would take it, and be evicted in turn.
+func (p *elastic) aheadOf(pod berth.Pod, now berth.Time) (ahead []*claim) {
+	p.kept.forget(func(x *claim) bool { return now.Sub(x.at) >= keepTime })
+	for _, x := range p.kept {
+		if x.namespace == pod.Namespace() && x.priority >= pod.Priority() && x.uid != pod.UID() {
+			ahead = append(ahead, x)
+		}
+	}
+	return ahead
+}
+
+func (u *usage) keptOn(node berth.Node, resource berth.ID) (sum int64) {
+	for _, x := range u.ahead {
+		if x.node == node.Name() {
+			sum += x.requests[resource]
+		}
+	}
+	return sum
 }
 
 // leaving says whether another pod is gone soon, without the help of the pod that is tried.

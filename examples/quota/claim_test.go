@@ -56,3 +56,47 @@ func TestClaimAfterRestart(t *testing.T) {
 		t.Errorf("want nothing to borrow, got %v", got)
 	}
 }
+
+// A nominated pod counts towards the maximum, and makes further pods of its namespace borrowers.
+func TestClaimIsUsage(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"evil": spec("1", "2"), "red": spec("9", ""), "blue": spec("0", "")})
+	n, m := node("n", pods("blue", 4)), node("m", pods("evil", 1)).Allocatable("cpu", 1000)
+	preempt(h, pod("evil", "nominated"), n)
+	if got := h.Cycle(pod("evil", "new")).PreFilter(n, m).Reason; got != usedUp.Reason() {
+		t.Errorf("want the quota used up, got %q", got)
+	}
+	if got := preempt(h, pod("red", "owner"), m, n); len(got.Victims) != 1 {
+		t.Errorf("want the placed pod evicted, got %v", got.Verdict)
+	}
+}
+
+// A borrower that waits for its victims keeps room only from its own namespace, and not for ever.
+func TestBorrowerIsNotNominated(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"evil": spec("0", ""), "red": spec("9", "")})
+	h.SetNow(time.Unix(1, 0))
+	borrower, full := pod("evil", "borrower").Priority(1), node("n", pods("evil", 4))
+	if got := preempt(h, borrower, full); got.Node != "" || len(got.Victims) != 1 {
+		t.Errorf("want a victim and no node, got %v and %q", got.Victims, got.Node)
+	}
+	for i, test := range []struct {
+		pod   *berthtest.PodBuilder
+		after time.Duration
+		want  berthtest.Code
+	}{
+		{borrower, 0, berthtest.Success},
+		{pod("red", "owner"), 0, berthtest.Success},
+		{pod("evil", "higher").Priority(2), 0, berthtest.Success},
+		{pod("evil", "replacement"), 0, berthtest.Unschedulable},
+		{pod("evil", "replacement"), time.Hour, berthtest.Success},
+	} {
+		h.SetNow(time.Unix(1, 0).Add(test.after))
+		c, n := h.Cycle(test.pod), node("n", pods("evil", 3))
+		c.PreFilter(n)
+		if got := c.Filter(n)[0].Code; got != test.want {
+			t.Errorf("pod %d: want %v, got %v", i, test.want, got)
+		}
+	}
+	if got := preempt(h, borrower.NominatedNode("n"), full); got.Code != berthtest.UnschedulableAndUnresolvable {
+		t.Errorf("want an earlier nomination ended, got %v", got.Verdict)
+	}
+}

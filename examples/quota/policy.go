@@ -25,12 +25,13 @@ const quotas = "example.com/v1alpha1/quotas"
 // elastic is the plugin.
 type elastic struct {
 	claims claims // of nominated pods
-	chosen claims // by the UIDs of their victims
+	kept   claims // of borrowers, which aren't nominated
+	chosen claims // of nominated pods, by the UIDs of their victims
 
 	unconfirmed map[string][]*claim // claims by node, from PreFilterBegin to PreFilterEnd
 }
 
-func newElastic() *elastic { return &elastic{claims: claims{}, chosen: claims{}} }
+func newElastic() *elastic { return &elastic{claims: claims{}, kept: claims{}, chosen: claims{}} }
 
 var (
 	_ berth.PreFilterNodesPlugin = &elastic{}
@@ -43,6 +44,8 @@ var (
 var (
 	usedUp  = berth.Unschedulable("the namespace's quota is used up")
 	noLoan  = berth.Unschedulable("the namespace's minimum is used up, and no other leaves anything to borrow")
+	isKept  = berth.Unschedulable("the room is kept for another pod of the namespace")
+	borrows = berth.UnschedulableAndUnresolvable("the pod loses its nominated node, because it would now borrow")
 	badSpec = berth.UnschedulableAndUnresolvable("the namespace's quota is too large or has an invalid amount")
 	noQuota = berth.Unschedulable("the namespace has no valid quota")
 	noHelp  = berth.UnschedulableAndUnresolvable("no evictions help within the quotas") // the scheduler's own preemption knows no minimums
@@ -55,7 +58,7 @@ type amount struct {
 	min, max, used int64
 	oversized      int64 // the part of used by pods that are larger than their node, and never run
 	leaving        int64 // the part of used that is being given back
-	claimed        int64 // by pods that wait for their victims
+	claimed        int64 // by nominated pods
 }
 
 // quota is a namespace's.
@@ -68,11 +71,12 @@ type quota struct {
 type usage struct {
 	own    int // place of the pod's quota in quotas
 	quotas []quota
+	ahead  []*claim // kept for borrowers of the namespace that come before the pod
 }
 
 // Clone copies what AddPod and RemovePod change.
 func (u *usage) Clone() berth.State {
-	copied := &usage{u.own, append([]quota(nil), u.quotas...)}
+	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.ahead}
 	for i := range copied.quotas {
 		q := &copied.quotas[i]
 		q.amounts = append([]amount(nil), q.amounts...)
@@ -194,8 +198,9 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 	p.confirm(c, node.Name(), p.unconfirmed[node.Name()])
 	for other := range node.Pods().All() {
 		if q := u.of(other.Namespace()); q != nil {
-			if len(p.claims) > 0 {
+			if len(p.claims)+len(p.kept) > 0 {
 				delete(p.claims, other.UID()) // it is placed
+				delete(p.kept, other.UID())
 			}
 			leaving := p.leaving(pod, other)
 			for i, before := range q.amounts {
@@ -213,26 +218,38 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
 	p.countClaims(c, u, pod)
-	return p.check(c, pod)
+	u.ahead = p.aheadOf(pod, c.Now())
+	for _, a := range u.quotas[u.own].amounts {
+		if s := u.check(a, pod.Resource(a.resource).Request()); s != nil {
+			return s
+		}
+	}
+	return nil
 }
 
 // Filter asks the quotas again: while preemption is tried out, pods are taken off
-// them.
-func (p *elastic) Filter(c *berth.Cycle, pod berth.Pod, _ berth.Node) *berth.Status {
-	return p.check(c, pod)
+// them. It also leaves borrowers of the namespace the room that they made.
+func (p *elastic) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
+	u, _ := berth.StateOf[*usage](c)
+	for _, a := range u.quotas[u.own].amounts {
+		want, kept := pod.Resource(a.resource).Request(), u.keptOn(node, a.resource)
+		if kept > 0 && want+kept > node.Resource(a.resource).Free() {
+			return isKept
+		}
+		if s := u.check(a, want+kept); s != nil {
+			return s
+		}
+	}
+	return nil
 }
 
-func (p *elastic) check(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	u, _ := berth.StateOf[*usage](c)
-	for i := range u.quotas[u.own].amounts {
-		a := &u.quotas[u.own].amounts[i]
-		want := pod.Resource(a.resource).Request()
-		switch {
-		case a.used+want > a.max:
-			return usedUp
-		case a.used+want > a.min && !u.spare(a.resource, want):
-			return noLoan
-		}
+// check says why the pod's namespace can't have so much more of a resource, nil if it can.
+func (u *usage) check(a amount, want int64) *berth.Status {
+	switch total := a.used + a.claimed + want; {
+	case total > a.max:
+		return usedUp
+	case total > a.min && !u.spare(a.resource, want):
+		return noLoan
 	}
 	return nil
 }

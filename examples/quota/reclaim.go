@@ -18,10 +18,16 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
+	nominated := p.claims[pod.UID()] != nil || pod.NominatedNode() != ""
 	delete(p.claims, pod.UID()) // it chooses anew
+	delete(p.kept, pod.UID())
 	p.chosen.forget(func(x *claim) bool { return x.uid == pod.UID() })
 	own := u.quotas[u.own]
 	entitled, claimed := p.entitled(own, pod), p.claims.byNode()
+	borrower := !entitled && len(own.amounts) > 0
+	if borrower && nominated { // only a refusal ends a nomination
+		return nil, borrows
+	}
 	var nodes []string
 	var choices [][]berth.Victim
 	loans := u.Clone().(*usage)
@@ -37,7 +43,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 			eligible := other.Priority() < pod.Priority()
 			switch {
 			case other.Namespace() == pod.Namespace():
-			case !entitled && len(own.amounts) > 0:
+			case borrower:
 				eligible = false
 			case u.of(other.Namespace()) != nil:
 				lent = loans.giveBack(other, leaving, lack)
@@ -59,10 +65,26 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if best < 0 {
 		return nil, noHelp
 	}
-	if entitled {
-		p.remember(newClaim(pod, own, nodes[best], c.Now()), choices[best])
+	x, victims := newClaim(pod, own, nodes[best], c.Now()), choices[best]
+	if borrower {
+		return p.borrow(x, victims)
 	}
-	return &berth.Nomination{Node: nodes[best], Victims: choices[best], AnyPriority: entitled, Final: true}, nil
+	if entitled {
+		p.remember(x, victims)
+	}
+	return &berth.Nomination{Node: x.node, Victims: victims, AnyPriority: entitled, Final: true}, nil
+}
+
+// borrow evicts pods without nominating a node. The room of a nominated pod can't be taken
+// back, and the borrower's namespace decides how long its victims take to end.
+func (p *elastic) borrow(x *claim, victims []berth.Victim) (*berth.Nomination, *berth.Status) {
+	if !p.kept.full(x.namespace) {
+		p.kept[x.uid] = x
+	}
+	if len(victims) == 0 {
+		return nil, noHelp
+	}
+	return &berth.Nomination{Victims: victims, Final: true}, nil
 }
 
 // giveBack takes a pod off its namespace's quota if that has more than its minimum of something
@@ -77,7 +99,7 @@ func (u *usage) giveBack(other berth.NodePod, leaving bool, l *lack) (lent []ber
 		if !leaving {
 			a.used -= a.leaving
 		}
-		if l.short[a.resource] > 0 && a.used > a.min && other.Requests().Get(a.resource) > 0 {
+		if l.short[a.resource] > 0 && a.used+a.claimed > a.min && other.Requests().Get(a.resource) > 0 {
 			lent = append(lent, a.resource)
 		}
 	}

@@ -10,17 +10,18 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
 
-// Quota lends what a namespace doesn't use, and takes it back for it.
-func TestQuota(t *testing.T) {
-	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("quota", 2, cores("2"))})
+// quotas loads the policy, with equal quotas of cores for the gallery's namespace and another one.
+func (g *gallery) quotas(least, most string) (other string) {
+	g.t.Helper()
 	crd, err := os.ReadFile(examples + "/quota/manifests/crd.yaml")
 	g.check(err)
 	g.apply(string(crd))
-	other := g.name + "-other"
+	other = g.name + "-other"
 	_, err = cluster.Client.CoreV1().Namespaces().Create(g.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: other}}, metav1.CreateOptions{})
 	g.check(err)
 	for _, namespace := range []string{g.name, other} {
@@ -29,16 +30,24 @@ apiVersion: example.com/v1alpha1
 kind: Quota
 metadata: {name: quota, namespace: %s}
 spec:
-  min: {cpu: "2"}
-  max: {cpu: "3"}
-`, namespace))
+  min: {cpu: %q}
+  max: {cpu: %q}
+`, namespace, least, most))
 	}
 	g.load("quota", nil) // after the quotas, or a pod could come before the policy knows them
-	in := func(namespace string) func(p *corev1.Pod) { return func(p *corev1.Pod) { p.Namespace = namespace } }
+	return other
+}
+
+func inNamespace(name string) func(p *corev1.Pod) { return func(p *corev1.Pod) { p.Namespace = name } }
+
+// Quota lends what a namespace doesn't use, and takes it back for it.
+func TestQuota(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("quota", 2, cores("2"))})
+	other := g.quotas("2", "3")
 
 	// The other namespace has its minimum, borrows one, and has reached its maximum.
 	for i := range 4 {
-		g.create(g.pod(fmt.Sprintf("borrower-%d", i), "1", in(other)))
+		g.create(g.pod(fmt.Sprintf("borrower-%d", i), "1", inNamespace(other)))
 	}
 	placed := func(namespace string) (n int, pending string) {
 		list, err := cluster.Client.CoreV1().Pods(namespace).List(g.ctx, metav1.ListOptions{})
@@ -72,4 +81,27 @@ spec:
 	// It may not borrow now: the other one uses its minimum.
 	g.create(g.pod("owner-2", "1"))
 	g.says("owner-2", "quota: the namespace's minimum is used up, and no other leaves anything to borrow")
+}
+
+// A borrower whose victim doesn't end keeps no namespace from its minimum.
+func TestQuotaBorrowerWaits(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("quota-waits", 1, cores("4"))})
+	other := g.quotas("2", "4")
+	g.classes("quota-low", -1)
+	g.create(g.pod("victim", "1", class("quota-low"), func(p *corev1.Pod) { p.Finalizers = []string{"example.com/slow"} }))
+	g.bound("victim")
+	g.create(g.pod("borrower", "4"))
+	g.says("borrower", "quota: evicting 1 pods")
+
+	g.create(g.pod("owner", "2", inNamespace(other)))
+	owners := cluster.Client.CoreV1().Pods(other)
+	g.until("the owner to have a node", func() bool {
+		p, err := owners.Get(g.ctx, "owner", metav1.GetOptions{})
+		return err == nil && p.Spec.NodeName != ""
+	})
+
+	g.check(owners.Delete(g.ctx, "owner", metav1.DeleteOptions{}))
+	_, err := cluster.Client.CoreV1().Pods(g.name).Patch(g.ctx, "victim", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
+	g.check(err)
+	g.bound("borrower")
 }
