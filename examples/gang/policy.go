@@ -28,6 +28,7 @@ type gang struct {
 	sizeLabel berth.Symbol
 	timeout   int64
 	pause     int64
+	loans     bool
 }
 
 var (
@@ -42,7 +43,7 @@ var (
 // Reasons.
 var (
 	badSize  = berth.UnschedulableAndUnresolvable("the gang's size is not a number above 0")
-	pausing  = berth.Unschedulable("the gang could not be placed as a whole a moment ago")
+	pausing  = berth.UnschedulableAndUnresolvable("the gang could not be placed as a whole a moment ago") // nobody evicts for it meanwhile
 	noRoom   = berth.Unschedulable("there is no room for the whole gang")
 	neverFit = berth.UnschedulableAndUnresolvable("there is no room for the whole gang, even without pods of lower priority")
 	waiting  = berth.Wait("waits for the rest of its gang")
@@ -62,6 +63,8 @@ func (p *gang) Config() berth.Properties {
 			Doc("how long placed pods hold their nodes for the rest of the gang"),
 		berth.Property("pauseSeconds", &p.pause, berth.IntBetween(1, 900)).Default(5).
 			Doc("how long a gang that gave its nodes back lets others go first"),
+		berth.Property("loans", &p.loans, berth.Bool()).Default(false).
+			Doc("whether another policy, such as quota, can take room back from other namespaces"),
 	}
 }
 
@@ -145,7 +148,7 @@ type attempt struct {
 	size   int64
 	placed int64    // pods of the gang on nodes, assumed ones included
 	room   int64    // how many pods like this one fit at most
-	most   int64    // the same without pods of lower priority
+	most   int64    // the same without pods that may be evicted
 	hosts  []string // nodes with pods of other gangs that have a lower priority
 
 	permitted bool // the pod has come as far as Permit
@@ -192,8 +195,10 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 	if _, tainted := pod.UntoleratedTaint(node); tainted || !pod.Selects(node) {
 		return nil
 	}
-	a.room += fits(pod, node, everyPod)
-	a.most += fits(pod, node, pod.Priority())
+	a.room += fits(pod, node, nil)
+	a.most += fits(pod, node, func(other berth.NodePod) bool {
+		return other.Priority() < pod.Priority() || p.loans && other.Namespace() != pod.Namespace()
+	})
 	return nil
 }
 
@@ -209,36 +214,33 @@ func (p *gang) gangOf(pod berth.NodePod) string {
 	return pod.Namespace().String() + "/" + name.String()
 }
 
-// everyPod is a priority above that of any pod.
-const everyPod = 1<<31 - 1
-
 // fits is how many pods that ask for what the pod asks for a node has room for.
-// With a priority, the room of its pods of lower priority counts as free.
-func fits(pod berth.Pod, node berth.Node, lower int32) int64 {
+// The room of pods that may go counts as free; with nil none may.
+func fits(pod berth.Pod, node berth.Node, mayGo func(berth.NodePod) bool) int64 {
 	slots := node.Resource(berth.PodCount).Free()
-	if lower != everyPod {
+	if mayGo != nil {
 		for other := range node.Pods().All() {
-			if other.Priority() < lower {
+			if mayGo(other) {
 				slots++
 			}
 		}
 	}
 	for r := range pod.Resources().All() {
 		if r.Request() > 0 {
-			slots = min(slots, max(free(node, r.Name(), lower), 0)/r.Request())
+			slots = min(slots, max(free(node, r.Name(), mayGo), 0)/r.Request())
 		}
 	}
 	return max(slots, 0)
 }
 
 // free is what a node has free of a resource.
-func free(node berth.Node, name berth.ID, lower int32) (amount int64) {
+func free(node berth.Node, name berth.ID, mayGo func(berth.NodePod) bool) (amount int64) {
 	amount = node.Resource(name).Free()
-	if lower == everyPod {
+	if mayGo == nil {
 		return amount
 	}
 	for other := range node.Pods().All() {
-		if other.Priority() < lower {
+		if mayGo(other) {
 			amount += other.Requests().Get(name)
 		}
 	}
@@ -252,7 +254,7 @@ func (p *gang) PreFilterEnd(c *berth.Cycle, _ berth.Pod) *berth.Status {
 	switch {
 	case a.placed+a.most < a.size:
 		return neverFit
-	case a.placed+a.room < a.size:
+	case a.placed+a.room < a.size && !p.loans: // loans are taken back pod by pod
 		return noRoom
 	}
 	return nil

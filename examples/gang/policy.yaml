@@ -16,3 +16,4 @@ spec:
   config:
     timeoutSeconds: 60
     pauseSeconds: 5
+    loans: false # set it to true if you use the example quota

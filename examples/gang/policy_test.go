@@ -51,7 +51,7 @@ func TestPreFilter(t *testing.T) {
 		{"room without others", worker("g", "a", "2"), nil, []*berthtest.NodeBuilder{node("n1", 2, low)}, "unschedulable: there is no room for the whole gang"},
 		{"other nodes only", worker("g", "a", "1").NodeSelector("pool", "x"), nil, []*berthtest.NodeBuilder{node("n1", 2)}, "unschedulable_and_unresolvable: there is no room for the whole gang, even without pods of lower priority"},
 		{"tainted", worker("g", "a", "1"), nil, []*berthtest.NodeBuilder{node("n1", 2).Taint("k", "v", "NoSchedule")}, "unschedulable_and_unresolvable: there is no room for the whole gang, even without pods of lower priority"},
-		{"pausing", worker("g", "a", "1"), map[string]any{paused + "default/g": true}, []*berthtest.NodeBuilder{node("n1", 2)}, "unschedulable: the gang could not be placed as a whole a moment ago"},
+		{"pausing", worker("g", "a", "1"), map[string]any{paused + "default/g": true}, []*berthtest.NodeBuilder{node("n1", 2)}, "unschedulable_and_unresolvable: the gang could not be placed as a whole a moment ago"},
 		{"no size", berthtest.Pod("default", "x").Label("example.com/gang", "g"), nil, nil, "unschedulable_and_unresolvable: the gang's size is not a number above 0"},
 		{"bad size", worker("g", "a", "many"), nil, nil, "unschedulable_and_unresolvable: the gang's size is not a number above 0"},
 		{"size 0", worker("g", "a", "0"), nil, nil, "unschedulable_and_unresolvable: the gang's size is not a number above 0"},
@@ -330,6 +330,17 @@ func TestFailedRead(t *testing.T) {
 		c.PreFilter(full)
 		if got := c.PostFilter(berthtest.Fits(pod), full); got.Code != berthtest.Error || len(h.Waiting()) != 1 {
 			t.Errorf("%s: want an error and a waiting pod, got %v and %v", key, got.Verdict, h.Waiting())
+		}
+	}
+}
+
+// With loans, a gang is tried if it would fit without the pods of other namespaces.
+func TestLoans(t *testing.T) {
+	h := berthtest.New(t, &policy, &gang{}, map[string]any{"loans": true})
+	n := node("n1", 3, worker("other", "own", "1"), berthtest.Pod("else", "borrower").Priority(100).Request("cpu", 2000))
+	for size, want := range map[string]berthtest.Code{"2": berthtest.Success, "3": berthtest.UnschedulableAndUnresolvable} {
+		if got := h.Cycle(worker("g", "a", size)).PreFilter(n).Code; got != want {
+			t.Errorf("size %s: want %v, got %v", size, want, got)
 		}
 	}
 }

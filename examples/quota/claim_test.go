@@ -100,3 +100,16 @@ func TestBorrowerIsNotNominated(t *testing.T) {
 		t.Errorf("want an earlier nomination ended, got %v", got.Verdict)
 	}
 }
+
+// A gang takes loans back only if all its pods fit the minimum.
+func TestGangWithinMinimum(t *testing.T) {
+	for size, want := range map[string]int{"3": 1, "4": 0} {
+		member := func(name string) *berthtest.PodBuilder {
+			return pod("red", name).Label("example.com/gang", "g").Label("example.com/gang-size", size)
+		}
+		h := newHost(t, map[string]map[string]any{"red": spec("3", ""), "blue": spec("0", "")})
+		if got := preempt(h, member("new"), node("n", pods("blue", 3)).Pod(member("placed"))); len(got.Victims) != want {
+			t.Errorf("size %s: want %d victims, got %v", size, want, got.Victims)
+		}
+	}
+}

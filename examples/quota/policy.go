@@ -9,7 +9,7 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 var policy = berth.Policy{
 	Name:    "quota",
 	Version: "1.0.0",
-	Reads:   []berth.Section{berth.PodIdentity, berth.PodResources, berth.NodePods, berth.NodeResources},
+	Reads:   []berth.Section{berth.PodIdentity, berth.PodLabels, berth.PodResources, berth.NodePods, berth.NodeResources},
 	Resources: []berth.Resource{{
 		Name:   quotas,
 		Fields: []string{"spec"},
@@ -72,11 +72,12 @@ type usage struct {
 	own    int // place of the pod's quota in quotas
 	quotas []quota
 	ahead  []*claim // kept for borrowers of the namespace that come before the pod
+	gang   gang
 }
 
 // Clone copies what AddPod and RemovePod change.
 func (u *usage) Clone() berth.State {
-	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.ahead}
+	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.ahead, u.gang}
 	for i := range copied.quotas {
 		q := &copied.quotas[i]
 		q.amounts = append([]amount(nil), q.amounts...)
@@ -101,7 +102,7 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if s != nil {
 		return s
 	}
-	u, last := &usage{own: -1}, ""
+	u, last := &usage{own: -1, gang: gangOf(pod)}, ""
 	for object := range list.All() {
 		name := object.Get("metadata", "namespace").Text()
 		if name == last { // the list is sorted by namespace
@@ -202,6 +203,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 				delete(p.claims, other.UID()) // it is placed
 				delete(p.kept, other.UID())
 			}
+			u.gang.count(other)
 			leaving := p.leaving(pod, other)
 			for i, before := range q.amounts {
 				a := &q.amounts[i]

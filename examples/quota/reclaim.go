@@ -23,7 +23,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	delete(p.kept, pod.UID())
 	p.chosen.forget(func(x *claim) bool { return x.uid == pod.UID() })
 	own := u.quotas[u.own]
-	entitled, claimed := p.entitled(own, pod), p.claims.byNode()
+	entitled, claimed := p.entitled(own, pod) && u.gang.within(own, pod), p.claims.byNode()
 	borrower := !entitled && len(own.amounts) > 0
 	if borrower && nominated { // only a refusal ends a nomination
 		return nil, borrows

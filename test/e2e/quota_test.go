@@ -105,3 +105,24 @@ func TestQuotaBorrowerWaits(t *testing.T) {
 	g.check(err)
 	g.bound("borrower")
 }
+
+// A gang takes its namespace's minimum back, and no more.
+func TestQuotaGang(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("quota-gang", 3, cores("2"))})
+	other := g.quotas("3", "6")
+	g.load("gang", func(spec map[string]any) { spec["config"] = map[string]any{"loans": true} })
+	borrowers := func() int {
+		list, err := cluster.Client.CoreV1().Pods(other).List(g.ctx, metav1.ListOptions{FieldSelector: "spec.nodeName!="})
+		g.check(err)
+		return len(list.Items)
+	}
+	for i := range 5 {
+		g.create(g.pod(fmt.Sprint("borrower-", i), "1", inNamespace(other)))
+	}
+	g.until("the borrowers to be placed", func() bool { return borrowers() == 5 })
+	g.create(g.gangOf("job", 3, 3)...)
+	g.until("the gang to be placed", func() bool { return g.placed("example.com/gang=job") == 3 })
+	if n := borrowers(); n != 3 {
+		t.Errorf("want 3 pods of the other namespace left, got %d", n)
+	}
+}
