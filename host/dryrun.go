@@ -127,10 +127,13 @@ func (d *draft) end() {
 	*d = draft{}
 }
 
+// draftChanges is how many changes a draft takes for each pod of its node.
+const draftChanges = 8
+
 // serves says whether a trial goes on with the draft, which takes some changes.
 func (d *draft) serves(t trial, changes int) bool {
 	// Only a change frees the last copy for nominated pods, and the state keeps all changes that a policy counts.
-	if changes == 0 || changes >= len(t.remove) || d.changes > 8*len(t.node.GetPods()) {
+	if changes == 0 || changes >= len(t.remove) || d.changes > draftChanges*len(t.node.GetPods()) {
 		return false
 	}
 	// PodTopologySpread can only put pods back on a single node.

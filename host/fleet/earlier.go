@@ -5,6 +5,7 @@ package fleet
 import (
 	"slices"
 	"time"
+	"weak"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -42,6 +43,21 @@ func (m *Manager) exclude(v *run.Version) {
 		m.recall(v, "policy.yaml pinned another module")
 	}
 	time.AfterFunc(LongestGrace, v.Stop)
+}
+
+// disown ends the rights of a deleted policy's version after a while. No policy.yaml could take them back any more.
+func (m *Manager) disown(v *run.Version) {
+	if len(v.Policy.Permissions)+len(v.Policy.DataSets) == 0 {
+		return
+	}
+	held := weak.Make(v)
+	time.AfterFunc(LongestGrace, func() {
+		if v := held.Value(); v != nil {
+			if v.Stop(); v.Outlives() {
+				m.recall(v, "the policy was deleted")
+			}
+		}
+	})
 }
 
 // recall ends the attempts that wait with a version, for whichever plugin. Their pods return after a back-off.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -31,26 +32,44 @@ type inPreBind struct {
 func (p *inPreBind) GetPodInPreBind(types.UID) fwk.PodInPreBind { return p }
 func (p *inPreBind) CancelPod(string) bool                      { return !p.cancelled.Swap(true) }
 
+const evicts = "permissions: [{action: evict}]"
+
+// preBinding has a pod in PreBind with a version that may evict. after lets time pass, and checks what became of both.
+func preBinding(t *testing.T) (m *Manager, v *run.Version, after func(d time.Duration, cancelled, stopped bool)) {
+	v, handle := runtest.Version(t, "p", evicts, abi.PreBind), &inPreBind{}
+	v.Desc.Intents = []string{abi.IntentEvict}
+	m = &Manager{Ctx: t.Context(), Options: Options{Cycles: &run.Cycles{}, Handle: handle}}
+	m.Cycles.Init(v.World, nil, func(*run.Cycle) {})
+	m.Cycles.Swap(run.NewActiveSet(1, []*run.Entry{runtest.Entry(v)}))
+	cs := m.Cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("p"), hosttest.Nodes("n"))
+	t.Cleanup(cs.End)
+	cs.Reserved.Store(true)
+	return m, v, func(d time.Duration, cancelled, stopped bool) {
+		t.Helper()
+		time.Sleep(d)
+		synctest.Wait()
+		asks := world.Asking{World: v.World, Client: &v.Client}
+		if err := asks.CarryOut(&guest.Result{Intents: []guest.Intent{{Kind: abi.IntentEvict}}}); (err != nil) != stopped || handle.cancelled.Load() != cancelled {
+			t.Errorf("want cancelled %t and stopped %t, got %t and %v", cancelled, stopped, handle.cancelled.Load(), err)
+		}
+	}
+}
+
+func TestDeletedLosesRights(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, v, after := preBinding(t)
+		m.change(func(*policies) effects {
+			return effects{removed: "p", standing: &standing{earlier: []weak.Pointer[run.Version]{weak.Make(v)}}}
+		})
+		after(LongestGrace-time.Second, false, false)
+		after(time.Second, false, true)
+		after(shortPreBind, true, true)
+	})
+}
+
 func TestExcluded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const evicts = "permissions: [{action: evict}]"
-		v, handle := runtest.Version(t, "p", evicts, abi.PreBind), &inPreBind{}
-		v.Desc.Intents = []string{abi.IntentEvict}
-		m := &Manager{Ctx: t.Context(), Options: Options{Cycles: &run.Cycles{}, Handle: handle}}
-		m.Cycles.Init(v.World, nil, func(*run.Cycle) {})
-		m.Cycles.Swap(run.NewActiveSet(1, []*run.Entry{runtest.Entry(v)}))
-		cs := m.Cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("p"), hosttest.Nodes("n"))
-		defer cs.End()
-		cs.Reserved.Store(true)
-		after := func(d time.Duration, cancelled, stopped bool) {
-			t.Helper()
-			time.Sleep(d)
-			synctest.Wait()
-			asks := world.Asking{World: v.World, Client: &v.Client}
-			if err := asks.CarryOut(&guest.Result{Intents: []guest.Intent{{Kind: abi.IntentEvict}}}); (err != nil) != stopped || handle.cancelled.Load() != cancelled {
-				t.Errorf("want cancelled %t and stopped %t, got %t and %v", cancelled, stopped, handle.cancelled.Load(), err)
-			}
-		}
+		m, v, after := preBinding(t)
 		v.Rules.Store(hosttest.Policy(t, "p", evicts))
 		m.exclude(v)
 		after(time.Hour, false, false)

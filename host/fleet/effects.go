@@ -78,7 +78,9 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 
 	// These take locks under which the manager may be told of a fault: the queue's, a version's.
 	for _, v := range earlier {
-		m.exclude(v)
+		if m.exclude(v); e.removed != "" {
+			m.disown(v)
+		}
 	}
 	for _, name := range e.changed {
 		if !before.Same(after, name) {

@@ -33,3 +33,17 @@ func TestOwedDelaysNobodyElse(t *testing.T) {
 		}
 	})
 }
+
+func TestOwedDelaysEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := Slow{Most: time.Second}
+		for range 100 {
+			s.Owes("a", s.Most)
+		}
+		time.Sleep(carried * s.Most)
+		before := s.Behind("a")
+		if time.Sleep(s.Most); !before || s.Behind("a") {
+			t.Errorf("want it behind for %d seconds, got %t before and %t after", carried+1, before, s.Behind("a"))
+		}
+	})
+}
