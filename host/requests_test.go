@@ -29,6 +29,9 @@ func TestRequestLanes(t *testing.T) {
 			t.Errorf("%s: want it behind the status of a waiting pod %t, got %t", path, want, got)
 		}
 	}
+	if got := q.lane(httptest.NewRequest("", "/api/v1/namespaces/a/pods/p1/binding", nil)); got != "a/pods/binding" {
+		t.Errorf("want the lane in which the evictor waits for a binding, got %q", got)
+	}
 	if q.cycles.Swap(run.NewActiveSet(2, nil)); !shares("/api/v1/nodes") {
 		t.Error("want one lane without policies")
 	}

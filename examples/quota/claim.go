@@ -71,19 +71,20 @@ func (p *elastic) remember(x *claim, victims []berth.Victim) {
 	}
 }
 
-// confirm marks the claims of the pods that are nominated to a node. In doubt, it marks all claims on the node.
+// confirm marks the claims of the pods that are nominated to a node. If the list is cut off, it also marks new claims,
+// and those of namespaces that fill the list.
 func (p *elastic) confirm(c *berth.Cycle, node string, onNode []*claim) {
 	if len(onNode) == 0 {
 		return
 	}
 	nominated, s := c.Nominated(node)
-	for _, x := range onNode {
-		x.confirmed = s != nil || nominated.Len() >= shownNominated
-	}
+	uids, namespaces := map[string]bool{}, map[string]bool{}
 	for other := range nominated.All() {
-		if x := p.claims[other.Get("uid").Text()]; x != nil {
-			x.confirmed = true
-		}
+		uids[other.Get("uid").Text()], namespaces[other.Get("namespace").Text()] = true, true
+	}
+	cut := s != nil || nominated.Len() >= shownNominated
+	for _, x := range onNode {
+		x.confirmed = uids[x.uid] || cut && (c.Now().Sub(x.at) < keepTime || namespaces[x.namespace.String()])
 	}
 }
 
@@ -98,7 +99,7 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 			}
 		}
 	}
-	if node := pod.NominatedNode(); node != "" && p.claims[pod.UID()] == nil && !p.claims.full(pod.Namespace()) {
+	if node := pod.NominatedNode(); node != "" && p.claims[pod.UID()] == nil && p.entitled(u.quotas[u.own], pod) {
 		p.remember(newClaim(pod, u.quotas[u.own], node, c.Now()), nil) // nominations outlast a restart
 	}
 }

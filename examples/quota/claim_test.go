@@ -30,10 +30,12 @@ func TestClaimEnds(t *testing.T) {
 		after     time.Duration
 		want      berthtest.Code
 	}{
-		"pod deleted":      {"n", nil, 0, berthtest.Success},
-		"node deleted":     {"m", []*berthtest.PodBuilder{owner}, 0, berthtest.Success},
-		"slow victims":     {"n", []*berthtest.PodBuilder{owner}, time.Hour, berthtest.Unschedulable},
-		"hidden by others": {"n", pods("red", 100), time.Hour, berthtest.Unschedulable},
+		"pod deleted":       {"n", nil, 0, berthtest.Success},
+		"node deleted":      {"m", []*berthtest.PodBuilder{owner}, 0, berthtest.Success},
+		"slow victims":      {"n", []*berthtest.PodBuilder{owner}, time.Hour, berthtest.Unschedulable},
+		"hidden by its own": {"n", pods("red", 100), time.Hour, berthtest.Unschedulable},
+		"hidden by others":  {"n", pods("blue", 100), time.Minute, berthtest.Unschedulable},
+		"hidden for long":   {"n", pods("blue", 100), time.Hour, berthtest.Success},
 	} {
 		h := newHost(t, map[string]map[string]any{"red": spec("4", ""), "blue": spec("0", "")})
 		h.SetNow(time.Unix(1, 0))
@@ -54,6 +56,17 @@ func TestClaimAfterRestart(t *testing.T) {
 	h.Cycle(owner).PreFilter(n)
 	if got := h.Cycle(pod("blue", "new")).PreFilter(n).Code; got != berthtest.Unschedulable {
 		t.Errorf("want nothing to borrow, got %v", got)
+	}
+}
+
+// kube-scheduler's own preemption nominates pods whatever their quota is.
+func TestNoClaimBeyondMinimum(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"red": spec("4", ""), "blue": spec("0", ""), "evil": spec("0", "0")})
+	greedy, n := pod("evil", "greedy").NominatedNode("n"), node("n", pods("blue", 3))
+	h.SetNominated("n", greedy)
+	h.Cycle(greedy).PreFilter(n)
+	if got := h.Cycle(pod("blue", "new")).PreFilter(n).Code; got != berthtest.Success {
+		t.Errorf("want a loan, got %v", got)
 	}
 }
 

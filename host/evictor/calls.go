@@ -7,27 +7,27 @@ package evictor
 // namespaces have as many in a second line: else the tenant could choose how long they seem to be safe.
 const calls = 16
 
-// lane is what the preemptions of a namespace share while they evict.
-type lane struct {
+// crew is what the preemptions of a namespace share while they evict.
+type crew struct {
 	own, others chan struct{} // slots
 	users       int
 }
 
-// enter returns the lane of a namespace, which is kept until leave is called.
-func (e *Evictor) enter(namespace string) (_ *lane, leave func()) {
+// enter returns the crew of a namespace, which is kept until leave is called.
+func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	l := e.lanes[namespace]
+	l := e.crews[namespace]
 	if l == nil {
-		l = &lane{own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
-		e.lanes[namespace] = l
+		l = &crew{own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
+		e.crews[namespace] = l
 	}
 	l.users++
 	return l, func() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		if l.users--; l.users == 0 {
-			delete(e.lanes, namespace)
+			delete(e.crews, namespace)
 		}
 	}
 }

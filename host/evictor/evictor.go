@@ -102,7 +102,7 @@ type Evictor struct {
 	mu       sync.Mutex // guards what follows
 	records  map[types.UID]*record
 	failures map[types.UID]int // in a row, by preemptor
-	lanes    map[string]*lane  // by the preemptors' namespace
+	crews    map[string]*crew  // by the preemptors' namespace
 }
 
 // record is a preemption from its start until its pods are bound or gone, or
@@ -124,7 +124,7 @@ func New(activate func(pods []*v1.Pod)) *Evictor {
 	ctx, cancel := context.WithCancel(pace.InLane(context.Background(), "evictions"))
 	return &Evictor{
 		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, longest: LongestWait,
-		records: map[types.UID]*record{}, failures: map[types.UID]int{}, lanes: map[string]*lane{},
+		records: map[types.UID]*record{}, failures: map[types.UID]int{}, crews: map[string]*crew{},
 	}
 }
 
@@ -214,13 +214,13 @@ func (e *Evictor) run(r *record) {
 // evictAll returns when the evictions of some victims have ended.
 func (e *Evictor) evictAll(r *record, victims []Victim) {
 	namespace := r.Pods[0].Namespace
-	lane, leave := e.enter(namespace)
+	crew, leave := e.enter(namespace)
 	defer leave()
 	var wg sync.WaitGroup
 	for _, v := range victims {
-		slots := lane.others
+		slots := crew.others
 		if v.Pod.Namespace == namespace {
-			slots = lane.own
+			slots = crew.own
 		}
 		wg.Go(func() {
 			select {

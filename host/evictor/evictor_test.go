@@ -370,19 +370,24 @@ func TestNominations(t *testing.T) {
 	}
 	target, second, elsewhere, higher := nominee("target", "n1", 5), nominee("second", "n2", 5), nominee("elsewhere", "n3", 5), nominee("higher", "n2", 10)
 	a, b := testPod("a", "n1", 1), testPod("b", "n2", 1)
-	s := newStage(t, a, b, target, second, elsewhere, higher)
-	s.nominated = map[string][]*v1.Pod{"n1": {target}, "n2": {second, higher}, "n3": {elsewhere}}
+	moved := nominee("moved", "n3", 5)
+	s := newStage(t, a, b, target, second, elsewhere, higher, moved)
+	s.nominated = map[string][]*v1.Pod{"n1": {target, moved}, "n2": {second, higher}, "n3": {elsewhere}}
+	unnominated := &Preemption{Handle: s, Priority: 10, Victims: []Victim{{Node: "n3"}}}
+	if err := clearNominations(t.Context(), unnominated); err != nil {
+		t.Fatal(err)
+	}
 	s.preempt("n1", Victim{Pod: a, Node: "n1"}, Victim{Pod: b, Node: "n2"})
 	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
 	got := map[string]string{}
-	for _, name := range []string{"target", "second", "elsewhere", "higher"} {
+	for _, name := range []string{"target", "second", "elsewhere", "higher", "moved"} {
 		p, err := s.client.CoreV1().Pods("default").Get(context.Background(), name, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		got[name] = p.Status.NominatedNodeName
 	}
-	if diff := cmp.Diff(map[string]string{"target": "", "second": "", "elsewhere": "n3", "higher": "n2"}, got); diff != "" {
+	if diff := cmp.Diff(map[string]string{"target": "", "second": "", "elsewhere": "n3", "higher": "n2", "moved": "n3"}, got); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -18,8 +18,11 @@ import (
 
 // clearNominations takes back the nominations of pods of lower priority to the
 // nodes where a pod is nominated or loses a victim: they may not fit any more,
-// and find another place sooner than by waiting.
+// and find another place sooner than by waiting. A pod that isn't nominated takes no room from them.
 func clearNominations(ctx context.Context, p *Preemption) error {
+	if len(p.Nodes) == 0 {
+		return nil
+	}
 	nodes := slices.Clone(p.Nodes)
 	for _, v := range p.Victims {
 		nodes = append(nodes, v.Node)
@@ -32,7 +35,7 @@ func clearNominations(ctx context.Context, p *Preemption) error {
 			if corev1.PodPriority(pod) >= p.Priority || p.isFor(pod.UID) {
 				continue
 			}
-			if err := clearNomination(ctx, p.Handle, pod); err != nil && !apierrors.IsNotFound(err) {
+			if err := clearNomination(ctx, p.Handle, pod, node); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsInvalid(err) {
 				errs = append(errs, err)
 			}
 		}
@@ -45,18 +48,20 @@ func (p *Preemption) isFor(uid types.UID) bool {
 	return slices.ContainsFunc(p.Pods, func(pod *v1.Pod) bool { return pod.UID == uid })
 }
 
-func clearNomination(ctx context.Context, h fwk.Handle, pod *v1.Pod) error {
+// clearNomination is Invalid if a request of another lane has nominated the pod elsewhere.
+func clearNomination(ctx context.Context, h fwk.Handle, pod *v1.Pod, node string) error {
 	if cacher := h.APICacher(); cacher != nil {
 		_, err := cacher.PatchPodStatus(pod, nil, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride})
 		return err
 	}
-	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"uid": pod.UID},
-		"status":   map[string]any{"nominatedNodeName": nil},
+	patch, err := json.Marshal([]map[string]any{
+		{"op": "test", "path": "/metadata/uid", "value": pod.UID},
+		{"op": "test", "path": "/status/nominatedNodeName", "value": node},
+		{"op": "remove", "path": "/status/nominatedNodeName"},
 	})
 	if err != nil {
 		return err
 	}
-	_, err = h.ClientSet().CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
+	_, err = h.ClientSet().CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // conflicts is how often an eviction is tried again because the pod changed
@@ -125,6 +126,7 @@ func preconditions(pod *v1.Pod, last bool) *metav1.Preconditions {
 // that is being forgotten never gets there.
 func awaitBound(ctx context.Context, p *Preemption, v Victim) (pod *v1.Pod, err error) {
 	since := time.Now()
+	ctx = pace.InLane(ctx, v.Pod.Namespace+"/pods/binding") // behind its binding, however long that waits
 	_ = wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		pod, err = p.Handle.ClientSet().CoreV1().Pods(v.Pod.Namespace).Get(ctx, v.Pod.Name, metav1.GetOptions{})
 		if p.Handle.GetPodInPreBind(v.Pod.UID) != nil {

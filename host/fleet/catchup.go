@@ -63,8 +63,10 @@ func (m *Manager) followCopies(ctx context.Context) error {
 	var errs []error
 	for _, v := range versions {
 		other, err := m.store.Contradicts(ctx, v.Key, v.Module.Digest, v.Policy)
-		if errs = append(errs, err); other {
+		if errs = append(errs, err); other || err != nil {
 			m.store.Abandon(v.Key)
+		}
+		if other {
 			*m.copies.Lock() = nil
 			m.copies.Unlock()
 			m.change(func(p *policies) effects { return p.restarted(v) })
@@ -83,13 +85,13 @@ func (p *policies) unreadable() (versions []*run.Version) {
 	return versions
 }
 
-// restarted drops a version and what was known of its rights, and has its policy loaded again.
+// restarted drops a version, and has its policy loaded again. The rules stay: nobody knows whether the copy is newer.
 func (p *policies) restarted(v *run.Version) effects {
 	s := p.of(v)
 	if s == nil {
 		return effects{}
 	}
-	s.current, s.rules, s.narrow, s.quarantined = nil, nil, nil, ""
+	s.current, s.narrow, s.quarantined = nil, nil, ""
 	p.unsettled[s.key] = struct{}{}
 	e := p.again(func(key string, _ *source.Document) bool { return key == s.key })
 	e.standing, e.replaced, e.changed = s, v, []string{s.name}

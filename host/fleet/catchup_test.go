@@ -11,6 +11,7 @@ import (
 	"k8s.io/klog/v2/ktesting"
 
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 )
@@ -78,5 +79,15 @@ func TestCatchUp(t *testing.T) {
 	m.CatchUp(over) // nobody loads what it is told
 	if !strings.Contains(said(), "1 policies are still loading") {
 		t.Errorf("want it said what is missing, got %q", said())
+	}
+}
+
+// The stored copy may be older than what a standby has read.
+func TestRestartedKeepsRules(t *testing.T) {
+	p, v := newPolicies(false), runtest.Version(t, "p", "")
+	s := p.add(&source.Document{Key: v.Key, Name: "p"})
+	s.current, s.rules = v, v.Policy
+	if e := p.restarted(v); e.replaced != v || len(e.load) != 1 || s.rules != v.Policy {
+		t.Errorf("want the policy loaded again under its rules, got %+v and %v", e, s.rules)
 	}
 }

@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/berth-scheduler/berth/host/module"
@@ -57,6 +58,9 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 	}
 	if problem != nil {
 		m.Logger.Error(problem, "Use last-good copy", "policy", d.Name, "source", d.Key)
+		if good == nil && d.Policy == nil { // the next try costs no compiling
+			err = fmt.Errorf("%w; %w: %w", err, source.ErrUnread, problem)
+		}
 	}
 	return v, err
 }
