@@ -3,12 +3,16 @@
 package conformance
 
 import (
+	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 )
 
 // testRevoked takes rights back from a policy whose new version can't be used: the
@@ -119,6 +123,10 @@ func testRevokedRestart(t *testing.T, e Engine) {
 		return configMap("taken", "1", "{preBind: patch}\npermissions: ["+grants+"]"+more, module)
 	}
 	client := NewClient(append(objects(node("n1", "a", 64)), text(all, "", module))...)
+	var away atomic.Bool
+	client.PrependReactor("list", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		return away.Load() && a.GetNamespace() == stateNamespace, nil, errors.New("told to fail")
+	})
 	start := func(t *testing.T) *World {
 		w := e.NewWorld(t, Setting{Run: true, Client: client, Args: "policyNamespace: " + policyNamespace})
 		w.Eventually("the gate opens", w.gateOpen)
@@ -151,6 +159,15 @@ func testRevokedRestart(t *testing.T, e Engine) {
 			}
 			w.Eventually("a copy is kept", func() bool { return copies(w) == 1 })
 		})
+		if c.more == "" {
+			update(t, text(all, "\nwieght: 1", module))
+			t.Run("the copy can be read only later", func(t *testing.T) {
+				away.Store(true)
+				w := start(t)
+				away.Store(false)
+				w.Eventually("the copy runs", func() bool { return liveInstances(w, "taken") > 0 })
+			})
+		}
 		update(t, text(c.grants, c.more, module[:1000]))
 		t.Run(c.name, func(t *testing.T) {
 			w := start(t)

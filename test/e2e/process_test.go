@@ -96,8 +96,9 @@ func TestStandbyMissesRevocation(t *testing.T) {
 		w.stored("")
 		w.put("team-pools", "typo", modules[v1])
 	})
-	w.createPods("no-pool", 1, "team-z") // which the revoked version would reject
-	w.running("no-pool", 1)
+	if why := w.pending("after-000"); !strings.Contains(why, "no version can run") {
+		t.Errorf("want the policy to stay failed, got %q", why)
+	}
 	w.stored("")
 }
 

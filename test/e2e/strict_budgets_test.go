@@ -5,6 +5,10 @@ package e2e
 import (
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/berth-scheduler/berth/test/lab"
 )
 
@@ -24,4 +28,24 @@ spec: {minAvailable: 1, selector: {matchLabels: {name: database}}}
 	g.says("batch", "strict-budgets: preemption: disruption budgets protect the pods in the way")
 	g.delete("database")
 	g.bound("batch")
+}
+
+// A pod of a higher priority takes over the room that another pod has made.
+func TestNominationTakenOver(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("taken-over", 1, cores("1"))})
+	api := cluster.Client.CoreV1().Pods(g.name)
+	g.classes("taken-first", 10, "taken-second", 1000)
+	g.load("strict-budgets", nil)
+	g.create(g.pod("victim", "1", func(p *corev1.Pod) { p.Finalizers = []string{"example.com/slow"} }))
+	g.bound("victim")
+	for _, name := range []string{"first", "second"} {
+		g.create(g.pod(name, "1", class("taken-"+name)))
+		g.until("only "+name+" to be nominated", func() bool {
+			l, err := api.List(g.ctx, metav1.ListOptions{FieldSelector: "status.nominatedNodeName!="})
+			return err == nil && len(l.Items) == 1 && l.Items[0].Name == name
+		})
+	}
+	_, err := api.Patch(g.ctx, "victim", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
+	g.check(err)
+	g.bound("second")
 }
