@@ -3,11 +3,20 @@
 package host
 
 import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/rest"
@@ -27,6 +36,7 @@ type requests struct {
 	lanes  pace.Lanes
 	cycles *run.Cycles
 	pods   corelisters.PodLister
+	prefix string // of all paths, behind a proxy
 }
 
 // shareRequests changes the scheduler's client, before anybody uses it. kube-scheduler has no option for that.
@@ -37,9 +47,10 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 	}
 	config := rest.CopyConfig(handle.KubeConfig())
 	rate := flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
+	prefix := strings.TrimSuffix(client.CoreV1().RESTClient().Get().URL().Path, "/api/v1")
 	config.QPS = -1
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return &requests{next, pace.Lanes{Rate: rate}, &h.cycles, handle.SharedInformerFactory().Core().V1().Pods().Lister()}
+		return &requests{next, pace.Lanes{Rate: rate}, &h.cycles, handle.SharedInformerFactory().Core().V1().Pods().Lister(), prefix}
 	})
 	shared, err := kubernetes.NewForConfig(config)
 	if err != nil {
@@ -50,14 +61,18 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 }
 
 func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Query().Has("watch") { // as in client-go
-		return q.next.RoundTrip(r)
+	var err error
+	switch to := q.targetOf(r); {
+	case r.URL.Query().Has("watch"): // has no limit, as in client-go
+	case len(q.cycles.Active.Load().Entries) == 0: // kube-scheduler's own order
+		err = q.wait(r.Context(), r, "")
+	case to.resource == "pods" && (r.Method == http.MethodPatch || r.Method == http.MethodPost):
+		r, err = q.waitWithPod(r, to)
+	default:
+		err = q.wait(r.Context(), r, to.lane(r.Context()))
 	}
-	begun := time.Now()
-	err := q.lanes.Wait(r.Context(), q.lane(r))
-	clientmetrics.RateLimiterLatency.Observe(r.Context(), r.Method, *r.URL, time.Since(begun))
 	if err != nil {
-		return nil, fmt.Errorf("wait for the limit on requests: %w", err)
+		return nil, err
 	}
 	return q.next.RoundTrip(r)
 }
@@ -65,21 +80,82 @@ func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
 // WrappedRoundTripper lets client-go reach the connections.
 func (q *requests) WrappedRoundTripper() http.RoundTripper { return q.next }
 
-func (q *requests) lane(r *http.Request) string {
-	if len(q.cycles.Active.Load().Entries) == 0 {
-		return "" // kube-scheduler's own order
+func (q *requests) wait(ctx context.Context, r *http.Request, lane string) error {
+	defer func(begun time.Time) {
+		clientmetrics.RateLimiterLatency.Observe(ctx, r.Method, *r.URL, time.Since(begun))
+	}(time.Now())
+	return q.lanes.Wait(ctx, lane)
+}
+
+// goneEvery is how often a request that waits looks whether its pod is still there.
+const goneEvery = time.Second
+
+// waitWithPod waits no longer than the pod exists. No quota bounds the requests for deleted pods, and each keeps its pod in memory.
+func (q *requests) waitWithPod(r *http.Request, to target) (*http.Request, error) {
+	if to.pod == nil {
+		return nil, to.gone()
 	}
-	if lane, named := pace.LaneOf(r.Context()); named {
-		return lane
+	ctx, cancel := context.WithCancelCause(r.Context())
+	defer cancel(nil)
+	defer time.AfterFunc(goneEvery, func() {
+		wait.UntilWithContext(ctx, func(context.Context) {
+			if now := q.targetOf(r).pod; now == nil || now.UID != to.pod.UID {
+				cancel(to.gone())
+			}
+		}, goneEvery)
+	}).Stop()
+	if err := q.wait(ctx, r, to.lane(ctx)); err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	_, path, _ := strings.Cut(r.URL.Path, "/namespaces/")
+	if to.action == "status" {
+		return withUID(r, to.pod.UID)
+	}
+	return r, nil
+}
+
+// withUID has kube-scheduler's patch of a status fail for a new pod of the same name. That pod
+// would inherit a nominated node, and with a scheduling gate it would hold the room for ever.
+func withUID(r *http.Request, uid types.UID) (*http.Request, error) {
+	patch, err := io.ReadAll(r.Body)
+	if err = errors.Join(err, r.Body.Close()); err != nil {
+		return nil, err
+	}
+	if bytes.HasPrefix(patch, []byte(`{"status":`)) {
+		patch = fmt.Appendf(nil, `{"metadata":{"uid":%q},%s`, uid, patch[1:])
+	}
+	bound, err := http.NewRequestWithContext(r.Context(), r.Method, r.URL.String(), bytes.NewReader(patch))
+	if err == nil {
+		bound.Header = r.Header
+	}
+	return bound, err
+}
+
+// target is what a request is about. It is empty for objects without a namespace.
+type target struct {
+	namespace, resource, name, action string
+
+	pod *v1.Pod // nil if it is none, or has ended
+}
+
+func (q *requests) targetOf(r *http.Request) target {
+	_, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, q.prefix), "/namespaces/")
 	var parts [4]string
 	copy(parts[:], strings.Split(path, "/"))
-	namespace, resource, name, action := parts[0], parts[1], parts[2], parts[3]
-	if resource == "pods" {
-		if pod, err := q.pods.Pods(namespace).Get(name); err == nil && pod.Spec.NodeName != "" {
-			action = "victim" // a pod of another namespace may wait for it
-		}
+	to := target{namespace: parts[0], resource: parts[1], name: parts[2], action: parts[3]}
+	if to.resource == "pods" {
+		to.pod, _ = q.pods.Pods(to.namespace).Get(to.name)
 	}
-	return namespace + "/" + resource + "/" + action
+	return to
+}
+
+func (to target) gone() error { return apierrors.NewNotFound(v1.Resource(to.resource), to.name) }
+
+func (to target) lane(ctx context.Context) string {
+	if lane, named := pace.LaneOf(ctx); named {
+		return lane
+	}
+	if to.pod != nil && to.pod.Spec.NodeName != "" {
+		to.action = "victim" // a pod of another namespace may wait for it
+	}
+	return to.namespace + "/" + to.resource + "/" + to.action
 }

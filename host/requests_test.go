@@ -3,36 +3,96 @@
 package host
 
 import (
+	"io"
+	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/util/flowcontrol"
+
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-func TestRequestLanes(t *testing.T) {
-	l := newStreet(t, "aaab")
-	l.pods[2].Spec.NodeName = "n"
-	q := requests{cycles: l.way.cycles, pods: l.handle.Factory.Core().V1().Pods().Lister()}
-	shares := func(path string) bool {
-		return q.lane(httptest.NewRequest("", path, nil)) == q.lane(httptest.NewRequest("", "/api/v1/namespaces/a/pods/p0/status", nil))
-	}
-	for path, want := range map[string]bool{
-		"/api/v1/namespaces/a/pods/p1/status":        true,
-		"/api/v1/namespaces/a/pods/deleted/status":   true,
-		"/api/v1/namespaces/a/pods/p1/binding":       false,
-		"/api/v1/namespaces/a/pods/p2/status":        false,
-		"/api/v1/namespaces/b/pods/p3/status":        false,
-		"/apis/g/v/namespaces/a/podgroups/p0/status": false,
-		"/api/v1/nodes": false,
-	} {
-		if got := shares(path); got != want {
-			t.Errorf("%s: want it behind the status of a waiting pod %t, got %t", path, want, got)
+// echo answers each request with its body.
+type echo struct{}
+
+func (echo) RoundTrip(r *http.Request) (*http.Response, error) {
+	return &http.Response{Body: r.Body}, nil
+}
+
+const (
+	proxied    = "/api/v1/namespaces/outer/services/inner/proxy"
+	waitingPod = "/api/v1/namespaces/a/pods/p0/status"
+)
+
+// jam has the requests for a waiting pod take a minute. send makes one more.
+func (l *street) jam() (send func(method, path string) (sent string, took time.Duration, _ error)) {
+	q := &requests{echo{}, pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, l.way.cycles, l.handle.Factory.Core().V1().Pods().Lister(), proxied}
+	send = func(method, path string) (string, time.Duration, error) {
+		begun := time.Now()
+		answer, err := q.RoundTrip(httptest.NewRequestWithContext(l.t.Context(), method, proxied+path, strings.NewReader(`{"status":{}}`)))
+		if err != nil {
+			return "", time.Since(begun), err
 		}
+		sent, err := io.ReadAll(answer.Body)
+		return string(sent), time.Since(begun), err
 	}
-	if got := q.lane(httptest.NewRequest("", "/api/v1/namespaces/a/pods/p1/binding", nil)); got != "a/pods/binding" {
+	for range 60 {
+		go func() { _, _, _ = send(http.MethodPatch, waitingPod) }()
+	}
+	synctest.Wait()
+	return send
+}
+
+func TestRequestLanes(t *testing.T) {
+	const soon = 3 * time.Second // after the request whose turn it is, and one more
+	for path, want := range map[string]time.Duration{
+		"/api/v1/namespaces/a/pods/p1/status":        time.Minute,
+		"/api/v1/namespaces/a/pods/p1/binding":       soon,
+		"/api/v1/namespaces/a/pods/p2/status":        soon,
+		"/api/v1/namespaces/b/pods/p3/status":        soon,
+		"/apis/g/v/namespaces/a/podgroups/p0/status": soon,
+		"/api/v1/nodes":            soon,
+		"/api/v1/nodes?watch=true": 0,
+		"/without-policies":        time.Minute,
+	} {
+		inBubble(t, path, func(t *testing.T) {
+			l := newStreet(t, "aaab")
+			if l.pods[2].Spec.NodeName = "n"; path == "/without-policies" {
+				l.way.cycles.Swap(run.NewActiveSet(2, nil))
+			}
+			if _, took, err := l.jam()(http.MethodPatch, path); took != want || err != nil {
+				t.Errorf("want it sent after %s, got %s and %v", want, took, err)
+			}
+		})
+	}
+	if got := (target{namespace: "a", resource: "pods", action: "binding"}).lane(t.Context()); got != "a/pods/binding" {
 		t.Errorf("want the lane in which the evictor waits for a binding, got %q", got)
 	}
-	if q.cycles.Swap(run.NewActiveSet(2, nil)); !shares("/api/v1/nodes") {
-		t.Error("want one lane without policies")
-	}
+}
+
+func TestRequestsEndWithPod(t *testing.T) {
+	const path = "/api/v1/namespaces/a/pods/p1/status"
+	inBubble(t, "it stays, is replaced, and is deleted", func(t *testing.T) {
+		l := newStreet(t, "aa")
+		if sent, _, err := l.jam()(http.MethodPatch, path); sent != `{"metadata":{"uid":"`+string(l.pods[1].UID)+`"},"status":{}}` {
+			t.Errorf("want a patch with the pod's UID, got %s and %v", sent, err)
+		}
+		heir := l.pods[1].DeepCopy()
+		heir.UID = "another"
+		for i, change := range []func(any) error{l.store.Update, l.store.Delete, l.store.Delete} {
+			time.AfterFunc(5*time.Second, func() { _ = change(heir) })
+			if _, took, err := l.jam()(http.MethodPatch, path); !apierrors.IsNotFound(err) || took > 5*time.Second+goneEvery {
+				t.Errorf("change %d: want the request dropped, got %v after %s", i, err, took)
+			}
+		}
+		if _, _, err := l.jam()(http.MethodGet, path); err != nil {
+			t.Errorf("want a pod read that has ended, got %v", err)
+		}
+	})
 }

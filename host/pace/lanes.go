@@ -28,6 +28,15 @@ type caller struct {
 	gone <-chan struct{}
 }
 
+func (c caller) left() bool {
+	select {
+	case <-c.gone:
+		return true
+	default:
+		return false
+	}
+}
+
 // Wait returns when the caller may go on, or ctx ends.
 func (l *Lanes) Wait(ctx context.Context, lane string) error {
 	if l.Rate.TryAccept() {
@@ -59,14 +68,19 @@ func (l *Lanes) join(ctx context.Context, lane string) (turn chan struct{}) {
 func (l *Lanes) callNext() {
 	c := l.callers.Lock()
 	defer l.callers.Unlock()
-	for next, ok := c.Take(); ok; next, ok = c.Take() {
+	for {
+		c.skip(caller.left)
+		next, ok := c.Take()
+		if !ok {
+			c.first = false
+			return
+		}
 		select {
 		case next.turn <- struct{}{}:
 			return
 		case <-next.gone:
 		}
 	}
-	c.first = false
 }
 
 type laneKey struct{}

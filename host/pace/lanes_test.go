@@ -12,13 +12,13 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 )
 
-// Each letter is a caller of that lane. Those of "x" give up after half a second.
+// Each letter is a caller of that lane. Those of "x" are in the lane "b", and give up after half a second.
 func TestLanes(t *testing.T) {
 	for come, want := range map[string]string{
 		"aaaa":       "aaaa",
 		"aaaaaabbc":  "aaabcabaa",
-		"aaxxxab":    "aaab",
-		"axxxxaaabb": "aababa",
+		"aaxxxab":    "aaba",
+		"axxxxaaabb": "ababaa",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}
@@ -30,7 +30,7 @@ func TestLanes(t *testing.T) {
 				for _, lane := range come {
 					ctx := t.Context()
 					if lane == 'x' {
-						ctx = impatient
+						ctx, lane = impatient, 'b'
 					}
 					all.Go(func() {
 						if l.Wait(ctx, string(lane)) == nil {

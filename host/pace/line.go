@@ -20,6 +20,18 @@ func (l *Line[T]) Put(party string, x T) {
 	l.waiting[party] = append(own, x)
 }
 
+// skip drops what is over from the front of the next party, so that this doesn't lose its turn.
+func (l *Line[T]) skip(over func(T) bool) {
+	if len(l.turns) == 0 {
+		return
+	}
+	own := l.waiting[l.turns[0]]
+	for len(own) > 1 && over(own[0]) {
+		own = own[1:]
+	}
+	l.waiting[l.turns[0]] = own
+}
+
 // Take takes the one whose turn it is. It is false if nothing waits.
 func (l *Line[T]) Take() (x T, _ bool) {
 	if len(l.turns) == 0 {
