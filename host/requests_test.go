@@ -71,9 +71,6 @@ func TestRequestLanes(t *testing.T) {
 			}
 		})
 	}
-	if got := (target{namespace: "a", resource: "pods", action: "binding"}).lane(t.Context()); got != "a/pods/binding" {
-		t.Errorf("want the lane in which the evictor waits for a binding, got %q", got)
-	}
 }
 
 func TestRequestsEndWithPod(t *testing.T) {

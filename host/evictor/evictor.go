@@ -91,6 +91,9 @@ func (p *Preemption) About(victim *v1.Pod, own, others string) string {
 // Evictor carries out preemptions. It is safe for concurrent use. Of its methods
 // only Gates may be called under the scheduling queue's lock.
 type Evictor struct {
+	// Assumed, if set before Start, says whether the scheduler is still binding a pod to its node.
+	Assumed func(*v1.Pod) bool
+
 	ctx      context.Context
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup

@@ -17,7 +17,6 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/berth-scheduler/berth/host/metrics"
-	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // conflicts is how often an eviction is tried again because the pod changed
@@ -85,7 +84,7 @@ func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 	api := p.Handle.ClientSet().CoreV1().Pods(v.Pod.Namespace)
 	pod, err := p.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(v.Pod.Namespace).Get(v.Pod.Name)
 	if err == nil && pod.UID == v.Pod.UID && pod.Spec.NodeName == "" {
-		pod, err = awaitBound(ctx, p, v)
+		pod, err = e.awaitBound(ctx, p, v)
 	}
 	for try := 0; ; try++ {
 		switch {
@@ -124,10 +123,15 @@ func preconditions(pod *v1.Pod, last bool) *metav1.Preconditions {
 
 // awaitBound waits until a victim that can't be called back is on its node. One
 // that is being forgotten never gets there.
-func awaitBound(ctx context.Context, p *Preemption, v Victim) (pod *v1.Pod, err error) {
+func (e *Evictor) awaitBound(ctx context.Context, p *Preemption, v Victim) (pod *v1.Pod, err error) {
+	const every = 20 * time.Millisecond
+	// Its binding may wait behind many others of its namespace.
+	err = wait.PollUntilContextTimeout(ctx, every, e.longest, true, func(context.Context) (bool, error) { return e.Assumed == nil || !e.Assumed(v.Pod), nil })
+	if err != nil {
+		return nil, fmt.Errorf("wait for its binding: %w", err)
+	}
 	since := time.Now()
-	ctx = pace.InLane(ctx, v.Pod.Namespace+"/pods/binding") // behind its binding, however long that waits
-	_ = wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(ctx context.Context) (bool, error) {
+	_ = wait.PollUntilContextCancel(ctx, every, true, func(ctx context.Context) (bool, error) {
 		pod, err = p.Handle.ClientSet().CoreV1().Pods(v.Pod.Namespace).Get(ctx, v.Pod.Name, metav1.GetOptions{})
 		if p.Handle.GetPodInPreBind(v.Pod.UID) != nil {
 			since = time.Now()

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"fmt"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -48,4 +49,20 @@ func TestNominationTakenOver(t *testing.T) {
 	_, err := api.Patch(g.ctx, "victim", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
 	g.check(err)
 	g.bound("second")
+}
+
+// A victim is evicted even if its binding waits behind many others.
+func TestVictimBoundLate(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("bound-late", 1, cores("1")), Config: "clientConnection: {qps: 10, burst: 10}"})
+	g.classes("late-high", 1000)
+	g.load("strict-budgets", nil)
+	const before = 100
+	for i := range before {
+		g.create(g.pod(fmt.Sprint("before-", i), "0"))
+	}
+	g.create(g.pod("victim", "1"))
+	g.until("all pods to have a node", func() bool { return g.metric("scheduler_scheduling_algorithm_duration_seconds_count") > before })
+	g.create(g.pod("urgent", "1", class("late-high")))
+	g.gone("victim")
+	g.bound("urgent")
 }
