@@ -2,6 +2,13 @@
 
 package evictor
 
+import (
+	"context"
+	"sync"
+
+	"github.com/berth-scheduler/berth/host/pace"
+)
+
 // calls is how many victims are evicted at once for the pods of one namespace. With one line for
 // all, everybody would wait behind a tenant that preempts thousands of its own pods. Victims in other
 // namespaces have as many in a second line: else the tenant could choose how long they seem to be safe.
@@ -9,7 +16,9 @@ const calls = 16
 
 // crew is what the preemptions of a namespace share while they evict.
 type crew struct {
-	own, others chan struct{} // slots
+	ctx         context.Context // of their requests
+	own, others chan struct{}   // slots
+	clearing    sync.Mutex      // or each would clear the same nominations
 	users       int
 }
 
@@ -19,7 +28,7 @@ func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	defer e.mu.Unlock()
 	l := e.crews[namespace]
 	if l == nil {
-		l = &crew{own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
+		l = &crew{ctx: pace.InLane(e.ctx, namespace+" evicts"), own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
 		e.crews[namespace] = l
 	}
 	l.users++

@@ -124,7 +124,7 @@ type record struct {
 
 // New returns an Evictor. activate moves pods to the active queue.
 func New(activate func(pods []*v1.Pod)) *Evictor {
-	ctx, cancel := context.WithCancel(pace.InLane(context.Background(), "evictions"))
+	ctx, cancel := context.WithCancel(context.Background())
 	return &Evictor{
 		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, longest: LongestWait,
 		records: map[types.UID]*record{}, failures: map[types.UID]int{}, crews: map[string]*crew{},
@@ -164,7 +164,11 @@ func (e *Evictor) Start(p *Preemption) {
 
 // run evicts the victims of a preemption, first those of namespaces in which an eviction for its pods has failed.
 func (e *Evictor) run(r *record) {
-	if err := clearNominations(e.ctx, r.Preemption); err != nil {
+	crew, leave := e.enter(r.Pods[0].Namespace)
+	defer leave()
+	crew.clearing.Lock()
+	err := clearNominations(crew.ctx, r.Preemption)
+	if crew.clearing.Unlock(); err != nil {
 		r.Logger.Error(err, "Clear nominations", "policy", r.Policy)
 	}
 	var longest time.Duration
@@ -177,8 +181,8 @@ func (e *Evictor) run(r *record) {
 			others = append(others, v)
 		}
 	}
-	if e.evictAll(r, doubtful); r.failed == "" {
-		e.evictAll(r, others)
+	if e.evictAll(crew, r, doubtful); r.failed == "" {
+		e.evictAll(crew, r, others)
 	} else { // they would go in vain, on one node after the other
 		e.leave(r, others)
 	}
@@ -215,14 +219,11 @@ func (e *Evictor) run(r *record) {
 }
 
 // evictAll returns when the evictions of some victims have ended.
-func (e *Evictor) evictAll(r *record, victims []Victim) {
-	namespace := r.Pods[0].Namespace
-	crew, leave := e.enter(namespace)
-	defer leave()
+func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
 	var wg sync.WaitGroup
 	for _, v := range victims {
 		slots := crew.others
-		if v.Pod.Namespace == namespace {
+		if v.Pod.Namespace == r.Pods[0].Namespace {
 			slots = crew.own
 		}
 		wg.Go(func() {
@@ -232,7 +233,7 @@ func (e *Evictor) evictAll(r *record, victims []Victim) {
 			case <-e.ctx.Done():
 				return
 			}
-			e.done(r, v, e.evict(e.ctx, r.Preemption, v))
+			e.done(r, v, e.evict(crew.ctx, r.Preemption, v))
 		})
 	}
 	wg.Wait()

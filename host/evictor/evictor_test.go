@@ -21,6 +21,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	clienttesting "k8s.io/client-go/testing"
+
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 func held(s *stage) bool {
@@ -390,6 +392,27 @@ func TestNominations(t *testing.T) {
 	if diff := cmp.Diff(map[string]string{"target": "", "second": "", "elsewhere": "n3", "higher": "n2", "moved": "n3"}, got); diff != "" {
 		t.Error(diff)
 	}
+}
+
+// Preemptions of one namespace don't each clear the same nomination, and those of another don't wait for them.
+func TestClearingTakesTurns(t *testing.T) {
+	a := testPod("a", "n1", 1)
+	s := newStage(t, a)
+	own, leave := s.evictor.enter("default")
+	defer leave()
+	other, leaveOther := s.evictor.enter("other")
+	defer leaveOther()
+	first, _ := pace.LaneOf(own.ctx)
+	if second, _ := pace.LaneOf(other.ctx); first == second {
+		t.Errorf("want a lane for each namespace, got %q twice", first)
+	}
+	own.clearing.Lock()
+	defer own.clearing.Unlock()
+	p := *s.preempt("n1")
+	p.UID, p.Pods, p.Victims = "free", []*v1.Pod{testPod("free", "", 10)}, []Victim{{Pod: a, Node: "n1"}}
+	p.Pods[0].Namespace = "other"
+	s.evictor.Start(&p)
+	s.until("only the other preemptor", func() bool { return slices.Equal(s.activated, []string{"free"}) })
 }
 
 // The end of the host ends evictions, and nobody is activated.
