@@ -21,10 +21,16 @@ import (
 func Wrap(h *Host, s *scheduler.Scheduler) {
 	q := boundQueue(h, s.SchedulingQueue)
 	s.SchedulingQueue, s.NextEntity, s.FailureHandler = q, q.way.next, q.way.writes.around(s.FailureHandler)
+	assumed := func(pod *v1.Pod) bool {
+		is, _ := s.Cache.IsAssumedPod(pod)
+		return is
+	}
+	if s.APIDispatcher == nil {
+		h.requests.assumed = assumed
+	}
 	h.evictor.Assumed = func(pod *v1.Pod) bool {
-		assumed, _ := s.Cache.IsAssumedPod(pod)
 		now, err := s.Cache.GetPod(pod)
-		return assumed && err == nil && now.Spec.NodeName == pod.Spec.NodeName
+		return assumed(pod) && err == nil && now.Spec.NodeName == pod.Spec.NodeName
 	}
 	for name, f := range s.Profiles {
 		for _, p := range f.EnqueueExtensions() {

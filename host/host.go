@@ -95,6 +95,7 @@ type Host struct {
 	gate       gate
 	holds      hold.Holds
 	commit     commit
+	requests   requests
 	evictor    *evictor.Evictor
 	making     pace.Turns // that all policies took to make room; for the scheduling goroutine
 	searches   sync.Map   // unfinished, by the UID of the pod

@@ -37,6 +37,8 @@ type requests struct {
 	cycles *run.Cycles
 	pods   corelisters.PodLister
 	prefix string // of all paths, behind a proxy
+
+	assumed func(*v1.Pod) bool // by the scheduler's cache; nil if statuses are written from a queue, without their contexts
 }
 
 // shareRequests changes the scheduler's client, before anybody uses it. kube-scheduler has no option for that.
@@ -46,11 +48,14 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 		return nil
 	}
 	config := rest.CopyConfig(handle.KubeConfig())
-	rate := flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
-	prefix := strings.TrimSuffix(client.CoreV1().RESTClient().Get().URL().Path, "/api/v1")
+	q := &h.requests
+	q.cycles, q.pods = &h.cycles, handle.SharedInformerFactory().Core().V1().Pods().Lister()
+	q.lanes.Rate = flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
+	q.prefix = strings.TrimSuffix(client.CoreV1().RESTClient().Get().URL().Path, "/api/v1")
 	config.QPS = -1
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return &requests{next, pace.Lanes{Rate: rate}, &h.cycles, handle.SharedInformerFactory().Core().V1().Pods().Lister(), prefix}
+		q.next = next
+		return q
 	})
 	shared, err := kubernetes.NewForConfig(config)
 	if err != nil {
@@ -95,6 +100,10 @@ func (q *requests) waitWithPod(r *http.Request, to target) (*http.Request, error
 	if to.pod == nil {
 		return nil, to.gone()
 	}
+	r, err := q.withUID(r, to)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer time.AfterFunc(goneEvery, func() {
@@ -107,27 +116,42 @@ func (q *requests) waitWithPod(r *http.Request, to target) (*http.Request, error
 	if err := q.wait(ctx, r, to.lane(ctx)); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	if to.action == "status" {
-		return withUID(r, to.pod.UID)
-	}
 	return r, nil
 }
 
 // withUID has kube-scheduler's patch of a status fail for a new pod of the same name. That pod
 // would inherit a nominated node, and with a scheduling gate it would hold the room for ever.
-func withUID(r *http.Request, uid types.UID) (*http.Request, error) {
+func (q *requests) withUID(r *http.Request, to target) (*http.Request, error) {
+	if to.action != "status" {
+		return r, nil
+	}
 	patch, err := io.ReadAll(r.Body)
 	if err = errors.Join(err, r.Body.Close()); err != nil {
 		return nil, err
 	}
+	if q.replaced(r.Context(), to.pod, patch) {
+		return nil, to.gone()
+	}
 	if bytes.HasPrefix(patch, []byte(`{"status":`)) {
-		patch = fmt.Appendf(nil, `{"metadata":{"uid":%q},%s`, uid, patch[1:])
+		patch = fmt.Appendf(nil, `{"metadata":{"uid":%q},%s`, to.pod.UID, patch[1:])
 	}
 	bound, err := http.NewRequestWithContext(r.Context(), r.Method, r.URL.String(), bytes.NewReader(patch))
 	if err == nil {
 		bound.Header = r.Header
 	}
 	return bound, err
+}
+
+// failedPod is the key of a context's value: the UID of the pod whose failure is written.
+type failedPod struct{}
+
+// replaced says whether a patch was made for an earlier pod, which was deleted during its attempt.
+func (q *requests) replaced(ctx context.Context, pod *v1.Pod, patch []byte) bool {
+	if uid, ok := ctx.Value(failedPod{}).(types.UID); ok {
+		return uid != pod.UID
+	}
+	nominates := bytes.HasPrefix(patch, []byte(`{"status":{"nominatedNodeName":"`)) // which only a binding cycle does then
+	return nominates && q.assumed != nil && !q.assumed(pod)
 }
 
 // target is what a request is about. It is empty for objects without a namespace.

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -11,9 +12,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/util/flowcontrol"
+	"k8s.io/kubernetes/pkg/scheduler/util"
 
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -32,7 +38,7 @@ const (
 
 // jam has the requests for a waiting pod take a minute. send makes one more.
 func (l *street) jam() (send func(method, path string) (sent string, took time.Duration, _ error)) {
-	q := &requests{echo{}, pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, l.way.cycles, l.handle.Factory.Core().V1().Pods().Lister(), proxied}
+	q := &requests{echo{}, pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, l.way.cycles, l.handle.Factory.Core().V1().Pods().Lister(), proxied, nil}
 	send = func(method, path string) (string, time.Duration, error) {
 		begun := time.Now()
 		answer, err := q.RoundTrip(httptest.NewRequestWithContext(l.t.Context(), method, proxied+path, strings.NewReader(`{"status":{}}`)))
@@ -92,4 +98,29 @@ func TestRequestsEndWithPod(t *testing.T) {
 			t.Errorf("want a pod read that has ended, got %v", err)
 		}
 	})
+}
+
+// TestReplacedDuringAttempt takes its patches from kube-scheduler, since they are known by their first bytes.
+func TestReplacedDuringAttempt(t *testing.T) {
+	tried, heir := hosttest.Pod("tried"), hosttest.Pod("heir")
+	q := requests{assumed: func(pod *v1.Pod) bool { return pod == tried }}
+	for name, c := range map[string]struct {
+		ctx      context.Context
+		from, to string
+		inherits bool
+	}{
+		"it waits":      {ctx: t.Context(), to: "n"},
+		"it preempts":   {ctx: context.WithValue(t.Context(), failedPod{}, tried.UID), to: "n"},
+		"it is cleared": {ctx: t.Context(), from: "n", inherits: true},
+	} {
+		client := fake.NewSimpleClientset()
+		_ = util.PatchPodStatus(c.ctx, client, "p", "a", &v1.PodStatus{NominatedNodeName: c.from}, &v1.PodStatus{NominatedNodeName: c.to})
+		patch := client.Actions()[0].(clienttesting.PatchAction).GetPatch()
+		for pod, want := range map[*v1.Pod]bool{tried: true, heir: c.inherits} {
+			r := httptest.NewRequestWithContext(c.ctx, http.MethodPatch, waitingPod, strings.NewReader(string(patch)))
+			if _, err := q.withUID(r, target{action: "status", pod: pod}); (err == nil) != want {
+				t.Errorf("%s: want %s sent to %s %t, got %v", name, patch, pod.Name, want, err)
+			}
+		}
+	}
 }

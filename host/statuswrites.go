@@ -38,6 +38,6 @@ func (s *statusWrites) around(handle scheduler.FailureHandlerFn) scheduler.Failu
 		} else {
 			ctx = pace.InLane(ctx, "scheduling cycle")
 		}
-		handle(ctx, f, p, status, nominating, start)
+		handle(context.WithValue(ctx, failedPod{}, p.Pod.UID), f, p, status, nominating, start)
 	}
 }
