@@ -40,17 +40,18 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		}
 		plugins := f.ListPlugins()
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
-		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, way: q.way, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
+		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, way: q.way, requests: &h.requests, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
 	}
 }
 
 // wrapped is a profile's framework as the scheduler sees it. Plugins have the framework itself.
 type wrapped struct {
 	framework.Framework
-	cycles  *run.Cycles
-	way     *way
-	filters bool // policies do, and no extender after them
-	signs   bool // signatures have Berth's part
+	cycles   *run.Cycles
+	way      *way
+	requests *requests
+	filters  bool // policies do, and no extender after them
+	signs    bool // signatures have Berth's part
 
 	unsigned bool // the signature of the pod that is tried doesn't count; for the scheduling goroutine
 }

@@ -119,6 +119,15 @@ func (q *requests) waitWithPod(r *http.Request, to target) (*http.Request, error
 	return r, nil
 }
 
+// drops says whether requests for a pod aren't sent, because it is gone.
+func (q *requests) drops(pod *v1.Pod) bool {
+	if q.pods == nil || len(q.cycles.Active.Load().Entries) == 0 {
+		return false
+	}
+	_, err := q.pods.Pods(pod.Namespace).Get(pod.Name)
+	return err != nil
+}
+
 // withUID has kube-scheduler's patch of a status fail for a new pod of the same name. That pod
 // would inherit a nominated node, and with a scheduling gate it would hold the room for ever.
 func (q *requests) withUID(r *http.Request, to target) (*http.Request, error) {
@@ -132,10 +141,14 @@ func (q *requests) withUID(r *http.Request, to target) (*http.Request, error) {
 	if q.replaced(r.Context(), to.pod, patch) {
 		return nil, to.gone()
 	}
+	ctx := r.Context()
+	if ctx.Value(failedPod{}) == nil && string(patch) == `{"status":{"nominatedNodeName":null}}` {
+		ctx = pace.InLane(ctx, to.namespace+" loses nominations") // kube-scheduler's preemption waits for each, before it evicts
+	}
 	if bytes.HasPrefix(patch, []byte(`{"status":`)) {
 		patch = fmt.Appendf(nil, `{"metadata":{"uid":%q},%s`, to.pod.UID, patch[1:])
 	}
-	bound, err := http.NewRequestWithContext(r.Context(), r.Method, r.URL.String(), bytes.NewReader(patch))
+	bound, err := http.NewRequestWithContext(ctx, r.Method, r.URL.String(), bytes.NewReader(patch))
 	if err == nil {
 		bound.Header = r.Header
 	}

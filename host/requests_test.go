@@ -118,9 +118,25 @@ func TestReplacedDuringAttempt(t *testing.T) {
 		patch := client.Actions()[0].(clienttesting.PatchAction).GetPatch()
 		for pod, want := range map[*v1.Pod]bool{tried: true, heir: c.inherits} {
 			r := httptest.NewRequestWithContext(c.ctx, http.MethodPatch, waitingPod, strings.NewReader(string(patch)))
-			if _, err := q.withUID(r, target{action: "status", pod: pod}); (err == nil) != want {
+			if r, err := q.withUID(r, target{action: "status", pod: pod}); (err == nil) != want {
 				t.Errorf("%s: want %s sent to %s %t, got %v", name, patch, pod.Name, want, err)
+			} else if want {
+				if lane, own := pace.LaneOf(r.Context()); own != (c.to == "") {
+					t.Errorf("%s: want a lane of its own only to clear a nomination, got %q", name, lane)
+				}
 			}
 		}
+	}
+}
+
+func TestNoEventsOfDeletedPods(t *testing.T) {
+	l := newStreet(t, "aa")
+	l.must(l.store.Delete(l.pods[0]))
+	r := plainRecorder{l.handle.EventRecorder(), &requests{cycles: l.way.cycles, pods: l.handle.Factory.Core().V1().Pods().Lister()}}
+	for _, pod := range l.pods {
+		r.Eventf(pod, nil, v1.EventTypeWarning, "FailedScheduling", "Scheduling", "about %s", pod.Name)
+	}
+	if got := l.handle.Events(); len(got) != 1 || !strings.Contains(got[0], "about p1") {
+		t.Errorf("want only the event of the pod that exists, got %q", got)
 	}
 }

@@ -16,6 +16,7 @@ const calls = 16
 
 // crew is what the preemptions of a namespace share while they evict.
 type crew struct {
+	namespace   string
 	ctx         context.Context // of their requests
 	own, others chan struct{}   // slots
 	clearing    sync.Mutex      // or each would clear the same nominations
@@ -28,7 +29,7 @@ func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	defer e.mu.Unlock()
 	l := e.crews[namespace]
 	if l == nil {
-		l = &crew{ctx: pace.InLane(e.ctx, namespace+" evicts"), own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
+		l = &crew{namespace: namespace, ctx: pace.InLane(e.ctx, namespace+" evicts"), own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
 		e.crews[namespace] = l
 	}
 	l.users++

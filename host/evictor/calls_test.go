@@ -9,8 +9,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
-	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/client-go/kubernetes"
 )
 
 // stalling is a handle with which no eviction ends before the test does.
@@ -19,10 +18,10 @@ type stalling struct {
 	begun atomic.Int32
 }
 
-func (s *stalling) GetWaitingPod(types.UID) fwk.WaitingPod {
+func (s *stalling) ClientSet() kubernetes.Interface {
 	s.begun.Add(1)
 	<-s.Context().Done()
-	return nil
+	return s.client
 }
 
 // Evictions for one namespace are bounded, and those for another don't wait behind them.

@@ -222,19 +222,7 @@ func (e *Evictor) run(r *record) {
 func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
 	var wg sync.WaitGroup
 	for _, v := range victims {
-		slots := crew.others
-		if v.Pod.Namespace == r.Pods[0].Namespace {
-			slots = crew.own
-		}
-		wg.Go(func() {
-			select {
-			case slots <- struct{}{}:
-				defer func() { <-slots }()
-			case <-e.ctx.Done():
-				return
-			}
-			e.done(r, v, e.evict(crew.ctx, r.Preemption, v))
-		})
+		wg.Go(func() { e.done(r, v, e.evict(crew, r.Preemption, v)) })
 	}
 	wg.Wait()
 }

@@ -9,6 +9,7 @@ import (
 	goruntime "runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 	"weak"
@@ -413,6 +414,25 @@ func TestClearingTakesTurns(t *testing.T) {
 	p.Pods[0].Namespace = "other"
 	s.evictor.Start(&p)
 	s.until("only the other preemptor", func() bool { return slices.Equal(s.activated, []string{"free"}) })
+}
+
+// Victims whose bindings wait hold up no other eviction, and aren't waited for once their preemptor is gone.
+func TestUnboundVictims(t *testing.T) {
+	a := testPod("a", "n1", 1)
+	s := newStage(t, a)
+	var looked atomic.Int64
+	s.evictor.Assumed = func(pod *v1.Pod) bool { looked.Add(1); return pod != a }
+	p := *s.preempt("n1", slices.Repeat([]Victim{{Pod: testPod("unbound", "n1", 1), Node: "n1"}}, calls)...)
+	s.until("the waits", func() bool { return looked.Load() >= calls })
+	p.UID, p.Pods, p.Victims = "free", []*v1.Pod{testPod("free", "", 10)}, []Victim{{Pod: a, Node: "n1"}}
+	s.evictor.Start(&p)
+	s.until("only the other preemptor", func() bool { return slices.Equal(s.activated, []string{"free"}) })
+	s.evictor.Gone("high")
+	s.until("the waits to end", func() bool {
+		s.evictor.mu.Lock()
+		defer s.evictor.mu.Unlock()
+		return len(s.evictor.crews) == 0
+	})
 }
 
 // The end of the host ends evictions, and nobody is activated.

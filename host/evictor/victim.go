@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -30,7 +31,7 @@ const bindWait = 2 * time.Second
 // How an eviction ended.
 const (
 	evicted   = iota // deleted, or being deleted already
-	cancelled        // it never got to its node
+	cancelled        // it never got to its node, or nobody needs its room any more
 	gone             // it isn't on the node any more
 	failed
 )
@@ -45,7 +46,7 @@ func (o outcome) String() string { return metrics.EvictionResults[o.how] }
 
 // evict makes one victim leave: one that waits in Permit or is on its way to be
 // bound in memory, others by deleting them.
-func (e *Evictor) evict(ctx context.Context, p *Preemption, v Victim) outcome {
+func (e *Evictor) evict(c *crew, p *Preemption, v Victim) outcome {
 	uid := v.Pod.UID
 	o := outcome{how: cancelled}
 	const why = "preempted by a pod of higher priority"
@@ -53,7 +54,7 @@ func (e *Evictor) evict(ctx context.Context, p *Preemption, v Victim) outcome {
 		e.say(p, v, " (it was waiting to be bound)")
 	} else if b := p.Handle.GetPodInPreBind(uid); b != nil && b.CancelPod(why) {
 		e.say(p, v, " (it was about to be bound)")
-	} else if o = e.remove(ctx, p, v); o.how == evicted && v.Pod.DeletionTimestamp == nil {
+	} else if o = e.removeInTurn(c, p, v); o.how == evicted && v.Pod.DeletionTimestamp == nil {
 		e.say(p, v, "")
 	}
 	p.Logger.V(2).Info("Victim", "policy", p.Policy, "pod", klog.KObj(v.Pod), "node", v.Node, "preemptor", p.UID, "result", o.String(), "err", o.err)
@@ -78,13 +79,53 @@ func (e *Evictor) say(p *Preemption, v Victim, how string) {
 	p.Handle.EventRecorder().Eventf(v.Pod, related, v1.EventTypeNormal, "Preempted", "Preempting", "Preempted by policy %s for %s %s on node %s%s", p.Policy, p.Kind, p.UID, v.Node, how)
 }
 
+// assumedEvery is how often a victim is looked at whose binding waits behind others of its namespace.
+const assumedEvery = 250 * time.Millisecond
+
+// removeInTurn removes a victim when a slot is free. It holds none while it waits for the victim's
+// binding, and that wait ends if nobody needs the room any more.
+func (e *Evictor) removeInTurn(c *crew, p *Preemption, v Victim) outcome {
+	needed := true
+	err := wait.PollUntilContextTimeout(c.ctx, assumedEvery, e.longest, true, func(context.Context) (bool, error) {
+		if e.Assumed == nil || !e.Assumed(v.Pod) {
+			return true, nil
+		}
+		needed = e.needs(p)
+		return !needed, nil
+	})
+	switch {
+	case err != nil:
+		return outcome{how: failed, err: fmt.Errorf("wait for its binding: %w", err)}
+	case !needed:
+		return outcome{how: cancelled}
+	}
+	slots := c.others
+	if v.Pod.Namespace == c.namespace {
+		slots = c.own
+	}
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+		return e.remove(c.ctx, p, v)
+	case <-c.ctx.Done():
+		return outcome{how: failed, err: c.ctx.Err()}
+	}
+}
+
+// needs says whether any pod of a preemption is neither bound nor gone.
+func (e *Evictor) needs(p *Preemption) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.ContainsFunc(p.Pods, func(pod *v1.Pod) bool { return e.records[pod.UID] != nil })
+}
+
 // remove deletes a victim, but only the very pod that was chosen, on the node
 // where it was seen, after it got the condition.
 func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 	api := p.Handle.ClientSet().CoreV1().Pods(v.Pod.Namespace)
 	pod, err := p.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(v.Pod.Namespace).Get(v.Pod.Name)
 	if err == nil && pod.UID == v.Pod.UID && pod.Spec.NodeName == "" {
-		pod, err = e.awaitBound(ctx, p, v)
+		pod, err = awaitBound(ctx, p, v)
 	}
 	for try := 0; ; try++ {
 		switch {
@@ -123,15 +164,9 @@ func preconditions(pod *v1.Pod, last bool) *metav1.Preconditions {
 
 // awaitBound waits until a victim that can't be called back is on its node. One
 // that is being forgotten never gets there.
-func (e *Evictor) awaitBound(ctx context.Context, p *Preemption, v Victim) (pod *v1.Pod, err error) {
-	const every = 20 * time.Millisecond
-	// Its binding may wait behind many others of its namespace.
-	err = wait.PollUntilContextTimeout(ctx, every, e.longest, true, func(context.Context) (bool, error) { return e.Assumed == nil || !e.Assumed(v.Pod), nil })
-	if err != nil {
-		return nil, fmt.Errorf("wait for its binding: %w", err)
-	}
+func awaitBound(ctx context.Context, p *Preemption, v Victim) (pod *v1.Pod, err error) {
 	since := time.Now()
-	_ = wait.PollUntilContextCancel(ctx, every, true, func(ctx context.Context) (bool, error) {
+	_ = wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		pod, err = p.Handle.ClientSet().CoreV1().Pods(v.Pod.Namespace).Get(ctx, v.Pod.Name, metav1.GetOptions{})
 		if p.Handle.GetPodInPreBind(v.Pod.UID) != nil {
 			since = time.Now()
