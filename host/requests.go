@@ -192,7 +192,7 @@ func (to target) lane(ctx context.Context) string {
 		return lane
 	}
 	if to.pod != nil && to.pod.Spec.NodeName != "" {
-		to.action = "victim" // a pod of another namespace may wait for it
+		return to.namespace + " loses pods" // a pod of another namespace may wait for it
 	}
 	return to.namespace + "/" + to.resource + "/" + to.action
 }
