@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -153,6 +154,37 @@ func TestPassedOver(t *testing.T) {
 			left := queue.Crowd{}
 			if h.desk.Rejections.Crowd(left); len(left) > 0 {
 				t.Errorf("want no pod counted that has left the queue, got %d", len(left))
+			}
+		})
+	}
+}
+
+// A late answer brings a rejected pod back at once, but one with an error only after its back-off.
+func TestErrorKeepsBackOff(t *testing.T) {
+	for by, atOnce := range map[string]int{Name: 1, "": 0} {
+		inBubble(t, "rejected by "+by, func(t *testing.T) {
+			e := runtest.Entry(runtest.Version(t, "p", "", abi.Filter))
+			h, b, _ := testHost(e)
+			h.gate.release()
+			late := &claims{}
+			q, pod := boundQueue(h, upstreamQueue(t.Context(), t, b, &QueueSort{host: h}, late)), hosttest.Pod("p")
+			h.world.Handle, pod.Spec.SchedulerName = lockingHandle{lock: &sync.Mutex{}, queue: q}, "berth"
+			go h.desk.Waker.Run(t.Context())
+			q.Add(t.Context(), pod)
+			entity, _ := q.Pop(klog.Background())
+			p := entity.(*framework.QueuedPodInfo)
+			p.UnschedulablePlugins, late.gates = sets.New(strings.Fields(by)...), true
+			h.desk.Rejections.Add(pod, e)
+			if err := q.AddUnschedulablePodIfNotPresent(klog.Background(), p, q.SchedulingCycle()); err != nil {
+				t.Fatal(err)
+			}
+			late.gates = false
+			h.desk.TryAgain("p", []*v1.Pod{pod})
+			for _, want := range []int{atOnce, 1} {
+				if len(q.PodsInActiveQ()) != want {
+					t.Errorf("want %d pods ready, got %d", want, len(q.PodsInActiveQ()))
+				}
+				time.Sleep(time.Minute)
 			}
 		})
 	}

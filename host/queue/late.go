@@ -256,7 +256,7 @@ func slowToTry(pod *v1.Pod) bool { return InGroup(pod) || run.Heavy(pod) }
 
 // early says whether a pod skips its back-off.
 func (d *Desk) early(policyName string, pod *v1.Pod) bool {
-	if slowToTry(pod) {
+	if slowToTry(pod) || d.Rejections.erred(pod.UID) {
 		return false
 	}
 	early, _ := d.Early.TakeFor(policyName, pod.Namespace)

@@ -50,6 +50,7 @@ type rejection struct {
 	group *fwk.EntityKey // in which it counts as gated
 	tries int            // attempts that are known of
 	tried time.Time
+	erred bool    // nobody rejected it, so nothing that happens ends its back-off
 	alone *v1.Pod // its key in records.alone, if it has one
 }
 
@@ -71,7 +72,7 @@ func (r *rejections) Clear(pod *v1.Pod) {
 			rec.tries++
 		}
 		x.free(rec)
-		rec.pod, rec.by, rec.gated, rec.tried = pod, nil, false, now
+		rec.pod, rec.by, rec.gated, rec.erred, rec.tried = pod, nil, false, false, now
 	}
 }
 
@@ -81,8 +82,22 @@ func (r *rejections) BacksOff(pod *v1.Pod) {
 	defer r.records.Unlock()
 	if rec := x.of(pod); rec != nil {
 		x.free(rec)
-		*rec = rejection{pod: pod, tries: 1, tried: time.Now()}
+		*rec = rejection{pod: pod, tries: 1, tried: time.Now(), erred: true}
 	}
+}
+
+// Erred notes that a pod's attempt ended with an error. With each late answer it would else be tried again at once.
+func (r *rejections) Erred(uid types.UID) {
+	defer r.records.Unlock()
+	if rec := r.records.Lock().pods[uid]; rec != nil {
+		rec.erred = true
+	}
+}
+
+func (r *rejections) erred(uid types.UID) bool {
+	rec := r.records.RLock().pods[uid]
+	defer r.records.RUnlock()
+	return rec != nil && rec.erred
 }
 
 // remember notes an attempt of a pod that no policy has turned down so far.
