@@ -18,6 +18,7 @@ const (
 	MaxReadKeyBytes  = 4096      // bytes of a key of the import read
 	MaxIntents       = 256       // intents of one call
 	MaxVictims       = 4096      // pods that one call evicts: a gang goes as a whole
+	MaxNominated     = 100       // pods that one read nominated lists
 	MaxSteps         = 4096      // steps of one post_filter
 	MaxAskedNodes    = 64        // names of one question nodes
 	MaxDryRuns       = 256       // questions of one dry_run

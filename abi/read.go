@@ -48,7 +48,7 @@ func ReadTable() []ReadInfo {
 		{ReadAggregate, "aggregate", "name, value", false, "a map: pods, how many assigned pods have the value, and requests, the sum of what they ask for by resource"},
 		{ReadWaiting, "waiting", "hold", false, "a list of the pods that this policy holds in permit under that name, at most 1,000, by since_ns: maps of uid, namespace, name, node, since_ns"},
 		{ReadGroup, "group", "namespace, name", true, "a pod group: a map of name, namespace, spec, and lists of UIDs: all, unscheduled, assumed, assigned"},
-		{ReadNominated, "nominated", "node", true, "a list of the pods nominated to a node, the most important first and at most 100: maps of uid, namespace, name, priority"},
+		{ReadNominated, "nominated", "node", true, "a list of the pods nominated to a node, the most important first and at most max_nominated: maps of uid, namespace, name, priority"},
 		{ReadNodeStatus, "node_status", "node", true, "post_filter: a map of code and reasons, why the node was rejected; at most 4 reasons, each cut at 128 bytes"},
 		{ReadHeld, "held", "hold", false, "how many pods this policy holds in permit under that name, an int"},
 		{ReadGroupPods, "group_pods", "place", true, "points of a pod group: a list of its unscheduled pods from this place on, at most 32: maps of uid, namespace, name, priority, labels, and incomplete, true for a pod that has more than max_pod_labels and is shown without any"},

@@ -131,7 +131,7 @@ type nominating struct {
 
 func (h *nominating) NominatedPodsForNode(string) []fwk.PodInfo {
 	h.asked++
-	list := make([]fwk.PodInfo, 2*world.ShownNominated)
+	list := make([]fwk.PodInfo, 2*abi.MaxNominated)
 	for i := range list {
 		pod, priority := hosttest.Pod(fmt.Sprint("p", i)), int32(i)
 		pod.Spec.Priority = &priority
@@ -146,8 +146,8 @@ func TestNominated(t *testing.T) {
 	for range 3 {
 		list := seen.Of(handle, "n1")
 		first, _ := list[0].(map[string]any)
-		if len(list) != world.ShownNominated || first["priority"] != 2*world.ShownNominated-1 || handle.asked != 1 {
-			t.Fatalf("want %d pods from the most important on, from one question, got %d from %v on, asked %d times", world.ShownNominated, len(list), first, handle.asked)
+		if len(list) != abi.MaxNominated || first["priority"] != 2*abi.MaxNominated-1 || handle.asked != 1 {
+			t.Fatalf("want %d pods from the most important on, from one question, got %d from %v on, asked %d times", abi.MaxNominated, len(list), first, handle.asked)
 		}
 	}
 }

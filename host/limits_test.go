@@ -102,7 +102,7 @@ var callLimits = []limit{
 	{"questions of one `post_filter`", abi.MaxSteps, "", badResult, "ask without end", "test/conformance/postfilter.go testPostFilterFaults"},
 	{"reasons of other plugins that a policy sees in one answer", world.ShownReasons, "", "", "shownReason", "host/dryrun_test.go TestStatusTree"},
 	{"length of such a reason, bytes", world.ShownReason, "", "", "shownReason", "host/dryrun_test.go TestStatusTree"},
-	{"nominated pods of a node that a policy sees", world.ShownNominated, "", "", "shownNominated", "host/evict_test.go TestNominated"},
+	{"nominated pods of a node that a policy sees", abi.MaxNominated, "", "", "MaxNominated", "host/evict_test.go TestNominated"},
 	{"simulations in one question", abi.MaxDryRuns, "", badResult, "dry_run: want at most 256 questions, got 257", "host/dryrun_test.go TestDryRunsBounded"},
 	{"time of one `post_filter`, with all simulations", run.StepTime, "", fuelFault, "within 10s", "host/dryrun_test.go TestDryRunsBounded"},
 	{"time of the simulations of one `post_filter`, after which it gets no further candidates", searchTime, "", "", "no time to look for victims", "host/dryrun_test.go TestSlowVictims"},

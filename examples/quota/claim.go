@@ -11,14 +11,13 @@ type claim struct {
 	priority  int32
 	requests  map[berth.ID]int64
 	at        berth.Time
-	confirmed bool // this attempt has seen the pod's nomination
 }
 
 const (
-	evictionTime   = 30 * berth.Second // until victims are seen terminating
-	keepTime       = 2 * berth.Minute  // until a borrower that isn't placed is taken to be gone
-	maxClaims      = 64                // of one namespace: all others pay for looking at them
-	shownNominated = 100               // Cycle.Nominated lists no more pods
+	evictionTime = 30 * berth.Second // until victims are seen terminating
+	keepTime     = 2 * berth.Minute  // until a borrower that isn't placed is taken to be gone
+	maxClaims    = 64                // of one namespace: all others pay for looking at them
+	maxReviewed  = 500               // nodes and nominated pods per attempt
 )
 
 func newClaim(pod berth.Pod, own quota, node string, now berth.Time) *claim {
@@ -71,28 +70,35 @@ func (p *elastic) remember(x *claim, victims []berth.Victim) {
 	}
 }
 
-// confirm marks the claims of the pods that are nominated to a node. If the list is cut off, it also marks new claims,
-// and those of namespaces that fill the list.
-func (p *elastic) confirm(c *berth.Cycle, node string, onNode []*claim) {
-	if len(onNode) == 0 {
-		return
-	}
-	nominated, s := c.Nominated(node)
-	uids, namespaces := map[string]bool{}, map[string]bool{}
-	for other := range nominated.All() {
-		uids[other.Get("uid").Text()], namespaces[other.Get("namespace").Text()] = true, true
-	}
-	cut := s != nil || nominated.Len() >= shownNominated
-	for _, x := range onNode {
-		x.confirmed = uids[x.uid] || cut && (c.Now().Sub(x.at) < keepTime || namespaces[x.namespace.String()])
+// review forgets the claims that have lost their nomination. Tenants can make the lists of nominated pods
+// long, so one attempt reads only some, in the map's random order.
+func (p *elastic) review(c *berth.Cycle) {
+	left := maxReviewed
+	for node, onNode := range p.claims.byNode() {
+		nominated, s := c.Nominated(node)
+		if s != nil {
+			return
+		}
+		uids, namespaces := map[string]bool{}, map[string]bool{}
+		for other := range nominated.All() {
+			uids[other.Get("uid").Text()], namespaces[other.Get("namespace").Text()] = true, true
+		}
+		cut := nominated.Len() >= berth.MaxNominated // it may hide new claims, and those of namespaces that fill it
+		for _, x := range onNode {
+			if hidden := cut && (c.Now().Sub(x.at) < keepTime || namespaces[x.namespace.String()]); !hidden && !uids[x.uid] {
+				delete(p.claims, x.uid)
+			}
+		}
+		if left -= 1 + nominated.Len(); left <= 0 {
+			return
+		}
 	}
 }
 
 // countClaims notes the claims of other pods. A claim lasts as long as its nomination, which holds the room.
 func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
-	p.claims.forget(func(x *claim) bool { return !x.confirmed })
+	p.review(c)
 	for _, x := range p.claims {
-		x.confirmed = false
 		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() {
 			for i := range q.amounts {
 				q.amounts[i].claimed += x.requests[q.amounts[i].resource]

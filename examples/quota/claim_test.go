@@ -3,9 +3,11 @@
 package main
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
 	"github.com/berth-scheduler/berth/guest-sdk/berthtest"
 )
 
@@ -25,48 +27,58 @@ func preempt(h *berthtest.Host, p *berthtest.PodBuilder, nodes ...*berthtest.Nod
 func TestClaimEnds(t *testing.T) {
 	owner := pod("red", "owner")
 	for name, test := range map[string]struct {
-		node      string
 		nominated []*berthtest.PodBuilder
 		after     time.Duration
 		want      berthtest.Code
 	}{
-		"pod deleted":       {"n", nil, 0, berthtest.Success},
-		"node deleted":      {"m", []*berthtest.PodBuilder{owner}, 0, berthtest.Success},
-		"slow victims":      {"n", []*berthtest.PodBuilder{owner}, time.Hour, berthtest.Unschedulable},
-		"hidden by its own": {"n", pods("red", 100), time.Hour, berthtest.Unschedulable},
-		"hidden by others":  {"n", pods("blue", 100), time.Minute, berthtest.Unschedulable},
-		"hidden for long":   {"n", pods("blue", 100), time.Hour, berthtest.Success},
+		"pod deleted":       {nil, 0, berthtest.Success},
+		"slow victims":      {[]*berthtest.PodBuilder{owner}, time.Hour, berthtest.Unschedulable},
+		"hidden by its own": {pods("red", berth.MaxNominated), time.Hour, berthtest.Unschedulable},
+		"hidden by others":  {pods("blue", berth.MaxNominated), time.Minute, berthtest.Unschedulable},
+		"hidden for long":   {pods("blue", berth.MaxNominated), time.Hour, berthtest.Success},
 	} {
 		h := newHost(t, map[string]map[string]any{"red": spec("4", ""), "blue": spec("0", "")})
 		h.SetNow(time.Unix(1, 0))
 		preempt(h, owner, node("n", pods("blue", 4)))
 		h.SetNominated("n", test.nominated...)
 		h.SetNow(time.Unix(1, 0).Add(test.after))
-		if got := h.Cycle(pod("blue", "new")).PreFilter(node(test.node, pods("blue", 3))).Code; got != test.want {
+		if got := h.Cycle(pod("blue", "new")).PreFilter(node("n", pods("blue", 3))).Code; got != test.want {
 			t.Errorf("%s: want %v for a borrower, got %v", name, test.want, got)
 		}
 	}
 }
 
-// After a restart, a nominated pod has its claim again when it is tried.
+// After a restart, a nominated pod has its claim again when it is tried. That needs a minimum:
+// kube-scheduler's own preemption nominates pods whatever their quota is.
 func TestClaimAfterRestart(t *testing.T) {
-	h := newHost(t, map[string]map[string]any{"red": spec("4", ""), "blue": spec("0", "")})
-	owner, n := pod("red", "owner").NominatedNode("n"), node("n", pods("blue", 3))
-	h.SetNominated("n", owner)
-	h.Cycle(owner).PreFilter(n)
-	if got := h.Cycle(pod("blue", "new")).PreFilter(n).Code; got != berthtest.Unschedulable {
-		t.Errorf("want nothing to borrow, got %v", got)
+	for namespace, want := range map[string]berthtest.Code{"red": berthtest.Unschedulable, "evil": berthtest.Success} {
+		h := newHost(t, map[string]map[string]any{"red": spec("4", ""), "blue": spec("0", ""), "evil": spec("0", "0")})
+		nominated, n := pod(namespace, "p").NominatedNode("n"), node("n", pods("blue", 3))
+		h.SetNominated("n", nominated)
+		h.Cycle(nominated).PreFilter(n)
+		if got := h.Cycle(pod("blue", "new")).PreFilter(n).Code; got != want {
+			t.Errorf("pod of %s: want %v for a borrower, got %v", namespace, want, got)
+		}
 	}
 }
 
-// kube-scheduler's own preemption nominates pods whatever their quota is.
-func TestNoClaimBeyondMinimum(t *testing.T) {
-	h := newHost(t, map[string]map[string]any{"red": spec("4", ""), "blue": spec("0", ""), "evil": spec("0", "0")})
-	greedy, n := pod("evil", "greedy").NominatedNode("n"), node("n", pods("blue", 3))
-	h.SetNominated("n", greedy)
-	h.Cycle(greedy).PreFilter(n)
-	if got := h.Cycle(pod("blue", "new")).PreFilter(n).Code; got != berthtest.Success {
-		t.Errorf("want a loan, got %v", got)
+// One attempt reads only a few long lists of nominated pods, and later attempts read the others.
+func TestReviewBounded(t *testing.T) {
+	const nodes, long = 10, 99
+	h := newHost(t, map[string]map[string]any{"red": spec("10", ""), "blue": spec("0", "")})
+	for i := range nodes {
+		name := fmt.Sprint("n", i)
+		p := pod("red", name).NominatedNode(name)
+		h.SetNominated(name, p)
+		h.Cycle(p).PreFilter(node(name, nil))
+	}
+	for i := range nodes {
+		h.SetNominated(fmt.Sprint("n", i), pods("evil", long)...)
+	}
+	for i, want := range []berthtest.Code{berthtest.Unschedulable, berthtest.Success} {
+		if got := h.Cycle(pod("blue", "new")).PreFilter(node("n0", pods("blue", 9))).Code; got != want {
+			t.Errorf("attempt %d: want %v for a borrower, got %v", i, want, got)
+		}
 	}
 }
 

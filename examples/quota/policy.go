@@ -27,8 +27,6 @@ type elastic struct {
 	claims claims // of nominated pods
 	kept   claims // of borrowers, which aren't nominated
 	chosen claims // of nominated pods, by the UIDs of their victims
-
-	unconfirmed map[string][]*claim // claims by node, from PreFilterBegin to PreFilterEnd
 }
 
 func newElastic() *elastic { return &elastic{claims: claims{}, kept: claims{}, chosen: claims{}} }
@@ -122,7 +120,6 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		return berth.Skip()
 	}
 	p.chosen.forget(func(x *claim) bool { return c.Now().Sub(x.at) >= evictionTime })
-	p.unconfirmed = p.claims.byNode()
 	c.SetState(u)
 	return nil
 }
@@ -196,7 +193,6 @@ func (a *amount) add(request int64, node berth.Node, sign int64) {
 // PreFilterNode counts what a node's pods ask for.
 func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
-	p.confirm(c, node.Name(), p.unconfirmed[node.Name()])
 	for other := range node.Pods().All() {
 		if q := u.of(other.Namespace()); q != nil {
 			if len(p.claims)+len(p.kept) > 0 {

@@ -93,6 +93,9 @@ func (c *Cycle) GroupSize(namespace, name string) (Object, *Status) {
 	return c.read(abi.ReadGroupSize, "group_size", here, namespace, name)
 }
 
+// MaxNominated is how many pods Nominated lists at most, those of the highest priority.
+const MaxNominated = abi.MaxNominated
+
 // Nominated are the pods that are nominated to a node: a list of maps of uid,
 // namespace, name, priority.
 func (c *Cycle) Nominated(node string) (Object, *Status) {

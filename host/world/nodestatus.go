@@ -16,11 +16,6 @@ import (
 	"github.com/berth-scheduler/berth/host/fuel"
 )
 
-// ShownNominated is how many pods nominated to a node a policy is shown, those of the
-// highest priority: others than the policy nominate them, or who may write their
-// status.
-const ShownNominated = 100
-
 // readNominated answers the read nominated.
 func readNominated(r *Reading) readAnswer {
 	if _, ok := r.World.Index.Slot(r.part(0)); !ok {
@@ -57,7 +52,7 @@ func (n *Nominations) Of(handle fwk.Handle, node string) []any {
 		return cmp.Compare(corev1.PodPriority(b.GetPod()), corev1.PodPriority(a.GetPod()))
 	})
 	list := []any{}
-	for _, info := range infos[:min(len(infos), ShownNominated)] {
+	for _, info := range infos[:min(len(infos), abi.MaxNominated)] {
 		pod := info.GetPod()
 		list = append(list, map[string]any{
 			"uid": string(pod.UID), "namespace": pod.Namespace, "name": pod.Name, "priority": int(corev1.PodPriority(pod)),
