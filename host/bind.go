@@ -27,13 +27,13 @@ func (b *Berth) Bind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nod
 	if cs.Done.Load() {
 		return fwk.AsStatus(run.ErrClosed)
 	}
-	for i := range cs.Policies {
+	for i, cp := range cs.Policies {
 		wants, with, status := askBind(cs, i)
 		if status != nil {
 			return status
 		}
 		if wants {
-			return fwk.AsStatus(b.bindPod(ctx, pod, node, with))
+			return fwk.AsStatus(b.bindPod(onBehalfOf(ctx, &cp.Client, abi.IntentBind), pod, node, with))
 		}
 	}
 	return fwk.NewStatus(fwk.Skip)

@@ -102,6 +102,14 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 	return list, r, nil
 }
 
+// permissionFor checks that a policy may still evict as its intents ask.
+func permissionFor(c *world.Client, intents []guest.Intent) func() error {
+	actions := slices.DeleteFunc([]string{abi.IntentEvict, abi.IntentReclaim}, func(action string) bool {
+		return !slices.ContainsFunc(intents, func(in guest.Intent) bool { return in.Kind == action })
+	})
+	return func() error { return c.MayDo(actions...) }
+}
+
 // protection says how disruption budgets protect a victim, "" if they don't.
 func protection(p *evictor.Preemption, v evictor.Victim) string {
 	switch {

@@ -202,6 +202,7 @@ func (p placing) Clone() fwk.StateData { return p }
 // RunReservePluginsUnreserve has that time count after all. A pod that is never bound could else take it again and again.
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
+	f.requests.victims.Delete(pod.UID)
 	if free, err := state.Read(placingKey); err == nil {
 		f.way.writes.expect(pod)
 		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, time.Duration(free.(placing)), pod)
@@ -248,7 +249,7 @@ func (w *way) policies(pods ...*v1.Pod) (names []string) {
 // tell writes events about pods that give way.
 func (w *way) tell(pods []*v1.Pod) {
 	for _, pod := range pods {
-		if ok, _ := w.events.Take(pod.Namespace); ok {
+		if ok, _ := w.events.Take(pod.Namespace); ok && !w.desk.Rejections.Gone(pod.UID) {
 			w.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, delayedReason, world.EventAction, "%s", world.CutNote(
 				"other pods go first, because scheduling attempts in this namespace are slow. Policies for this pod: "+strings.Join(w.policies(pod), ", ")))
 		}

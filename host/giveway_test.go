@@ -156,7 +156,7 @@ func TestAttemptTime(t *testing.T) {
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "a")
-			f, group := wrapped{Framework: permitting{takes: c.permit}, way: l.way}, slices.Repeat(l.pods, 1000)
+			f, group := l.wrap(permitting{takes: c.permit}), slices.Repeat(l.pods, 1000)
 			l.way.begin(group)
 			time.Sleep(c.simulation)
 			l.way.failed(group[0].UID, false)
@@ -215,7 +215,7 @@ func TestOneWritePerPod(t *testing.T) {
 	for _, namespace := range []string{"a", "u"} {
 		inBubble(t, namespace, func(t *testing.T) {
 			l, begun := newStreet(t, namespace), time.Now()
-			f, state, p := wrapped{Framework: permitting{}, way: l.way}, framework.NewCycleState(), l.next()
+			f, state, p := l.wrap(permitting{}), framework.NewCycleState(), l.next()
 			f.RunPermitPlugins(t.Context(), state, p.Pod, "n")
 			f.RunReservePluginsUnreserve(t.Context(), state, p.Pod, "n")
 			fail := l.way.writes.around(func(context.Context, framework.Framework, *framework.QueuedPodInfo, *fwk.Status, *fwk.NominatingInfo, time.Time) {

@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/dynamic"
 	corelisters "k8s.io/client-go/listers/core/v1"
@@ -132,7 +133,7 @@ func New(options Options) *Host {
 	h.desk.Open(&h.world, &h.cycles)
 	h.holds.Open(Name, &h.world, &h.cycles, around{h})
 	h.making.Shares = pace.Shares{Most: run.StepTime, Share: run.MakingShare}
-	h.evictor = evictor.New(h.desk.Activate)
+	h.evictor, h.requests.victims = evictor.New(h.desk.Activate), utilcache.NewExpiring()
 	return h
 }
 

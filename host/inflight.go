@@ -76,7 +76,10 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 	crowd := crowds.Get().(queue.Crowd)
 	defer crowds.Put(crowd)
 	defer clear(crowd)
-	if q.desk.Rejections.Crowd(crowd); len(crowd) == 0 || framework.ClusterEventIsWildCard(event) {
+	if !framework.ClusterEventIsWildCard(event) {
+		q.desk.Rejections.Crowd(crowd)
+	}
+	if len(crowd) == 0 {
 		q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
 		return
 	}

@@ -72,12 +72,16 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 		return fwk.AsStatus(run.ErrClosed)
 	}
 	var changes world.Patch
-	for i := range cs.Policies {
+	for i, cp := range cs.Policies {
 		if err := ctx.Err(); err != nil {
 			return fwk.AsStatus(err)
 		}
-		if status := askPreBind(cs, i, &changes); status != nil {
+		patches, status := askPreBind(cs, i, &changes)
+		if status != nil {
 			return status
+		}
+		if patches {
+			ctx = onBehalfOf(ctx, &cp.Client, abi.IntentPatch)
 		}
 	}
 	err := changes.Send(ctx, b.handle.ClientSet(), pod)
@@ -87,20 +91,22 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 	return fwk.AsStatus(err)
 }
 
-func askPreBind(cs *run.CycleState, i int, changes *world.Patch) *fwk.Status {
+func askPreBind(cs *run.CycleState, i int, changes *world.Patch) (patches bool, _ *fwk.Status) {
 	if cs.Policies[i].Idle {
-		return nil
+		return false, nil
 	}
-	return cs.Ask(i, abi.PreBind, func(t *run.Talk) (*fwk.Status, error) {
+	status := cs.Ask(i, abi.PreBind, func(t *run.Talk) (*fwk.Status, error) {
 		status, err := t.About(nil)
 		if err != nil || t.Result.Code != abi.Success {
 			return status, err
 		}
 		for _, v := range world.IntentsOf(&t.Result, abi.IntentPatch) {
+			patches = true
 			if err := changes.Add(v); err != nil {
 				return nil, err
 			}
 		}
 		return nil, nil
 	})
+	return patches, status
 }

@@ -16,6 +16,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
@@ -24,8 +25,10 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // requests is the scheduler's limit on requests, with a lane for each namespace and kind of request. client-go serves
@@ -38,19 +41,22 @@ type requests struct {
 	pods   corelisters.PodLister
 	prefix string // of all paths, behind a proxy
 
+	victims *cache.Expiring    // their lanes by UID, until they give their nodes back
 	assumed func(*v1.Pod) bool // by the scheduler's cache; nil if statuses are written from a queue, without their contexts
 }
 
 // shareRequests changes the scheduler's client, before anybody uses it. kube-scheduler has no option for that.
 func (h *Host) shareRequests(handle fwk.Handle) error {
 	client, ok := handle.ClientSet().(*kubernetes.Clientset)
-	if !h.options.OwnsClient || !ok || handle.KubeConfig().QPS <= 0 {
+	if !h.options.OwnsClient || !ok {
 		return nil
 	}
 	config := rest.CopyConfig(handle.KubeConfig())
 	q := &h.requests
 	q.cycles, q.pods = &h.cycles, handle.SharedInformerFactory().Core().V1().Pods().Lister()
-	q.lanes.Rate = flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
+	if q.lanes.Rate = flowcontrol.NewFakeAlwaysRateLimiter(); config.QPS > 0 { // otherwise there is no limit
+		q.lanes.Rate = flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
+	}
 	q.prefix = strings.TrimSuffix(client.CoreV1().RESTClient().Get().URL().Path, "/api/v1")
 	config.QPS = -1
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
@@ -66,20 +72,42 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 }
 
 func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
-	var err error
-	switch to := q.targetOf(r); {
-	case r.URL.Query().Has("watch"): // has no limit, as in client-go
-	case len(q.cycles.Active.Load().Entries) == 0: // kube-scheduler's own order
-		err = q.wait(r.Context(), r, "")
-	case to.resource == "pods" && (r.Method == http.MethodPatch || r.Method == http.MethodPost):
-		r, err = q.waitWithPod(r, to)
-	default:
-		err = q.wait(r.Context(), r, to.lane(r.Context()))
-	}
-	if err != nil {
+	r, err := q.await(r)
+	if err = cmp.Or(err, permitted(r.Context())); err != nil {
 		return nil, err
 	}
 	return q.next.RoundTrip(r)
+}
+
+// await returns the request to send, when it is its turn.
+func (q *requests) await(r *http.Request) (*http.Request, error) {
+	switch {
+	case r.URL.Query().Has("watch"): // has no limit, as in client-go
+		return r, nil
+	case len(q.cycles.Active.Load().Entries) == 0: // kube-scheduler's own order
+		return r, q.wait(r.Context(), r, "")
+	}
+	to := q.targetOf(r)
+	switch {
+	case to.resource != "pods" || r.Method != http.MethodPatch && r.Method != http.MethodPost:
+		return r, q.wait(r.Context(), r, q.lane(r.Context(), to))
+	case to.pod == nil:
+		return r, to.gone()
+	case to.action == "status":
+		patch, err := io.ReadAll(r.Body)
+		if err = errors.Join(err, r.Body.Close()); err != nil {
+			return r, err
+		}
+		if to.patch = patch; q.replaced(r.Context(), to) {
+			return r, to.gone()
+		}
+		r = withUID(r, to)
+	}
+	for {
+		if err := q.waitWithPod(r, to); !errors.Is(err, errOtherLane) {
+			return r, err
+		}
+	}
 }
 
 // WrappedRoundTripper lets client-go reach the connections.
@@ -92,31 +120,58 @@ func (q *requests) wait(ctx context.Context, r *http.Request, lane string) error
 	return q.lanes.Wait(ctx, lane)
 }
 
-// goneEvery is how often a request that waits looks whether its pod is still there.
-const goneEvery = time.Second
+// reviewEvery is how often a request that waits looks at its pod.
+const reviewEvery = time.Second
+
+var errOtherLane = errors.New("the request has another lane now")
 
 // waitWithPod waits no longer than the pod exists. No quota bounds the requests for deleted pods, and each keeps its pod in memory.
-func (q *requests) waitWithPod(r *http.Request, to target) (*http.Request, error) {
-	if to.pod == nil {
-		return nil, to.gone()
-	}
-	r, err := q.withUID(r, to)
-	if err != nil {
-		return nil, err
-	}
+func (q *requests) waitWithPod(r *http.Request, to target) error {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	defer time.AfterFunc(goneEvery, func() {
-		wait.UntilWithContext(ctx, func(context.Context) {
-			if now := q.targetOf(r).pod; now == nil || now.UID != to.pod.UID {
-				cancel(to.gone())
-			}
-		}, goneEvery)
-	}).Stop()
-	if err := q.wait(ctx, r, to.lane(ctx)); err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
+	lane := q.lane(ctx, to)
+	review := func(context.Context) {
+		if now := q.targetOf(r).pod; now == nil || now.UID != to.pod.UID {
+			cancel(to.gone())
+		} else if err := permitted(ctx); err != nil {
+			cancel(err)
+		} else if q.lane(ctx, to) != lane {
+			cancel(errOtherLane)
+		}
 	}
-	return r, nil
+	defer time.AfterFunc(reviewEvery, func() { wait.UntilWithContext(ctx, review, reviewEvery) }).Stop()
+	if err := q.wait(ctx, r, lane); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
+}
+
+// permission is the key of a context's value: a func() error that says why its requests may no longer be sent.
+type permission struct{}
+
+// onBehalfOf has a context's requests fail if a policy loses the permission for an action while they wait.
+func onBehalfOf(ctx context.Context, c *world.Client, action string) context.Context {
+	return context.WithValue(ctx, permission{}, func() error {
+		if err := c.MayDo(action); err != nil {
+			return fmt.Errorf("%s: %w", c.Name, err)
+		}
+		return permitted(ctx)
+	})
+}
+
+func permitted(ctx context.Context) error {
+	if check, ok := ctx.Value(permission{}).(func() error); ok {
+		return check()
+	}
+	return nil
+}
+
+// hurry gives a victim the turns of its preemptor's namespace. One that isn't bound yet keeps its node until its
+// own request is sent, which may be the last of thousands.
+func (q *requests) hurry(victim *v1.Pod, preemptor string) {
+	if victim.Namespace != preemptor {
+		q.victims.Set(victim.UID, evictor.Lane(preemptor), evictor.LongestWait)
+	}
 }
 
 // drops says whether requests for a pod aren't sent, because it is gone.
@@ -130,48 +185,36 @@ func (q *requests) drops(pod *v1.Pod) bool {
 
 // withUID has kube-scheduler's patch of a status fail for a new pod of the same name. That pod
 // would inherit a nominated node, and with a scheduling gate it would hold the room for ever.
-func (q *requests) withUID(r *http.Request, to target) (*http.Request, error) {
-	if to.action != "status" {
-		return r, nil
-	}
-	patch, err := io.ReadAll(r.Body)
-	if err = errors.Join(err, r.Body.Close()); err != nil {
-		return nil, err
-	}
-	if q.replaced(r.Context(), to.pod, patch) {
-		return nil, to.gone()
-	}
-	ctx := r.Context()
-	if ctx.Value(failedPod{}) == nil && string(patch) == `{"status":{"nominatedNodeName":null}}` {
-		ctx = pace.InLane(ctx, to.namespace+" loses nominations") // kube-scheduler's preemption waits for each, before it evicts
-	}
+func withUID(r *http.Request, to target) *http.Request {
+	patch := to.patch
 	if bytes.HasPrefix(patch, []byte(`{"status":`)) {
 		patch = fmt.Appendf(nil, `{"metadata":{"uid":%q},%s`, to.pod.UID, patch[1:])
 	}
-	bound, err := http.NewRequestWithContext(ctx, r.Method, r.URL.String(), bytes.NewReader(patch))
-	if err == nil {
-		bound.Header = r.Header
-	}
-	return bound, err
+	body := func() io.ReadCloser { return io.NopCloser(bytes.NewReader(patch)) }
+	r = r.Clone(r.Context())
+	r.Body, r.ContentLength = body(), int64(len(patch))
+	r.GetBody = func() (io.ReadCloser, error) { return body(), nil }
+	return r
 }
 
 // failedPod is the key of a context's value: the UID of the pod whose failure is written.
 type failedPod struct{}
 
 // replaced says whether a patch was made for an earlier pod, which was deleted during its attempt.
-func (q *requests) replaced(ctx context.Context, pod *v1.Pod, patch []byte) bool {
+func (q *requests) replaced(ctx context.Context, to target) bool {
 	if uid, ok := ctx.Value(failedPod{}).(types.UID); ok {
-		return uid != pod.UID
+		return uid != to.pod.UID
 	}
-	nominates := bytes.HasPrefix(patch, []byte(`{"status":{"nominatedNodeName":"`)) // which only a binding cycle does then
-	return nominates && q.assumed != nil && !q.assumed(pod)
+	nominates := bytes.HasPrefix(to.patch, []byte(`{"status":{"nominatedNodeName":"`)) // which only a binding cycle does then
+	return nominates && q.assumed != nil && !q.assumed(to.pod)
 }
 
 // target is what a request is about. It is empty for objects without a namespace.
 type target struct {
 	namespace, resource, name, action string
 
-	pod *v1.Pod // nil if it is none, or has ended
+	pod   *v1.Pod // nil if it is none, or has ended
+	patch []byte  // of its status
 }
 
 func (q *requests) targetOf(r *http.Request) target {
@@ -187,12 +230,19 @@ func (q *requests) targetOf(r *http.Request) target {
 
 func (to target) gone() error { return apierrors.NewNotFound(v1.Resource(to.resource), to.name) }
 
-func (to target) lane(ctx context.Context) string {
+func (q *requests) lane(ctx context.Context, to target) string {
 	if lane, named := pace.LaneOf(ctx); named {
 		return lane
 	}
-	if to.pod != nil && to.pod.Spec.NodeName != "" {
-		return to.namespace + " loses pods" // a pod of another namespace may wait for it
+	if to.pod != nil && ctx.Value(failedPod{}) == nil { // a pod of another namespace may wait for these
+		switch lane, isVictim := q.victims.Get(to.pod.UID); {
+		case isVictim:
+			return lane.(string)
+		case string(to.patch) == `{"status":{"nominatedNodeName":null}}`:
+			return to.namespace + " loses nominations"
+		case to.pod.Spec.NodeName != "":
+			return to.namespace + " loses pods"
+		}
 	}
 	return to.namespace + "/" + to.resource + "/" + to.action
 }

@@ -14,14 +14,17 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // echo answers each request with its body.
@@ -36,23 +39,36 @@ const (
 	waitingPod = "/api/v1/namespaces/a/pods/p0/status"
 )
 
-// jam has the requests for a waiting pod take a minute. send makes one more.
-func (l *street) jam() (send func(method, path string) (sent string, took time.Duration, _ error)) {
-	q := &requests{echo{}, pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, l.way.cycles, l.handle.Factory.Core().V1().Pods().Lister(), proxied, nil}
-	send = func(method, path string) (string, time.Duration, error) {
-		begun := time.Now()
-		answer, err := q.RoundTrip(httptest.NewRequestWithContext(l.t.Context(), method, proxied+path, strings.NewReader(`{"status":{}}`)))
-		if err != nil {
-			return "", time.Since(begun), err
-		}
-		sent, err := io.ReadAll(answer.Body)
-		return string(sent), time.Since(begun), err
-	}
+func (l *street) wrap(f permitting) *wrapped {
+	return &wrapped{Framework: f, way: l.way, requests: &requests{victims: cache.NewExpiring()}}
+}
+
+// jammed is a limit at which the requests for a waiting pod take a minute.
+type jammed struct {
+	*requests
+	ctx context.Context
+}
+
+func (l *street) jam() jammed {
+	j := jammed{&requests{
+		next: echo{}, lanes: pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, cycles: l.way.cycles,
+		pods: l.handle.Factory.Core().V1().Pods().Lister(), prefix: proxied, victims: cache.NewExpiring(),
+	}, l.t.Context()}
 	for range 60 {
-		go func() { _, _, _ = send(http.MethodPatch, waitingPod) }()
+		go func() { _, _, _ = j.send(http.MethodPatch, waitingPod) }()
 	}
 	synctest.Wait()
-	return send
+	return j
+}
+
+func (j jammed) send(method, path string) (sent string, took time.Duration, _ error) {
+	begun := time.Now()
+	answer, err := j.RoundTrip(httptest.NewRequestWithContext(j.ctx, method, proxied+path, strings.NewReader(`{"status":{}}`)))
+	if err != nil {
+		return "", time.Since(begun), err
+	}
+	body, err := io.ReadAll(answer.Body)
+	return string(body), time.Since(begun), err
 }
 
 func TestRequestLanes(t *testing.T) {
@@ -72,7 +88,7 @@ func TestRequestLanes(t *testing.T) {
 			if l.pods[2].Spec.NodeName = "n"; path == "/without-policies" {
 				l.way.cycles.Swap(run.NewActiveSet(2, nil))
 			}
-			if _, took, err := l.jam()(http.MethodPatch, path); took != want || err != nil {
+			if _, took, err := l.jam().send(http.MethodPatch, path); took != want || err != nil {
 				t.Errorf("want it sent after %s, got %s and %v", want, took, err)
 			}
 		})
@@ -83,18 +99,18 @@ func TestRequestsEndWithPod(t *testing.T) {
 	const path = "/api/v1/namespaces/a/pods/p1/status"
 	inBubble(t, "it stays, is replaced, and is deleted", func(t *testing.T) {
 		l := newStreet(t, "aa")
-		if sent, _, err := l.jam()(http.MethodPatch, path); sent != `{"metadata":{"uid":"`+string(l.pods[1].UID)+`"},"status":{}}` {
+		if sent, _, err := l.jam().send(http.MethodPatch, path); sent != `{"metadata":{"uid":"`+string(l.pods[1].UID)+`"},"status":{}}` {
 			t.Errorf("want a patch with the pod's UID, got %s and %v", sent, err)
 		}
 		heir := l.pods[1].DeepCopy()
 		heir.UID = "another"
 		for i, change := range []func(any) error{l.store.Update, l.store.Delete, l.store.Delete} {
 			time.AfterFunc(5*time.Second, func() { _ = change(heir) })
-			if _, took, err := l.jam()(http.MethodPatch, path); !apierrors.IsNotFound(err) || took > 5*time.Second+goneEvery {
+			if _, took, err := l.jam().send(http.MethodPatch, path); !apierrors.IsNotFound(err) || took > 5*time.Second+reviewEvery {
 				t.Errorf("change %d: want the request dropped, got %v after %s", i, err, took)
 			}
 		}
-		if _, _, err := l.jam()(http.MethodGet, path); err != nil {
+		if _, _, err := l.jam().send(http.MethodGet, path); err != nil {
 			t.Errorf("want a pod read that has ended, got %v", err)
 		}
 	})
@@ -103,7 +119,7 @@ func TestRequestsEndWithPod(t *testing.T) {
 // TestReplacedDuringAttempt takes its patches from kube-scheduler, since they are known by their first bytes.
 func TestReplacedDuringAttempt(t *testing.T) {
 	tried, heir := hosttest.Pod("tried"), hosttest.Pod("heir")
-	q := requests{assumed: func(pod *v1.Pod) bool { return pod == tried }}
+	q := requests{victims: cache.NewExpiring(), assumed: func(pod *v1.Pod) bool { return pod == tried }}
 	for name, c := range map[string]struct {
 		ctx      context.Context
 		from, to string
@@ -117,15 +133,42 @@ func TestReplacedDuringAttempt(t *testing.T) {
 		_ = util.PatchPodStatus(c.ctx, client, "p", "a", &v1.PodStatus{NominatedNodeName: c.from}, &v1.PodStatus{NominatedNodeName: c.to})
 		patch := client.Actions()[0].(clienttesting.PatchAction).GetPatch()
 		for pod, want := range map[*v1.Pod]bool{tried: true, heir: c.inherits} {
-			r := httptest.NewRequestWithContext(c.ctx, http.MethodPatch, waitingPod, strings.NewReader(string(patch)))
-			if r, err := q.withUID(r, target{action: "status", pod: pod}); (err == nil) != want {
-				t.Errorf("%s: want %s sent to %s %t, got %v", name, patch, pod.Name, want, err)
-			} else if want {
-				if lane, own := pace.LaneOf(r.Context()); own != (c.to == "") {
-					t.Errorf("%s: want a lane of its own only to clear a nomination, got %q", name, lane)
-				}
+			to := target{namespace: "a", resource: "pods", action: "status", pod: pod, patch: patch}
+			if q.replaced(c.ctx, to) == want {
+				t.Errorf("%s: want %s sent to %s %t", name, patch, pod.Name, want)
+			}
+			if lane := q.lane(c.ctx, to); (lane != "a/pods/status") != (c.to == "") {
+				t.Errorf("%s: want a lane of its own only to clear a nomination, got %q", name, lane)
 			}
 		}
+	}
+}
+
+func TestVictimsChangeLanes(t *testing.T) {
+	for preemptor, hurried := range map[string]bool{"a": false, "b": true} {
+		inBubble(t, "preemptor in "+preemptor, func(t *testing.T) {
+			l := newStreet(t, "aa")
+			j := l.jam()
+			time.AfterFunc(5*time.Second, func() { j.hurry(l.pods[1], preemptor) })
+			if _, took, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status"); (took <= 10*time.Second) != hurried || err != nil {
+				t.Errorf("want it hurried %t, got %s and %v", hurried, took, err)
+			}
+		})
+	}
+}
+
+func TestRequestsEndWithPermission(t *testing.T) {
+	for _, after := range []time.Duration{5 * time.Second, time.Minute - time.Millisecond} {
+		inBubble(t, "after "+after.String(), func(t *testing.T) {
+			j, first := newStreet(t, "aa").jam(), &world.Client{Name: "first"}
+			time.Sleep(reviewEvery / 2) // so that no review comes with the turn
+			j.ctx = onBehalfOf(onBehalfOf(j.ctx, first, abi.IntentPatch), &world.Client{}, abi.IntentPatch)
+			time.AfterFunc(after-reviewEvery/2, first.Stop)
+			_, took, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status")
+			if err == nil || !strings.Contains(err.Error(), "first: action patch") || took > after+reviewEvery {
+				t.Errorf("want the request dropped, got %v after %s", err, took)
+			}
+		})
 	}
 }
 

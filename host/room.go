@@ -128,6 +128,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 		if f == nil && verdict.Code == abi.Success && r.ctx.Err() == nil {
 			if plan, err = t.plan(reply); err == nil {
 				plan.Policy, plan.Handle, plan.Pods, plan.Logger = cp.Name, r.handle, r.cs.Subjects(), klog.FromContext(r.ctx)
+				plan.Permitted = permissionFor(&cp.Client, intents)
 				plan.Victims, no, err = victimsOf(r.host.evictor, r.handle, r.handle.SnapshotSharedLister().NodeInfos(), intents, plan)
 			}
 			if err != nil {
@@ -186,6 +187,9 @@ func (h *Host) makesRoomLater(cp *run.CyclePolicy, pod *v1.Pod) *fwk.Status {
 // evict starts evictions.
 func (h *Host) evict(plan *evictor.Preemption) {
 	if h.options.Evict == nil {
+		for _, v := range plan.Victims {
+			h.requests.hurry(v.Pod, plan.Pods[0].Namespace)
+		}
 		h.evictor.Start(plan)
 		return
 	}

@@ -23,13 +23,16 @@ type crew struct {
 	users       int
 }
 
+// Lane is that of the requests that make room for the pods of a namespace.
+func Lane(namespace string) string { return namespace + " evicts" }
+
 // enter returns the crew of a namespace, which is kept until leave is called.
 func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l := e.crews[namespace]
 	if l == nil {
-		l = &crew{namespace: namespace, ctx: pace.InLane(e.ctx, namespace+" evicts"), own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
+		l = &crew{namespace: namespace, ctx: pace.InLane(e.ctx, Lane(namespace)), own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
 		e.crews[namespace] = l
 	}
 	l.users++

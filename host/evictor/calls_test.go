@@ -3,8 +3,10 @@
 package evictor
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -52,4 +54,20 @@ func TestEvictionsInTwoLines(t *testing.T) {
 	s.until("the tenant's evictions", func() bool { return slow.begun.Load() >= calls })
 	s.evictor.Start(&Preemption{Handle: s, Pods: []*v1.Pod{pod}, Victims: []Victim{{Pod: a, Node: "n1"}}})
 	s.until("the other's pod", func() bool { return len(s.deleted()) == 1 })
+}
+
+func TestEvictionsEndWithPermission(t *testing.T) {
+	a, b, pod := testPod("a", "n1", 1), testPod("b", "n1", 1), testPod("p", "", 10)
+	s := newStage(t, a, b)
+	var asked atomic.Int32
+	s.evictor.Start(&Preemption{Handle: s, Pods: []*v1.Pod{pod}, Victims: []Victim{{Pod: a, Node: "n1"}, {Pod: b, Node: "n1"}}, Permitted: func() error {
+		if asked.Add(1) > 1 {
+			return errors.New("taken back")
+		}
+		return nil
+	}})
+	s.until("the preemptor", func() bool { return len(s.activated) > 0 })
+	if deleted, said := s.deleted(), <-s.recorder.Events+<-s.recorder.Events; len(deleted) != 1 || !strings.Contains(said, "taken back") {
+		t.Errorf("want one victim deleted and an event about the other, got %v and %q", deleted, said)
+	}
 }

@@ -77,6 +77,8 @@ type Preemption struct {
 	Nodes   []string
 	Victims []Victim
 	Logger  klog.Logger
+	// Permitted, if it is set, says why no further victim may be deleted.
+	Permitted func() error
 }
 
 // About says something of a victim in the events of the pods that need the room. Who may read
@@ -190,14 +192,14 @@ func (e *Evictor) run(r *record) {
 		return
 	}
 	e.mu.Lock()
-	r.working, r.Victims = false, nil
+	r.working, r.Victims, r.Permitted = false, nil, nil
 	failed, none := r.failed != "", len(r.left) == 0
 	wait := min(longest+margin, e.longest)
 	if failed {
 		wait = pace.Backoff(e.retry, lastRetry, e.failures[r.UID])
 		e.failures[r.UID]++
 	}
-	if !failed || !slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] != nil }) { // or forgotten meanwhile
+	if !failed || !e.needs(r.Preemption) { // or forgotten meanwhile
 		delete(e.failures, r.UID)
 	}
 	e.prune(r)
@@ -241,7 +243,9 @@ func (e *Evictor) leave(r *record, victims []Victim) {
 // done notes how an eviction ended.
 func (e *Evictor) done(r *record, v Victim, result outcome) {
 	e.budgets.settle(r.Preemption, v, result.deleted)
-	metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
+	if e.ctx.Err() == nil { // or each that waited at shutdown would have failed
+		metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch result.how {

@@ -90,6 +90,8 @@ func (e *Evictor) removeInTurn(c *crew, p *Preemption, v Victim) outcome {
 		if e.Assumed == nil || !e.Assumed(v.Pod) {
 			return true, nil
 		}
+		e.mu.Lock()
+		defer e.mu.Unlock()
 		needed = e.needs(p)
 		return !needed, nil
 	})
@@ -114,8 +116,6 @@ func (e *Evictor) removeInTurn(c *crew, p *Preemption, v Victim) outcome {
 
 // needs says whether any pod of a preemption is neither bound nor gone.
 func (e *Evictor) needs(p *Preemption) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
 	return slices.ContainsFunc(p.Pods, func(pod *v1.Pod) bool { return e.records[pod.UID] != nil })
 }
 
@@ -126,6 +126,9 @@ func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 	pod, err := p.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(v.Pod.Namespace).Get(v.Pod.Name)
 	if err == nil && pod.UID == v.Pod.UID && pod.Spec.NodeName == "" {
 		pod, err = awaitBound(ctx, p, v)
+	}
+	if err == nil && p.Permitted != nil {
+		err = p.Permitted()
 	}
 	for try := 0; ; try++ {
 		switch {

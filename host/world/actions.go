@@ -57,8 +57,8 @@ func (a *Asking) CarryOut(r *guest.Result) error {
 		if !slices.Contains(a.Client.Desc.Intents, in.Kind) {
 			return &guest.Fault{Cause: guest.BadResult, Point: a.Point, Err: fmt.Errorf("action %s: want it declared by the module", in.Kind)}
 		}
-		if grantedIntents[in.Kind] && !a.Client.granted(policy.Permission{Action: in.Kind}) {
-			return &guest.Fault{Cause: guest.BadResult, Point: a.Point, Err: fmt.Errorf("action %s: policy.yaml doesn't permit it any more", in.Kind)}
+		if err := a.Client.MayDo(in.Kind); err != nil {
+			return &guest.Fault{Cause: guest.BadResult, Point: a.Point, Err: err}
 		}
 		if check := actions[in.Kind].check; check != nil {
 			if err := check(a, in.Value); err != nil {
@@ -72,6 +72,16 @@ func (a *Asking) CarryOut(r *guest.Result) error {
 	for _, in := range r.Intents {
 		if do := actions[in.Kind].do; do != nil {
 			do(a, in.Value)
+		}
+	}
+	return nil
+}
+
+// MayDo fails if the permission for any of some declared actions was taken back.
+func (c *Client) MayDo(actions ...string) error {
+	for _, action := range actions {
+		if grantedIntents[action] && !c.granted(policy.Permission{Action: action}) {
+			return fmt.Errorf("action %s: policy.yaml doesn't permit it any more", action)
 		}
 	}
 	return nil

@@ -147,7 +147,7 @@ func (g *gallery) build(example string) []byte {
 	g.t.Helper()
 	command, err := berth()
 	g.check(err)
-	file := filepath.Join(g.t.TempDir(), example+".wasm")
+	file := filepath.Join(g.t.TempDir(), "policy.wasm")
 	cmd := exec.CommandContext(g.ctx, command, "build", "-f", file, filepath.Join(examples, example))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		g.t.Fatalf("berth build %s: %v\n%s", example, err, out)

@@ -120,15 +120,28 @@ func TestWaitingPodsShareRequests(t *testing.T) {
 	const waiting = 600
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("requests", 8, cores("100")), Config: "clientConnection: {qps: 10, burst: 50}"})
 	g.load("gang", func(spec map[string]any) { spec["config"] = map[string]any{"timeoutSeconds": 300} })
+	g.classes("requests-urgent", 1000)
 	var halves []*corev1.Pod
 	for i := range waiting {
 		halves = append(halves, g.gangOf(fmt.Sprint("half", i), 2, 1)...)
 	}
 	g.check(cluster.CreatePods(g.ctx, halves))
+	port := func(p *corev1.Pod) {
+		p.Spec.NodeSelector[corev1.LabelHostname] = "requests-000"
+		p.Spec.Containers[0].Ports = []corev1.ContainerPort{{ContainerPort: 80, HostPort: 80}}
+	}
+	g.create(g.gangOf("victim", 2, 1, port)...)
 	g.create(g.pod("too-large", "1000"))
 	g.says("too-large", "Insufficient cpu")
 	g.create(g.pod("single", "1"))
 	g.bound("single")
+	other := g.name + "-other"
+	g.apply("{apiVersion: v1, kind: Namespace, metadata: {name: " + other + "}}")
+	g.create(g.pod("urgent", "1", port, class("requests-urgent"), inNamespace(other)))
+	g.until("the preemptor of a waiting pod", func() bool {
+		p, err := cluster.Client.CoreV1().Pods(other).Get(g.ctx, "urgent", metav1.GetOptions{})
+		return err == nil && p.Spec.NodeName != ""
+	})
 	nominated, err := cluster.Client.CoreV1().Pods(g.name).List(g.ctx, metav1.ListOptions{FieldSelector: "status.nominatedNodeName!="})
 	g.check(err)
 	if n := len(nominated.Items); n == 0 || n > waiting*3/4 {
