@@ -17,10 +17,14 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/component-base/metrics/testutil"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/queuesort"
+	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -29,6 +33,8 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
+
+const waitingPods = 5000
 
 // holding is what there is while the queue is locked for one event, about a pod or node with as many
 // labels as the API server takes. All of it may be changed at random.
@@ -153,6 +159,8 @@ func (h holding) alike(r *rand.Rand) holding {
 // pods wait that policies turned down. It is processor time plus the waits for answers, or the clock's where that
 // says less, so that other load counts as little as possible.
 //
+// The machine decides much of it, so nativeLock is measured in turns with the worst case.
+//
 // A second search is for Berth's part if another plugin moves all pods. The queue's own part is over 30 ms then.
 func BenchmarkQueueLock(b *testing.B) {
 	metrics.Register() // or no wait would count
@@ -160,12 +168,37 @@ func BenchmarkQueueLock(b *testing.B) {
 	own := hosttest.Pod("own")
 	own.Labels = manyLabels(118_000)
 	for b.Loop() {
-		for prefix, moves := range map[string]bool{"": false, "added-": true} {
-			took := worstHolding(b, own, moves).lock(b, own, 1000) // or two hiccups of the machine would be the 99th percentile
+		const events = 1000 // or two hiccups of the machine would be the 99th percentile
+		worst, native, all := worstHolding(b, own, false), nativeLock(b), map[string][]time.Duration{}
+		all[""] = worst.lock(b, own, events, func() { all["native-"] = append(all["native-"], native()) })
+		all["added-"] = worstHolding(b, own, true).lock(b, own, events, func() {})
+		for prefix, took := range all {
+			slices.Sort(took)
 			for name, i := range map[string]int{"p50-ms": len(took) / 2, "p99-ms": len(took) * 99 / 100, "max-ms": len(took) - 1} {
 				b.ReportMetric(took[i].Seconds()*1000, prefix+name)
 			}
 		}
+	}
+}
+
+// nativeLock times an event without Berth: as many pods wait for a compiled-in plugin, whose hint does nothing.
+func nativeLock(b *testing.B) func() time.Duration {
+	skip := func(klog.Logger, *v1.Pod, any, any) (fwk.QueueingHint, error) { return fwk.QueueSkip, nil }
+	q := upstream.NewPriorityQueue((&queuesort.PrioritySort{}).Less, informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0),
+		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, b.Context().Done())),
+		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"native": {claimAdded: {{PluginName: Name, QueueingHintFn: skip}}}}))
+	for i := range waitingPods {
+		pod := hosttest.ClusterPod("x", fmt.Sprint("p-", i))
+		pod.Spec.SchedulerName = "native"
+		q.Add(b.Context(), pod)
+	}
+	rejectQueued(b, q, func(*v1.Pod) {})
+	return func() time.Duration {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		begun, began := threadTime(b), time.Now()
+		q.MoveAllToActiveOrBackoffQueue(klog.Background(), claimAdded, nil, nil, nil)
+		return min(threadTime(b)-begun, time.Since(began))
 	}
 }
 
@@ -179,7 +212,7 @@ func worstHolding(b *testing.B, own *v1.Pod, moves bool) (at holding) {
 			h = at.alike(r)
 		}
 		h.Moves = moves
-		took := h.lock(b, own, 10)
+		took := h.lock(b, own, 10, func() {})
 		if t := took[len(took)-2]; t > worst { // the longest may be a hiccup, which would end the search
 			worst, at = t, h
 			b.Logf("%.1f ms: %+v", t.Seconds()*1000, h)
@@ -197,7 +230,7 @@ func manyLabels(n int) map[string]string {
 }
 
 // lock is for how long the queue is locked for each of some events, in order of size.
-func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
+func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) []time.Duration {
 	fields := "config: {how: '" + hows[h.How] + "'}\n"
 	if h.Ignore {
 		fields += "failurePolicy: Ignore\n"
@@ -226,7 +259,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 	x.host.args.PodUpdateEvents = h.Updates
 	order, template := &QueueSort{host: x.host, profile: "berth"}, hosttest.ClusterPod("x", "p")
 	podFields[h.Field](template, h.Entries)
-	pods := make([]*v1.Pod, 5000)
+	pods := make([]*v1.Pod, waitingPods)
 	ctx, stop := context.WithCancel(b.Context())
 	defer stop()
 	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order)}, klog.Background()
@@ -283,6 +316,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int) []time.Duration {
 			bounded.MoveAllToActiveOrBackoffQueue(logger, row.event(), before, after, nil)
 		}
 		took[i] = longest
+		afterEach()
 	}
 	slices.Sort(took)
 	return took
