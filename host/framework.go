@@ -25,9 +25,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		is, _ := s.Cache.IsAssumedPod(pod)
 		return is
 	}
-	if s.APIDispatcher == nil {
-		h.requests.assumed = assumed
-	}
+	h.requests.assumed = assumed
 	h.evictor.Assumed = func(pod *v1.Pod) bool {
 		now, err := s.Cache.GetPod(pod)
 		return assumed(pod) && err == nil && now.Spec.NodeName == pod.Spec.NodeName

@@ -133,7 +133,8 @@ func New(options Options) *Host {
 	h.desk.Open(&h.world, &h.cycles)
 	h.holds.Open(Name, &h.world, &h.cycles, around{h})
 	h.making.Shares = pace.Shares{Most: run.StepTime, Share: run.MakingShare}
-	h.evictor, h.requests.victims = evictor.New(h.desk.Activate), utilcache.NewExpiring()
+	h.evictor = evictor.New(h.desk.Activate)
+	h.requests.victims, h.requests.queued = utilcache.NewExpiring(), utilcache.NewExpiring()
 	return h
 }
 

@@ -3,7 +3,6 @@
 package host
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,7 +14,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
@@ -42,7 +40,8 @@ type requests struct {
 	prefix string // of all paths, behind a proxy
 
 	victims *cache.Expiring    // their lanes by UID, until they give their nodes back
-	assumed func(*v1.Pod) bool // by the scheduler's cache; nil if statuses are written from a queue, without their contexts
+	assumed func(*v1.Pod) bool // by the scheduler's cache
+	queued  *cache.Expiring    // see queuedCalls
 }
 
 // shareRequests changes the scheduler's client, before anybody uses it. kube-scheduler has no option for that.
@@ -181,32 +180,6 @@ func (q *requests) drops(pod *v1.Pod) bool {
 	}
 	_, err := q.pods.Pods(pod.Namespace).Get(pod.Name)
 	return err != nil
-}
-
-// withUID has kube-scheduler's patch of a status fail for a new pod of the same name. That pod
-// would inherit a nominated node, and with a scheduling gate it would hold the room for ever.
-func withUID(r *http.Request, to target) *http.Request {
-	patch := to.patch
-	if bytes.HasPrefix(patch, []byte(`{"status":`)) {
-		patch = fmt.Appendf(nil, `{"metadata":{"uid":%q},%s`, to.pod.UID, patch[1:])
-	}
-	body := func() io.ReadCloser { return io.NopCloser(bytes.NewReader(patch)) }
-	r = r.Clone(r.Context())
-	r.Body, r.ContentLength = body(), int64(len(patch))
-	r.GetBody = func() (io.ReadCloser, error) { return body(), nil }
-	return r
-}
-
-// failedPod is the key of a context's value: the UID of the pod whose failure is written.
-type failedPod struct{}
-
-// replaced says whether a patch was made for an earlier pod, which was deleted during its attempt.
-func (q *requests) replaced(ctx context.Context, to target) bool {
-	if uid, ok := ctx.Value(failedPod{}).(types.UID); ok {
-		return uid != to.pod.UID
-	}
-	nominates := bytes.HasPrefix(to.patch, []byte(`{"status":{"nominatedNodeName":"`)) // which only a binding cycle does then
-	return nominates && q.assumed != nil && !q.assumed(to.pod)
 }
 
 // target is what a request is about. It is empty for objects without a namespace.

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/util/flowcontrol"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -116,10 +117,17 @@ func TestRequestsEndWithPod(t *testing.T) {
 	})
 }
 
-// TestReplacedDuringAttempt takes its patches from kube-scheduler, since they are known by their first bytes.
+type noCalls struct{ fwk.APICacher }
+
+func (noCalls) PatchPodStatus(*v1.Pod, []*v1.PodCondition, *fwk.NominatingInfo) (<-chan error, error) {
+	return nil, nil
+}
+
+// TestReplacedDuringAttempt takes its patches from kube-scheduler, since they are known by their bytes.
 func TestReplacedDuringAttempt(t *testing.T) {
 	tried, heir := hosttest.Pod("tried"), hosttest.Pod("heir")
-	q := requests{victims: cache.NewExpiring(), assumed: func(pod *v1.Pod) bool { return pod == tried }}
+	q := requests{victims: cache.NewExpiring(), queued: cache.NewExpiring()}
+	_, _ = queuedCalls{noCalls{}, q.queued}.PatchPodStatus(tried, nil, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: "later"})
 	for name, c := range map[string]struct {
 		ctx      context.Context
 		from, to string
@@ -127,8 +135,10 @@ func TestReplacedDuringAttempt(t *testing.T) {
 	}{
 		"it waits":      {ctx: t.Context(), to: "n"},
 		"it preempts":   {ctx: context.WithValue(t.Context(), failedPod{}, tried.UID), to: "n"},
+		"it is queued":  {ctx: t.Context(), to: "later"},
 		"it is cleared": {ctx: t.Context(), from: "n", inherits: true},
 	} {
+		q.assumed = func(pod *v1.Pod) bool { return pod == tried && name == "it waits" }
 		client := fake.NewSimpleClientset()
 		_ = util.PatchPodStatus(c.ctx, client, "p", "a", &v1.PodStatus{NominatedNodeName: c.from}, &v1.PodStatus{NominatedNodeName: c.to})
 		patch := client.Actions()[0].(clienttesting.PatchAction).GetPatch()

@@ -19,7 +19,7 @@ type crew struct {
 	namespace   string
 	ctx         context.Context // of their requests
 	own, others chan struct{}   // slots
-	clearing    sync.Mutex      // or each would clear the same nominations
+	clearing    chan struct{}   // one slot, or each would clear the same nominations
 	users       int
 }
 
@@ -32,7 +32,10 @@ func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	defer e.mu.Unlock()
 	l := e.crews[namespace]
 	if l == nil {
-		l = &crew{namespace: namespace, ctx: pace.InLane(e.ctx, Lane(namespace)), own: make(chan struct{}, calls), others: make(chan struct{}, calls)}
+		l = &crew{
+			namespace: namespace, ctx: pace.InLane(e.ctx, Lane(namespace)),
+			own: make(chan struct{}, calls), others: make(chan struct{}, calls), clearing: make(chan struct{}, 1),
+		}
 		e.crews[namespace] = l
 	}
 	l.users++
@@ -43,4 +46,35 @@ func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 			delete(e.crews, namespace)
 		}
 	}
+}
+
+// batch is the victims of a preemption in one namespace. They may be a gang, so once the first has a slot, all get one.
+type batch struct {
+	ctx     context.Context // of their requests
+	slots   chan struct{}
+	begin   func() bool
+	dropped chan struct{}
+}
+
+// batch is dropped if it hasn't begun when a choice ends.
+func (c *crew) batch(choice context.Context, namespace string) *batch {
+	b := &batch{ctx: c.ctx, slots: c.others, dropped: make(chan struct{})}
+	if namespace == c.namespace {
+		b.slots = c.own
+	}
+	b.begin = sync.OnceValue(context.AfterFunc(choice, func() { close(b.dropped) }))
+	return b
+}
+
+// inTurn removes a victim when a slot is free.
+func (b *batch) inTurn(remove func(context.Context) outcome) outcome {
+	select {
+	case b.slots <- struct{}{}:
+		defer func() { <-b.slots }()
+		if b.begin() && b.ctx.Err() == nil {
+			return remove(b.ctx)
+		}
+	case <-b.dropped:
+	}
+	return dropped
 }

@@ -3,14 +3,17 @@
 package evictor
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 )
 
@@ -69,5 +72,55 @@ func TestEvictionsEndWithPermission(t *testing.T) {
 	s.until("the preemptor", func() bool { return len(s.activated) > 0 })
 	if deleted, said := s.deleted(), <-s.recorder.Events+<-s.recorder.Events; len(deleted) != 1 || !strings.Contains(said, "taken back") {
 		t.Errorf("want one victim deleted and an event about the other, got %v and %q", deleted, said)
+	}
+}
+
+// Evictions that haven't begun end with their preemptor, or after ChoiceLasts. It may then choose again.
+func TestChoiceEnds(t *testing.T) {
+	for name, lasts := range map[string]time.Duration{"too late": time.Millisecond, "deleted": time.Hour} {
+		a := testPod("a", "n1", 1)
+		s := newStage(t, a)
+		s.evictor.lasts = lasts
+		crew, leave := s.evictor.enter("default")
+		for range calls {
+			crew.own <- struct{}{}
+		}
+		p := s.preempt("n1", Victim{Pod: a, Node: "n1"})
+		if name == "deleted" {
+			s.evictor.Gone(p.UID)
+		}
+		s.evictor.wg.Wait()
+		leave()
+		if why, held := s.evictor.Gates(p.UID); held || s.remaining(p, a) != 0 || len(s.deleted()) != 0 {
+			t.Errorf("%s: want no victim deleted or waited for, got %v and %q", name, s.deleted(), why)
+		}
+	}
+}
+
+// The victims of a namespace may be a gang.
+func TestBatchGoesOn(t *testing.T) {
+	crew, leave := newStage(t).evictor.enter("default")
+	defer leave()
+	choice, withdraw := context.WithCancel(t.Context())
+	begun, waiting := crew.batch(choice, "a"), crew.batch(choice, "b")
+	remove := func(context.Context) outcome { return outcome{how: evicted} }
+	begun.inTurn(remove)
+	withdraw()
+	if a, b := begun.inTurn(remove), waiting.inTurn(remove); a.how != evicted || b != dropped {
+		t.Errorf("want only the batch that has begun evicted, got %s and %s", a, b)
+	}
+}
+
+// A victim that was chosen before PreBind can wait there for minutes.
+func TestVictimEntersPreBind(t *testing.T) {
+	a := testPod("a", "n1", 1)
+	s := newStage(t)
+	s.evictor.Assumed = func(*v1.Pod) bool {
+		s.prebind = map[types.UID]bool{a.UID: true}
+		return true
+	}
+	s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	if s.evictor.wg.Wait(); len(s.recorder.Events) != 1 || !strings.Contains(<-s.recorder.Events, "about to be bound") {
+		t.Error("want the victim called back")
 	}
 }

@@ -47,6 +47,9 @@ const (
 	// LongestWait is the most that a preemptor is held for its victims' sake: the
 	// grace period is their owners', and may be years.
 	LongestWait = 5 * time.Minute
+	// ChoiceLasts is how soon the evictions in a namespace must begin. After that the policy chooses again: budgets
+	// change, and a tenant that delays its evictions could otherwise pick the worst moment.
+	ChoiceLasts = 10 * time.Second
 )
 
 // Victim is a pod to evict.
@@ -103,6 +106,7 @@ type Evictor struct {
 	budgets  budgets
 	retry    time.Duration // firstRetry, but in tests
 	longest  time.Duration // LongestWait, but in tests
+	lasts    time.Duration // ChoiceLasts, but in tests
 
 	mu       sync.Mutex // guards what follows
 	records  map[types.UID]*record
@@ -122,13 +126,16 @@ type record struct {
 	open        bool                               // its pods may be tried
 	failed      string                             // why an eviction failed
 	refusing    map[types.UID]string               // those victims and their namespaces, also of the preemptions just before
+
+	choice   context.Context // ends after ChoiceLasts, or when nobody needs the room
+	withdraw context.CancelFunc
 }
 
 // New returns an Evictor. activate moves pods to the active queue.
 func New(activate func(pods []*v1.Pod)) *Evictor {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Evictor{
-		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, longest: LongestWait,
+		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, longest: LongestWait, lasts: ChoiceLasts,
 		records: map[types.UID]*record{}, failures: map[types.UID]int{}, crews: map[string]*crew{},
 	}
 }
@@ -147,10 +154,8 @@ func (e *Evictor) Start(p *Preemption) {
 	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: map[types.UID]string{}, working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
-		if v.Violates != "" || v.Unchecked {
-			metrics.BudgetViolations.WithLabelValues(p.Policy).Inc()
-		}
 	}
+	r.choice, r.withdraw = context.WithTimeout(e.ctx, e.lasts)
 	e.budgets.spend(p)
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -161,6 +166,9 @@ func (e *Evictor) Start(p *Preemption) {
 	if e.ctx.Err() != nil {
 		return
 	}
+	if len(p.Nodes) > 0 { // a pod that isn't nominated takes no room from others
+		e.wg.Go(e.clearing(p).run)
+	}
 	e.wg.Go(func() { e.run(r) })
 }
 
@@ -168,11 +176,7 @@ func (e *Evictor) Start(p *Preemption) {
 func (e *Evictor) run(r *record) {
 	crew, leave := e.enter(r.Pods[0].Namespace)
 	defer leave()
-	crew.clearing.Lock()
-	err := clearNominations(crew.ctx, r.Preemption)
-	if crew.clearing.Unlock(); err != nil {
-		r.Logger.Error(err, "Clear nominations", "policy", r.Policy)
-	}
+	defer r.withdraw()
 	var longest time.Duration
 	var doubtful, others []Victim
 	refusing := sets.New(slices.Collect(maps.Values(r.refusing))...)
@@ -186,7 +190,9 @@ func (e *Evictor) run(r *record) {
 	if e.evictAll(crew, r, doubtful); r.failed == "" {
 		e.evictAll(crew, r, others)
 	} else { // they would go in vain, on one node after the other
-		e.leave(r, others)
+		for _, v := range others {
+			e.done(r, v, dropped)
+		}
 	}
 	if e.ctx.Err() != nil {
 		return
@@ -199,7 +205,7 @@ func (e *Evictor) run(r *record) {
 		wait = pace.Backoff(e.retry, lastRetry, e.failures[r.UID])
 		e.failures[r.UID]++
 	}
-	if !failed || !e.needs(r.Preemption) { // or forgotten meanwhile
+	if !failed || !slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] != nil }) { // or forgotten meanwhile
 		delete(e.failures, r.UID)
 	}
 	e.prune(r)
@@ -223,38 +229,36 @@ func (e *Evictor) run(r *record) {
 // evictAll returns when the evictions of some victims have ended.
 func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
 	var wg sync.WaitGroup
+	batches := map[string]*batch{}
 	for _, v := range victims {
-		wg.Go(func() { e.done(r, v, e.evict(crew, r.Preemption, v)) })
+		b := batches[v.Pod.Namespace]
+		if b == nil {
+			b = crew.batch(r.choice, v.Pod.Namespace)
+			batches[v.Pod.Namespace] = b
+		}
+		wg.Go(func() { e.done(r, v, e.evict(b, r, v)) })
 	}
 	wg.Wait()
-}
-
-// leave notes that some victims stay.
-func (e *Evictor) leave(r *record, victims []Victim) {
-	for _, v := range victims {
-		e.budgets.settle(r.Preemption, v, false)
-		e.mu.Lock()
-		delete(r.left, v.Pod.UID)
-		delete(r.seen, v.Pod.UID)
-		e.mu.Unlock()
-	}
 }
 
 // done notes how an eviction ended.
 func (e *Evictor) done(r *record, v Victim, result outcome) {
 	e.budgets.settle(r.Preemption, v, result.deleted)
-	if e.ctx.Err() == nil { // or each that waited at shutdown would have failed
-		metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
+	metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
+	if (v.Violates != "" || v.Unchecked) && !result.stays && result.how != failed {
+		metrics.BudgetViolations.WithLabelValues(r.Policy).Inc()
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	switch result.how {
-	case failed:
+	switch {
+	case result.how == failed:
 		r.failed = "evict " + r.About(v.Pod, ": "+result.err.Error(), " failed")
 		r.refusing[v.Pod.UID] = v.Pod.Namespace
+		fallthrough
+	case result.stays:
 		delete(r.left, v.Pod.UID)
-		delete(r.seen, v.Pod.UID) // it is there to stay
-	case gone, cancelled:
+		delete(r.seen, v.Pod.UID)
+	case result.how != evicted:
 		r.spared[v.Pod.UID] = weak.Make(v.Pod)
 		delete(r.left, v.Pod.UID)
 	}
@@ -304,6 +308,7 @@ func (e *Evictor) Forget(uid types.UID) {
 	}
 	delete(e.records, uid)
 	if !e.knowsAny(r) {
+		r.withdraw()
 		delete(e.failures, r.UID)
 	}
 	r.forgotten++

@@ -376,12 +376,9 @@ func TestNominations(t *testing.T) {
 	moved := nominee("moved", "n3", 5)
 	s := newStage(t, a, b, target, second, elsewhere, higher, moved)
 	s.nominated = map[string][]*v1.Pod{"n1": {target, moved}, "n2": {second, higher}, "n3": {elsewhere}}
-	unnominated := &Preemption{Handle: s, Priority: 10, Victims: []Victim{{Node: "n3"}}}
-	if err := clearNominations(t.Context(), unnominated); err != nil {
-		t.Fatal(err)
-	}
+	s.evictor.Start(&Preemption{Handle: s, Pods: []*v1.Pod{testPod("unnominated", "", 10)}, Priority: 10, Victims: []Victim{{Pod: testPod("c", "n3", 1), Node: "n3"}}})
 	s.preempt("n1", Victim{Pod: a, Node: "n1"}, Victim{Pod: b, Node: "n2"})
-	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
+	s.evictor.wg.Wait()
 	got := map[string]string{}
 	for _, name := range []string{"target", "second", "elsewhere", "higher", "moved"} {
 		p, err := s.client.CoreV1().Pods("default").Get(context.Background(), name, metav1.GetOptions{})
@@ -395,8 +392,8 @@ func TestNominations(t *testing.T) {
 	}
 }
 
-// Preemptions of one namespace don't each clear the same nomination, and those of another don't wait for them.
-func TestClearingTakesTurns(t *testing.T) {
+// No eviction waits until nominations are cleared.
+func TestSlowClearing(t *testing.T) {
 	a := testPod("a", "n1", 1)
 	s := newStage(t, a)
 	own, leave := s.evictor.enter("default")
@@ -407,13 +404,10 @@ func TestClearingTakesTurns(t *testing.T) {
 	if second, _ := pace.LaneOf(other.ctx); first == second {
 		t.Errorf("want a lane for each namespace, got %q twice", first)
 	}
-	own.clearing.Lock()
-	defer own.clearing.Unlock()
-	p := *s.preempt("n1")
-	p.UID, p.Pods, p.Victims = "free", []*v1.Pod{testPod("free", "", 10)}, []Victim{{Pod: a, Node: "n1"}}
-	p.Pods[0].Namespace = "other"
-	s.evictor.Start(&p)
-	s.until("only the other preemptor", func() bool { return slices.Equal(s.activated, []string{"free"}) })
+	own.clearing <- struct{}{}
+	s.evictor.lasts = time.Hour
+	s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	s.until("the eviction", func() bool { return len(s.deleted()) == 1 })
 }
 
 // Victims whose bindings wait hold up no other eviction, and aren't waited for once their preemptor is gone.

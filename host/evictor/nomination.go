@@ -3,49 +3,70 @@
 package evictor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 )
 
-// clearNominations takes back the nominations of pods of lower priority to the
-// nodes where a pod is nominated or loses a victim: they may not fit any more,
-// and find another place sooner than by waiting. A pod that isn't nominated takes no room from them.
-func clearNominations(ctx context.Context, p *Preemption) error {
-	if len(p.Nodes) == 0 {
-		return nil
-	}
-	nodes := slices.Clone(p.Nodes)
+// clearing takes back the nominations of pods of lower priority to the nodes where a pod is nominated
+// or loses a victim: they may not fit any more, and find another place sooner than by waiting.
+// Their owners can make that slow. So no eviction waits for it, and it keeps no pod in memory.
+type clearing struct {
+	*Evictor
+	handle    fwk.Handle
+	logger    klog.Logger
+	namespace string
+	priority  int32
+	nodes     sets.Set[string]
+	own       sets.Set[types.UID] // the pods that need the room
+}
+
+func (e *Evictor) clearing(p *Preemption) *clearing {
+	c := &clearing{e, p.Handle, p.Logger.WithValues("policy", p.Policy), p.Pods[0].Namespace, p.Priority, sets.New(p.Nodes...), sets.New[types.UID]()}
 	for _, v := range p.Victims {
-		nodes = append(nodes, v.Node)
+		c.nodes.Insert(v.Node)
 	}
-	slices.Sort(nodes)
-	var errs []error
-	for _, node := range slices.Compact(nodes) {
-		for _, info := range p.Handle.NominatedPodsForNode(node) {
+	for _, pod := range p.Pods {
+		c.own.Insert(pod.UID)
+	}
+	return c
+}
+
+func (c *clearing) run() {
+	crew, leave := c.enter(c.namespace)
+	defer leave()
+	ctx, cancel := context.WithTimeout(crew.ctx, c.lasts)
+	defer cancel()
+	select {
+	case crew.clearing <- struct{}{}:
+		defer func() { <-crew.clearing }()
+	case <-ctx.Done():
+		return
+	}
+	var first error
+	for node := range c.nodes {
+		for _, info := range c.handle.NominatedPodsForNode(node) {
 			pod := info.GetPod()
-			if corev1.PodPriority(pod) >= p.Priority || p.isFor(pod.UID) {
+			if corev1.PodPriority(pod) >= c.priority || c.own.Has(pod.UID) || ctx.Err() != nil {
 				continue
 			}
-			if err := clearNomination(ctx, p.Handle, pod, node); err != nil && !apierrors.IsNotFound(err) && !apierrors.IsInvalid(err) {
-				errs = append(errs, err)
+			if err := clearNomination(ctx, c.handle, pod, node); !apierrors.IsNotFound(err) && !apierrors.IsInvalid(err) {
+				first = cmp.Or(first, err)
 			}
 		}
 	}
-	return errors.Join(errs...)
-}
-
-// isFor says whether a pod is one of those that need the room.
-func (p *Preemption) isFor(uid types.UID) bool {
-	return slices.ContainsFunc(p.Pods, func(pod *v1.Pod) bool { return pod.UID == uid })
+	if first != nil {
+		c.logger.Error(first, "Clear nominations")
+	}
 }
 
 // clearNomination is Invalid if a request of another lane has nominated the pod elsewhere.

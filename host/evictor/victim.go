@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -31,7 +30,7 @@ const bindWait = 2 * time.Second
 // How an eviction ended.
 const (
 	evicted   = iota // deleted, or being deleted already
-	cancelled        // it never got to its node, or nobody needs its room any more
+	cancelled        // it never got to its node, or it was dropped
 	gone             // it isn't on the node any more
 	failed
 )
@@ -40,23 +39,36 @@ type outcome struct {
 	how     int
 	err     error
 	deleted bool // by this eviction
+	stays   bool // on its node, although nothing failed
 }
 
 func (o outcome) String() string { return metrics.EvictionResults[o.how] }
 
-// evict makes one victim leave: one that waits in Permit or is on its way to be
-// bound in memory, others by deleting them.
-func (e *Evictor) evict(c *crew, p *Preemption, v Victim) outcome {
-	uid := v.Pod.UID
-	o := outcome{how: cancelled}
+// dropped is the outcome for a victim that wasn't touched.
+var dropped = outcome{how: cancelled, stays: true}
+
+// assumedEvery is how often a victim is looked at that the scheduler is still binding.
+const assumedEvery = 250 * time.Millisecond
+
+// evict makes one victim leave: one that waits in Permit or in PreBind in memory, others by deleting them.
+// Between these stages it can't be reached. It holds no slot until then.
+func (e *Evictor) evict(b *batch, r *record, v Victim) outcome {
 	const why = "preempted by a pod of higher priority"
-	if w := p.Handle.GetWaitingPod(uid); w != nil && w.Preempt(pluginName, why) {
-		e.say(p, v, " (it was waiting to be bound)")
-	} else if b := p.Handle.GetPodInPreBind(uid); b != nil && b.CancelPod(why) {
-		e.say(p, v, " (it was about to be bound)")
-	} else if o = e.removeInTurn(c, p, v); o.how == evicted && v.Pod.DeletionTimestamp == nil {
-		e.say(p, v, "")
-	}
+	p, o := r.Preemption, dropped
+	_ = wait.PollUntilContextCancel(r.choice, assumedEvery, true, func(context.Context) (bool, error) {
+		if w := p.Handle.GetWaitingPod(v.Pod.UID); w != nil && w.Preempt(pluginName, why) {
+			o = outcome{how: cancelled}
+			e.say(p, v, " (it was waiting to be bound)")
+		} else if w := p.Handle.GetPodInPreBind(v.Pod.UID); w != nil && w.CancelPod(why) {
+			o = outcome{how: cancelled}
+			e.say(p, v, " (it was about to be bound)")
+		} else if e.Assumed != nil && e.Assumed(v.Pod) {
+			return false, nil
+		} else if o = b.inTurn(func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted && v.Pod.DeletionTimestamp == nil {
+			e.say(p, v, "")
+		}
+		return true, nil
+	})
 	p.Logger.V(2).Info("Victim", "policy", p.Policy, "pod", klog.KObj(v.Pod), "node", v.Node, "preemptor", p.UID, "result", o.String(), "err", o.err)
 	return o
 }
@@ -77,46 +89,6 @@ func (e *Evictor) say(p *Preemption, v Victim, how string) {
 		related = p.Object
 	}
 	p.Handle.EventRecorder().Eventf(v.Pod, related, v1.EventTypeNormal, "Preempted", "Preempting", "Preempted by policy %s for %s %s on node %s%s", p.Policy, p.Kind, p.UID, v.Node, how)
-}
-
-// assumedEvery is how often a victim is looked at whose binding waits behind others of its namespace.
-const assumedEvery = 250 * time.Millisecond
-
-// removeInTurn removes a victim when a slot is free. It holds none while it waits for the victim's
-// binding, and that wait ends if nobody needs the room any more.
-func (e *Evictor) removeInTurn(c *crew, p *Preemption, v Victim) outcome {
-	needed := true
-	err := wait.PollUntilContextTimeout(c.ctx, assumedEvery, e.longest, true, func(context.Context) (bool, error) {
-		if e.Assumed == nil || !e.Assumed(v.Pod) {
-			return true, nil
-		}
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		needed = e.needs(p)
-		return !needed, nil
-	})
-	switch {
-	case err != nil:
-		return outcome{how: failed, err: fmt.Errorf("wait for its binding: %w", err)}
-	case !needed:
-		return outcome{how: cancelled}
-	}
-	slots := c.others
-	if v.Pod.Namespace == c.namespace {
-		slots = c.own
-	}
-	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
-		return e.remove(c.ctx, p, v)
-	case <-c.ctx.Done():
-		return outcome{how: failed, err: c.ctx.Err()}
-	}
-}
-
-// needs says whether any pod of a preemption is neither bound nor gone.
-func (e *Evictor) needs(p *Preemption) bool {
-	return slices.ContainsFunc(p.Pods, func(pod *v1.Pod) bool { return e.records[pod.UID] != nil })
 }
 
 // remove deletes a victim, but only the very pod that was chosen, on the node
