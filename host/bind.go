@@ -33,7 +33,7 @@ func (b *Berth) Bind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nod
 			return status
 		}
 		if wants {
-			return fwk.AsStatus(b.bindPod(onBehalfOf(ctx, &cp.Client, abi.IntentBind), pod, node, with))
+			return fwk.AsStatus(b.bindPod(whilePermitted(ctx, &cp.Client, abi.IntentBind), pod, node, with))
 		}
 	}
 	return fwk.NewStatus(fwk.Skip)

@@ -34,7 +34,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		for _, p := range f.EnqueueExtensions() {
 			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}
-				hurryVictims(p.Executor, &h.requests)
+				h.requests.preemptInTurn(p.Executor)
 			}
 		}
 		plugins := f.ListPlugins()
@@ -101,13 +101,4 @@ func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, p
 		return status
 	})
 	return chosen, violations, status
-}
-
-// hurryVictims tells the limit on requests of the victims of kube-scheduler's own preemption.
-func hurryVictims(e *preemption.Executor, q *requests) {
-	preempt := e.PreemptPod
-	e.PreemptPod = func(ctx context.Context, c preemption.Candidate, by preemption.ExecutorPreemptor, victim *v1.Pod, plugin string) (bool, error) {
-		q.hurry(victim, by.GetNamespace())
-		return preempt(ctx, c, by, victim, plugin)
-	}
 }

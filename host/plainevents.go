@@ -25,7 +25,7 @@ type plainRecorder struct {
 }
 
 func (r plainRecorder) Eventf(regarding, related runtime.Object, kind, reason, action, note string, args ...any) {
-	if pod, ok := regarding.(*v1.Pod); ok && kind == v1.EventTypeWarning && r.requests.drops(pod) {
+	if pod, ok := regarding.(*v1.Pod); ok && kind == v1.EventTypeWarning && r.requests.shared() && !r.requests.exists(pod) {
 		return
 	}
 	if len(args) == 0 {

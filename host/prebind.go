@@ -81,7 +81,7 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 			return status
 		}
 		if patches {
-			ctx = onBehalfOf(ctx, &cp.Client, abi.IntentPatch)
+			ctx = whilePermitted(ctx, &cp.Client, abi.IntentPatch)
 		}
 	}
 	err := changes.Send(ctx, b.handle.ClientSet(), pod)

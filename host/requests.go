@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -26,7 +27,6 @@ import (
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
-	"github.com/berth-scheduler/berth/host/world"
 )
 
 // requests is the scheduler's limit on requests, with a lane for each namespace and kind of request. client-go serves
@@ -39,9 +39,10 @@ type requests struct {
 	pods   corelisters.PodLister
 	prefix string // of all paths, behind a proxy
 
-	victims *cache.Expiring    // their lanes by UID, until they give their nodes back
-	assumed func(*v1.Pod) bool // by the scheduler's cache
-	queued  *cache.Expiring    // see queuedCalls
+	victims  *cache.Expiring    // their lanes by UID, until they give their nodes back
+	assumed  func(*v1.Pod) bool // by the scheduler's cache
+	queued   *cache.Expiring    // see queuedCalls
+	clearing sync.Map           // UIDs of pods that wait to lose their nominations
 }
 
 // shareRequests changes the scheduler's client, before anybody uses it. kube-scheduler has no option for that.
@@ -71,42 +72,49 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 }
 
 func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
-	r, err := q.await(r)
-	if err = cmp.Or(err, permitted(r.Context())); err != nil {
+	var err error
+	switch {
+	case r.URL.Query().Has("watch"): // has no limit, as in client-go
+	case !q.shared(): // kube-scheduler's own order
+		err = q.wait(r.Context(), r, "")
+	default:
+		r, err = q.await(r)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return q.next.RoundTrip(r)
 }
 
+// shared says whether requests take turns.
+func (q *requests) shared() bool { return q.pods != nil && len(q.cycles.Active.Load().Entries) > 0 }
+
 // await returns the request to send, when it is its turn.
 func (q *requests) await(r *http.Request) (*http.Request, error) {
-	switch {
-	case r.URL.Query().Has("watch"): // has no limit, as in client-go
-		return r, nil
-	case len(q.cycles.Active.Load().Entries) == 0: // kube-scheduler's own order
-		return r, q.wait(r.Context(), r, "")
+	ctx, to := r.Context(), q.targetOf(r)
+	if to.resource != "pods" || r.Method != http.MethodPatch && r.Method != http.MethodPost {
+		return r, q.waitInLane(ctx, r, to)
 	}
-	to := q.targetOf(r)
-	switch {
-	case to.resource != "pods" || r.Method != http.MethodPatch && r.Method != http.MethodPost:
-		return r, q.wait(r.Context(), r, q.lane(r.Context(), to))
-	case to.pod == nil:
-		return r, to.gone()
-	case to.action == "status":
+	if to.pod == nil {
+		return nil, to.gone()
+	}
+	if to.action == "status" {
 		patch, err := io.ReadAll(r.Body)
 		if err = errors.Join(err, r.Body.Close()); err != nil {
-			return r, err
+			return nil, err
 		}
-		if to.patch = patch; q.replaced(r.Context(), to) {
-			return r, to.gone()
+		if to.patch = patch; q.replaced(ctx, to) {
+			return nil, to.gone()
 		}
 		r = withUID(r, to)
 	}
-	for {
-		if err := q.waitWithPod(r, to); !errors.Is(err, errOtherLane) {
-			return r, err
+	if to.losesNomination(ctx) { // each preemptor sends it again, also after it was deleted
+		if _, waits := q.clearing.LoadOrStore(to.pod.UID, nil); waits {
+			return nil, errors.New("the same request is waiting already")
 		}
+		defer q.clearing.Delete(to.pod.UID)
 	}
+	return r, q.waitInLane(q.whileExists(ctx, to.gone(), to.pod), r, to)
 }
 
 // WrappedRoundTripper lets client-go reach the connections.
@@ -119,50 +127,29 @@ func (q *requests) wait(ctx context.Context, r *http.Request, lane string) error
 	return q.lanes.Wait(ctx, lane)
 }
 
-// reviewEvery is how often a request that waits looks at its pod.
+// reviewEvery is how often a request that waits looks whether it is moot, or has another lane.
 const reviewEvery = time.Second
 
-var errOtherLane = errors.New("the request has another lane now")
-
-// waitWithPod waits no longer than the pod exists. No quota bounds the requests for deleted pods, and each keeps its pod in memory.
-func (q *requests) waitWithPod(r *http.Request, to target) error {
-	ctx, cancel := context.WithCancelCause(r.Context())
-	defer cancel(nil)
-	lane := q.lane(ctx, to)
-	review := func(context.Context) {
-		if now := q.targetOf(r).pod; now == nil || now.UID != to.pod.UID {
-			cancel(to.gone())
-		} else if err := permitted(ctx); err != nil {
-			cancel(err)
-		} else if q.lane(ctx, to) != lane {
-			cancel(errOtherLane)
+func (q *requests) waitInLane(ctx context.Context, r *http.Request, to target) error {
+	for {
+		if err := cmp.Or(ctx.Err(), moot(ctx)); err != nil {
+			return err
+		}
+		lane := q.lane(ctx, to)
+		inLane, leave := context.WithCancel(ctx)
+		review := time.AfterFunc(reviewEvery, func() {
+			wait.UntilWithContext(inLane, func(context.Context) {
+				if moot(ctx) != nil || q.lane(ctx, to) != lane {
+					leave()
+				}
+			}, reviewEvery)
+		})
+		err := q.wait(inLane, r, lane)
+		review.Stop()
+		if leave(); !errors.Is(err, context.Canceled) {
+			return cmp.Or(err, moot(ctx))
 		}
 	}
-	defer time.AfterFunc(reviewEvery, func() { wait.UntilWithContext(ctx, review, reviewEvery) }).Stop()
-	if err := q.wait(ctx, r, lane); err != nil {
-		return cmp.Or(context.Cause(ctx), err)
-	}
-	return nil
-}
-
-// permission is the key of a context's value: a func() error that says why its requests may no longer be sent.
-type permission struct{}
-
-// onBehalfOf has a context's requests fail if a policy loses the permission for an action while they wait.
-func onBehalfOf(ctx context.Context, c *world.Client, action string) context.Context {
-	return context.WithValue(ctx, permission{}, func() error {
-		if err := c.MayDo(action); err != nil {
-			return fmt.Errorf("%s: %w", c.Name, err)
-		}
-		return permitted(ctx)
-	})
-}
-
-func permitted(ctx context.Context) error {
-	if check, ok := ctx.Value(permission{}).(func() error); ok {
-		return check()
-	}
-	return nil
 }
 
 // hurry gives a victim the turns of its preemptor's namespace. One that isn't bound yet keeps its node until its
@@ -171,15 +158,6 @@ func (q *requests) hurry(victim *v1.Pod, preemptor string) {
 	if victim.Namespace != preemptor {
 		q.victims.Set(victim.UID, evictor.Lane(preemptor), evictor.LongestWait)
 	}
-}
-
-// drops says whether requests for a pod aren't sent, because it is gone.
-func (q *requests) drops(pod *v1.Pod) bool {
-	if q.pods == nil || len(q.cycles.Active.Load().Entries) == 0 {
-		return false
-	}
-	_, err := q.pods.Pods(pod.Namespace).Get(pod.Name)
-	return err != nil
 }
 
 // target is what a request is about. It is empty for objects without a namespace.
@@ -203,18 +181,21 @@ func (q *requests) targetOf(r *http.Request) target {
 
 func (to target) gone() error { return apierrors.NewNotFound(v1.Resource(to.resource), to.name) }
 
+// losesNomination says whether kube-scheduler's preemption sends the request. It evicts only afterwards.
+func (to target) losesNomination(ctx context.Context) bool {
+	return ctx.Value(failedPod{}) == nil && string(to.patch) == `{"status":{"nominatedNodeName":null}}`
+}
+
 func (q *requests) lane(ctx context.Context, to target) string {
 	if lane, named := pace.LaneOf(ctx); named {
 		return lane
 	}
-	if to.pod != nil && ctx.Value(failedPod{}) == nil { // a pod of another namespace may wait for these
-		switch lane, isVictim := q.victims.Get(to.pod.UID); {
-		case isVictim:
+	if to.losesNomination(ctx) {
+		return to.namespace + " loses nominations"
+	}
+	if to.pod != nil {
+		if lane, isVictim := q.victims.Get(to.pod.UID); isVictim {
 			return lane.(string)
-		case string(to.patch) == `{"status":{"nominatedNodeName":null}}`:
-			return to.namespace + " loses nominations"
-		case to.pod.Spec.NodeName != "":
-			return to.namespace + " loses pods"
 		}
 	}
 	return to.namespace + "/" + to.resource + "/" + to.action

@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -19,6 +20,8 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/util/flowcontrol"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -47,14 +50,15 @@ func (l *street) wrap(f permitting) *wrapped {
 // jammed is a limit at which the requests for a waiting pod take a minute.
 type jammed struct {
 	*requests
-	ctx context.Context
+	ctx  context.Context
+	body string
 }
 
 func (l *street) jam() jammed {
 	j := jammed{&requests{
 		next: echo{}, lanes: pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, cycles: l.way.cycles,
 		pods: l.handle.Factory.Core().V1().Pods().Lister(), prefix: proxied, victims: cache.NewExpiring(),
-	}, l.t.Context()}
+	}, l.t.Context(), `{"status":{}}`}
 	for range 60 {
 		go func() { _, _, _ = j.send(http.MethodPatch, waitingPod) }()
 	}
@@ -64,7 +68,7 @@ func (l *street) jam() jammed {
 
 func (j jammed) send(method, path string) (sent string, took time.Duration, _ error) {
 	begun := time.Now()
-	answer, err := j.RoundTrip(httptest.NewRequestWithContext(j.ctx, method, proxied+path, strings.NewReader(`{"status":{}}`)))
+	answer, err := j.RoundTrip(httptest.NewRequestWithContext(j.ctx, method, proxied+path, strings.NewReader(j.body)))
 	if err != nil {
 		return "", time.Since(begun), err
 	}
@@ -77,16 +81,15 @@ func TestRequestLanes(t *testing.T) {
 	for path, want := range map[string]time.Duration{
 		"/api/v1/namespaces/a/pods/p1/status":        time.Minute,
 		"/api/v1/namespaces/a/pods/p1/binding":       soon,
-		"/api/v1/namespaces/a/pods/p2/status":        soon,
-		"/api/v1/namespaces/b/pods/p3/status":        soon,
+		"/api/v1/namespaces/b/pods/p2/status":        soon,
 		"/apis/g/v/namespaces/a/podgroups/p0/status": soon,
 		"/api/v1/nodes":            soon,
 		"/api/v1/nodes?watch=true": 0,
 		"/without-policies":        time.Minute,
 	} {
 		inBubble(t, path, func(t *testing.T) {
-			l := newStreet(t, "aaab")
-			if l.pods[2].Spec.NodeName = "n"; path == "/without-policies" {
+			l := newStreet(t, "aab")
+			if path == "/without-policies" {
 				l.way.cycles.Swap(run.NewActiveSet(2, nil))
 			}
 			if _, took, err := l.jam().send(http.MethodPatch, path); took != want || err != nil {
@@ -172,7 +175,7 @@ func TestRequestsEndWithPermission(t *testing.T) {
 		inBubble(t, "after "+after.String(), func(t *testing.T) {
 			j, first := newStreet(t, "aa").jam(), &world.Client{Name: "first"}
 			time.Sleep(reviewEvery / 2) // so that no review comes with the turn
-			j.ctx = onBehalfOf(onBehalfOf(j.ctx, first, abi.IntentPatch), &world.Client{}, abi.IntentPatch)
+			j.ctx = whilePermitted(whilePermitted(j.ctx, first, abi.IntentPatch), &world.Client{}, abi.IntentPatch)
 			time.AfterFunc(after-reviewEvery/2, first.Stop)
 			_, took, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status")
 			if err == nil || !strings.Contains(err.Error(), "first: action patch") || took > after+reviewEvery {
@@ -180,6 +183,72 @@ func TestRequestsEndWithPermission(t *testing.T) {
 			}
 		})
 	}
+}
+
+// claiming is a framework that updates a claim in PreBind.
+type claiming struct {
+	framework.Framework
+	jammed
+}
+
+func (c claiming) RunPreBindPlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ string) *fwk.Status {
+	c.ctx = ctx
+	_, _, err := c.send(http.MethodPut, "/apis/g/v/namespaces/a/resourceclaims/c/status")
+	return fwk.AsStatus(err)
+}
+
+type preemptor struct {
+	preemption.ExecutorPreemptor
+	pod *v1.Pod
+}
+
+func (p preemptor) GetNamespace() string     { return p.pod.Namespace }
+func (p preemptor) Pods() map[string]*v1.Pod { return map[string]*v1.Pod{"": p.pod} }
+
+// Requests about other objects end with the pod that needs them.
+func TestRequestsOfPlugins(t *testing.T) {
+	for name, send := range map[string]func(j jammed, pod, victim *v1.Pod) error{
+		"PreBind": func(j jammed, pod, _ *v1.Pod) error {
+			return (&wrapped{Framework: claiming{jammed: j}, requests: j.requests}).RunPreBindPlugins(j.ctx, nil, pod, "n").AsError()
+		},
+		"DefaultPreemption": func(j jammed, pod, victim *v1.Pod) error {
+			e := &preemption.Executor{PreemptPod: func(ctx context.Context, _ preemption.Candidate, _ preemption.ExecutorPreemptor, _ *v1.Pod, _ string) (bool, error) {
+				j.ctx = ctx
+				_, _, err := j.send(http.MethodPatch, waitingPod)
+				return false, err
+			}}
+			j.preemptInTurn(e)
+			_, err := e.PreemptPod(j.ctx, nil, preemptor{pod: pod}, victim, "")
+			return err
+		},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, begun := newStreet(t, "aa"), time.Now()
+			j := l.jam()
+			if err := send(j, l.pods[1], l.pods[0]); err != nil || time.Since(begun) > 5*time.Second {
+				t.Errorf("want it sent soon, got %v after %s", err, time.Since(begun))
+			}
+			time.AfterFunc(time.Millisecond, func() { _ = l.store.Delete(l.pods[1]) })
+			if err := send(j, l.pods[1], l.pods[0]); !errors.Is(err, errDeleted) {
+				t.Errorf("want it dropped, got %v", err)
+			}
+		})
+	}
+}
+
+func TestOneClearingPerPod(t *testing.T) {
+	inBubble(t, "twice at once, then again", func(t *testing.T) {
+		j, results := newStreet(t, "a").jam(), make(chan error, 3)
+		j.body = `{"status":{"nominatedNodeName":null}}`
+		send := func() { _, _, err := j.send(http.MethodPatch, waitingPod); results <- err }
+		go send()
+		go send()
+		twin, first := <-results, <-results
+		send()
+		if later := <-results; twin == nil || first != nil || later != nil {
+			t.Errorf("want only the second one dropped, got %v, %v and %v", first, twin, later)
+		}
+	})
 }
 
 func TestNoEventsOfDeletedPods(t *testing.T) {

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
+
+	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/world"
+)
+
+// A request can lose its reason while it waits for its turn. It is moot then, and fails without being sent.
+// Cancelling its context would also end a request that is on its way, with an unknown result.
+
+type mootKey struct{}
+
+// mootIf makes the requests of a context moot as soon as a check fails.
+func mootIf(ctx context.Context, check func() error) context.Context {
+	return context.WithValue(ctx, mootKey{}, func() error { return cmp.Or(check(), moot(ctx)) })
+}
+
+// moot says why the requests of a context are moot, nil if they aren't.
+func moot(ctx context.Context) error {
+	if check, ok := ctx.Value(mootKey{}).(func() error); ok {
+		return check()
+	}
+	return nil
+}
+
+// whilePermitted makes requests moot when a policy loses the permission for an action.
+func whilePermitted(ctx context.Context, c *world.Client, action string) context.Context {
+	return mootIf(ctx, func() error {
+		if err := c.MayDo(action); err != nil {
+			return fmt.Errorf("%s: %w", c.Name, err)
+		}
+		return nil
+	})
+}
+
+var errDeleted = errors.New("the pod that needed this request was deleted")
+
+// whileExists makes requests moot when all of some pods are gone. No quota bounds the
+// requests for deleted pods, and each keeps its pod in memory.
+func (q *requests) whileExists(ctx context.Context, gone error, pods ...*v1.Pod) context.Context {
+	return mootIf(ctx, func() error {
+		if slices.ContainsFunc(pods, q.exists) {
+			return nil
+		}
+		return gone
+	})
+}
+
+func (q *requests) exists(pod *v1.Pod) bool {
+	now, err := q.pods.Pods(pod.Namespace).Get(pod.Name)
+	return err == nil && now.UID == pod.UID
+}
+
+// RunPreBindPlugins ends the requests for a pod's volumes and claims with the pod.
+func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
+	return f.Framework.RunPreBindPlugins(f.requests.whileExists(ctx, errDeleted, pod), state, pod, node)
+}
+
+// preemptInTurn has the requests of kube-scheduler's own preemption take the turns of the preemptor, and end with it.
+func (q *requests) preemptInTurn(e *preemption.Executor) {
+	preempt := e.PreemptPod
+	e.PreemptPod = func(ctx context.Context, c preemption.Candidate, by preemption.ExecutorPreemptor, victim *v1.Pod, plugin string) (bool, error) {
+		if !q.shared() {
+			return preempt(ctx, c, by, victim, plugin)
+		}
+		q.hurry(victim, by.GetNamespace())
+		if !queue.InGroup(victim) || victim.Namespace == by.GetNamespace() { // another's group may have to go as a whole
+			ctx = q.whileExists(ctx, errDeleted, slices.Collect(maps.Values(by.Pods()))...)
+		}
+		return preempt(pace.InLane(ctx, evictor.Lane(by.GetNamespace())), c, by, victim, plugin)
+	}
+}
