@@ -185,7 +185,7 @@ func TestRequestsEndWithPermission(t *testing.T) {
 	}
 }
 
-// claiming is a framework that updates a claim in PreBind.
+// claiming is a framework that updates a claim.
 type claiming struct {
 	framework.Framework
 	jammed
@@ -195,6 +195,23 @@ func (c claiming) RunPreBindPlugins(ctx context.Context, _ fwk.CycleState, _ *v1
 	c.ctx = ctx
 	_, _, err := c.send(http.MethodPut, "/apis/g/v/namespaces/a/resourceclaims/c/status")
 	return fwk.AsStatus(err)
+}
+
+func (c claiming) RunPostFilterPlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
+	return nil, c.RunPreBindPlugins(ctx, nil, nil, "")
+}
+
+func TestPostFilterHasOwnLane(t *testing.T) {
+	inBubble(t, "beside 60 claims", func(t *testing.T) {
+		c, begun := claiming{jammed: newStreet(t, "a").jam()}, time.Now()
+		for range 60 {
+			go c.RunPreBindPlugins(c.ctx, nil, nil, "")
+		}
+		synctest.Wait()
+		if _, s := (&wrapped{Framework: c}).RunPostFilterPlugins(c.ctx, nil, nil, nil); s != nil || time.Since(begun) > 5*time.Second {
+			t.Errorf("want it sent soon, got %v after %s", s, time.Since(begun))
+		}
+	})
 }
 
 type preemptor struct {

@@ -29,15 +29,27 @@ func (s *statusWrites) has(pod *v1.Pod) bool {
 	return ok
 }
 
-// around notes when the scheduler's handler has written a status. After a failure in the scheduling cycle all pods wait for
-// that, so the request doesn't line up behind those of its namespace.
+// around notes when the scheduler's handler has written a status.
 func (s *statusWrites) around(handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
 	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, nominating *fwk.NominatingInfo, start time.Time) {
 		if s.has(p.Pod) {
 			defer s.pods.Delete(p.Pod.UID)
 		} else {
-			ctx = pace.InLane(ctx, "scheduling cycle")
+			ctx = pace.InLane(ctx, cycleLane)
 		}
 		handle(context.WithValue(ctx, failedPod{}, p.Pod.UID), f, p, status, nominating, start)
 	}
+}
+
+// cycleLane is for the requests of the scheduling cycle. All pods wait for them, so they don't line up behind those of a namespace.
+const cycleLane = "scheduling cycle"
+
+// RunPostFilterPlugins may free a pod's claims.
+func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
+	return f.Framework.RunPostFilterPlugins(pace.InLane(ctx, cycleLane), state, pod, nodes)
+}
+
+// RunPodGroupPostFilterPlugins may free a group's claims.
+func (f *wrapped) RunPodGroupPostFilterPlugins(ctx context.Context, state *framework.CycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
+	return f.Framework.RunPodGroupPostFilterPlugins(pace.InLane(ctx, cycleLane), state, group, schedule)
 }

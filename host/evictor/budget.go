@@ -123,12 +123,33 @@ func (b *budgets) spend(p *Preemption) {
 	}
 }
 
+// stillAllowed says whether the budgets of a namespace have room for the victims that violated none when they were chosen.
+func stillAllowed(p *Preemption, namespace string) bool {
+	taken := map[string]int32{}
+	for _, v := range p.Victims {
+		if v.Pod.Namespace == namespace && v.Violates == "" && !v.Unchecked {
+			for _, name := range v.takes {
+				taken[name]++
+			}
+		}
+	}
+	for name, n := range taken {
+		if b, err := p.budget(namespace, name); err == nil && b.Status.DisruptionsAllowed < n {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *Preemption) budget(namespace, name string) (*policyv1.PodDisruptionBudget, error) {
+	return p.Handle.SharedInformerFactory().Policy().V1().PodDisruptionBudgets().Lister().PodDisruptionBudgets(namespace).Get(name)
+}
+
 // settle notes that the eviction of a victim has ended.
 func (b *budgets) settle(p *Preemption, v Victim, deleted bool) {
 	if len(v.takes) == 0 && !v.unknown {
 		return
 	}
-	lister := p.Handle.SharedInformerFactory().Policy().V1().PodDisruptionBudgets().Lister().PodDisruptionBudgets(v.Pod.Namespace)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := b.spent[v.Pod.Namespace]
@@ -139,7 +160,7 @@ func (b *budgets) settle(p *Preemption, v Victim, deleted bool) {
 		if s.promised[name]--; s.promised[name] == 0 {
 			delete(s.promised, name)
 		}
-		if budget, err := lister.Get(name); err == nil && deleted {
+		if budget, err := p.budget(v.Pod.Namespace, name); err == nil && deleted {
 			s.pods[versionOf(budget)]++
 		}
 	}

@@ -207,6 +207,17 @@ func TestBudgetPromised(t *testing.T) {
 	}
 }
 
+func TestBudgetShrinks(t *testing.T) {
+	for violates, want := range map[string]int{"": 0, "b": 2} {
+		a, b := testPod("a", "n1", 1), testPod("b", "n1", 1)
+		s := newStage(t, a, b, testBudget("b", 1, nil))
+		s.preempt("n1", Victim{Pod: a, Node: "n1"}, Victim{Pod: b, Node: "n1", Violates: violates})
+		if s.evictor.wg.Wait(); len(s.deleted()) != want {
+			t.Errorf("chosen in violation of %q: want %d pods deleted, got %v", violates, want, s.deleted())
+		}
+	}
+}
+
 // An eviction without a check is no secret, and a smaller one after it can't trust the budgets
 // before their controller has counted.
 func TestUncheckedEviction(t *testing.T) {

@@ -56,13 +56,14 @@ type batch struct {
 	dropped chan struct{}
 }
 
-// batch is dropped if it hasn't begun when a choice ends.
-func (c *crew) batch(choice context.Context, namespace string) *batch {
+// batch is dropped if it hasn't begun when a choice ends, or if its budgets have shrunk meanwhile.
+func (c *crew) batch(choice context.Context, p *Preemption, namespace string) *batch {
 	b := &batch{ctx: c.ctx, slots: c.others, dropped: make(chan struct{})}
 	if namespace == c.namespace {
 		b.slots = c.own
 	}
-	b.begin = sync.OnceValue(context.AfterFunc(choice, func() { close(b.dropped) }))
+	inTime := context.AfterFunc(choice, func() { close(b.dropped) })
+	b.begin = sync.OnceValue(func() bool { return inTime() && stillAllowed(p, namespace) })
 	return b
 }
 

@@ -102,7 +102,7 @@ func TestBatchGoesOn(t *testing.T) {
 	crew, leave := newStage(t).evictor.enter("default")
 	defer leave()
 	choice, withdraw := context.WithCancel(t.Context())
-	begun, waiting := crew.batch(choice, "a"), crew.batch(choice, "b")
+	begun, waiting := crew.batch(choice, &Preemption{}, "a"), crew.batch(choice, &Preemption{}, "b")
 	remove := func(context.Context) outcome { return outcome{how: evicted} }
 	begun.inTurn(remove)
 	withdraw()

@@ -233,7 +233,7 @@ func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
 	for _, v := range victims {
 		b := batches[v.Pod.Namespace]
 		if b == nil {
-			b = crew.batch(r.choice, v.Pod.Namespace)
+			b = crew.batch(r.choice, r.Preemption, v.Pod.Namespace)
 			batches[v.Pod.Namespace] = b
 		}
 		wg.Go(func() { e.done(r, v, e.evict(b, r, v)) })
