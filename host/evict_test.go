@@ -151,3 +151,13 @@ func TestNominated(t *testing.T) {
 		}
 	}
 }
+
+func TestPermissionFor(t *testing.T) {
+	c := &world.Client{}
+	c.Rules.Store(hosttest.Policy(t, "p", "permissions: [{action: evict}]"))
+	for action, want := range map[string]bool{abi.IntentEvict: true, abi.IntentReclaim: false} {
+		if err := permissionFor(c, []guest.Intent{{Kind: abi.IntentEvent}, {Kind: action}})(); (err == nil) != want {
+			t.Errorf("%s: want it permitted %t, got %v", action, want, err)
+		}
+	}
+}

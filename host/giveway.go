@@ -201,6 +201,9 @@ func (p placing) Clone() fwk.StateData { return p }
 
 // RunReservePluginsUnreserve has that time count after all. A pod that is never bound could else take it again and again.
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
+	if lane, isVictim := f.requests.victims.Get(pod.UID); isVictim { // it keeps its node until its claims are free
+		ctx = pace.InLane(ctx, lane.(string))
+	}
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
 	f.requests.victims.Delete(pod.UID)
 	if free, err := state.Read(placingKey); err == nil {

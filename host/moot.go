@@ -14,7 +14,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
-	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/world"
@@ -79,9 +78,16 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 			return preempt(ctx, c, by, victim, plugin)
 		}
 		q.hurry(victim, by.GetNamespace())
-		if !queue.InGroup(victim) || victim.Namespace == by.GetNamespace() { // another's group may have to go as a whole
+		if !queue.InGroup(victim) { // a group may have to go as a whole
 			ctx = q.whileExists(ctx, errDeleted, slices.Collect(maps.Values(by.Pods()))...)
 		}
-		return preempt(pace.InLane(ctx, evictor.Lane(by.GetNamespace())), c, by, victim, plugin)
+		if _, inCycle := pace.LaneOf(ctx); !inCycle {
+			ctx = pace.InLane(ctx, preemptorLane(by.GetNamespace()))
+		}
+		inMemory, err := preempt(ctx, c, by, victim, plugin)
+		if errors.Is(err, errDeleted) { // an error would stop the other victims half way
+			err = nil
+		}
+		return inMemory, err
 	}
 }

@@ -39,7 +39,7 @@ type requests struct {
 	pods   corelisters.PodLister
 	prefix string // of all paths, behind a proxy
 
-	victims  *cache.Expiring    // their lanes by UID, until they give their nodes back
+	victims  *cache.Expiring    // their lanes by UID; see hurry
 	assumed  func(*v1.Pod) bool // by the scheduler's cache
 	queued   *cache.Expiring    // see queuedCalls
 	clearing sync.Map           // UIDs of pods that wait to lose their nominations
@@ -92,6 +92,9 @@ func (q *requests) shared() bool { return q.pods != nil && len(q.cycles.Active.L
 // await returns the request to send, when it is its turn.
 func (q *requests) await(r *http.Request) (*http.Request, error) {
 	ctx, to := r.Context(), q.targetOf(r)
+	if r.Method == http.MethodDelete { // is never moot: a victim has its condition already
+		return r, q.wait(ctx, r, q.lane(ctx, to))
+	}
 	if to.resource != "pods" || r.Method != http.MethodPatch && r.Method != http.MethodPost {
 		return r, q.waitInLane(ctx, r, to)
 	}
@@ -152,11 +155,14 @@ func (q *requests) waitInLane(ctx context.Context, r *http.Request, to target) e
 	}
 }
 
+// preemptorLane can be long, so it isn't the evictor's: what that has checked must be sent soon.
+func preemptorLane(namespace string) string { return namespace + " preempts" }
+
 // hurry gives a victim the turns of its preemptor's namespace. One that isn't bound yet keeps its node until its
 // own request is sent, which may be the last of thousands.
 func (q *requests) hurry(victim *v1.Pod, preemptor string) {
 	if victim.Namespace != preemptor {
-		q.victims.Set(victim.UID, evictor.Lane(preemptor), evictor.LongestWait)
+		q.victims.Set(victim.UID, preemptorLane(preemptor), evictor.LongestWait)
 	}
 }
 

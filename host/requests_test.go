@@ -192,8 +192,7 @@ type claiming struct {
 }
 
 func (c claiming) RunPreBindPlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ string) *fwk.Status {
-	c.ctx = ctx
-	_, _, err := c.send(http.MethodPut, "/apis/g/v/namespaces/a/resourceclaims/c/status")
+	_, _, err := jammed{c.requests, ctx, ""}.send(http.MethodPut, "/apis/g/v/namespaces/a/resourceclaims/c/status")
 	return fwk.AsStatus(err)
 }
 
@@ -228,14 +227,16 @@ func TestRequestsOfPlugins(t *testing.T) {
 		"PreBind": func(j jammed, pod, _ *v1.Pod) error {
 			return (&wrapped{Framework: claiming{jammed: j}, requests: j.requests}).RunPreBindPlugins(j.ctx, nil, pod, "n").AsError()
 		},
-		"DefaultPreemption": func(j jammed, pod, victim *v1.Pod) error {
+		"DefaultPreemption": func(j jammed, pod, victim *v1.Pod) (err error) {
 			e := &preemption.Executor{PreemptPod: func(ctx context.Context, _ preemption.Candidate, _ preemption.ExecutorPreemptor, _ *v1.Pod, _ string) (bool, error) {
 				j.ctx = ctx
-				_, _, err := j.send(http.MethodPatch, waitingPod)
+				_, _, err = j.send(http.MethodPatch, waitingPod)
 				return false, err
 			}}
 			j.preemptInTurn(e)
-			_, err := e.PreemptPod(j.ctx, nil, preemptor{pod: pod}, victim, "")
+			if _, err := e.PreemptPod(j.ctx, nil, preemptor{pod: pod}, victim, ""); err != nil {
+				return errors.New("it stops the other victims")
+			}
 			return err
 		},
 	} {

@@ -64,7 +64,7 @@ func (all claims) byNode() map[string][]*claim {
 func (p *elastic) remember(x *claim, victims []berth.Victim) {
 	p.claims[x.uid] = x
 	for _, v := range victims {
-		if p.chosen[v.UID] == nil { // the first eviction goes on, whatever becomes of this claim
+		if p.chosen[v.UID] == nil { // the first eviction may go on, whatever becomes of this claim
 			p.chosen[v.UID] = x
 		}
 	}

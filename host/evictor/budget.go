@@ -12,6 +12,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/informers"
 )
 
@@ -42,6 +43,11 @@ type spending struct {
 	pods      map[budgetVersion]int32 // deleted since the budget last changed
 	last      time.Time               // of any eviction
 	unchecked time.Time               // of the last one that took from unknown budgets
+}
+
+// left is how many more victims a budget allows.
+func (s spending) left(b *policyv1.PodDisruptionBudget) int32 {
+	return b.Status.DisruptionsAllowed - s.promised[b.Name] - s.pods[versionOf(b)]
 }
 
 type budgetVersion struct{ name, resourceVersion string }
@@ -83,7 +89,7 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 			continue
 		}
 		for _, b := range n.budgets {
-			allowed := b.Status.DisruptionsAllowed - spent.promised[b.Name] - spent.pods[versionOf(b)]
+			allowed := spent.left(b)
 			for _, v := range n.victims {
 				if !covers(b, v.Pod) {
 					continue
@@ -123,18 +129,22 @@ func (b *budgets) spend(p *Preemption) {
 	}
 }
 
-// stillAllowed says whether the budgets of a namespace have room for the victims that violated none when they were chosen.
-func stillAllowed(p *Preemption, namespace string) bool {
-	taken := map[string]int32{}
-	for _, v := range p.Victims {
-		if v.Pod.Namespace == namespace && v.Violates == "" && !v.Unchecked {
-			for _, name := range v.takes {
-				taken[name]++
+// stillAllow says whether the budgets that victims of one namespace respect have room for all that is promised.
+func (b *budgets) stillAllow(p *Preemption, victims []Victim) bool {
+	namespace, respected, violations := victims[0].Pod.Namespace, sets.New[string](), map[string]int32{}
+	for _, v := range victims {
+		for _, name := range v.takes {
+			if v.violates() {
+				violations[name]++
+			} else {
+				respected.Insert(name)
 			}
 		}
 	}
-	for name, n := range taken {
-		if b, err := p.budget(namespace, name); err == nil && b.Status.DisruptionsAllowed < n {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for name := range respected {
+		if budget, err := p.budget(namespace, name); err == nil && b.spent[namespace].left(budget)+violations[name] < 0 {
 			return false
 		}
 	}

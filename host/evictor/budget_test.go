@@ -218,6 +218,16 @@ func TestBudgetShrinks(t *testing.T) {
 	}
 }
 
+func TestBudgetShrinksForSeveral(t *testing.T) {
+	a, b := testPod("a", "n1", 1), testPod("b", "n1", 1)
+	s := newStage(t, a, b, testBudget("b", 1, nil))
+	s.evictor.budgets.spend(&Preemption{Handle: s, Victims: []Victim{{Pod: a}}})
+	s.preempt("n1", Victim{Pod: b, Node: "n1"})
+	if s.evictor.wg.Wait(); len(s.deleted()) != 0 {
+		t.Errorf("want the budget left to the other preemption, got %v deleted", s.deleted())
+	}
+}
+
 // An eviction without a check is no secret, and a smaller one after it can't trust the budgets
 // before their controller has counted.
 func TestUncheckedEviction(t *testing.T) {

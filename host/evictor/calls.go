@@ -23,9 +23,6 @@ type crew struct {
 	users       int
 }
 
-// Lane is that of the requests that make room for the pods of a namespace.
-func Lane(namespace string) string { return namespace + " evicts" }
-
 // enter returns the crew of a namespace, which is kept until leave is called.
 func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	e.mu.Lock()
@@ -33,7 +30,7 @@ func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	l := e.crews[namespace]
 	if l == nil {
 		l = &crew{
-			namespace: namespace, ctx: pace.InLane(e.ctx, Lane(namespace)),
+			namespace: namespace, ctx: pace.InLane(e.ctx, namespace+" evicts"),
 			own: make(chan struct{}, calls), others: make(chan struct{}, calls), clearing: make(chan struct{}, 1),
 		}
 		e.crews[namespace] = l
@@ -48,7 +45,8 @@ func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	}
 }
 
-// batch is the victims of a preemption in one namespace. They may be a gang, so once the first has a slot, all get one.
+// batch is the victims of a preemption in one line. Once the first has a slot, all get one: they may be
+// a gang, and a part of them makes no room.
 type batch struct {
 	ctx     context.Context // of their requests
 	slots   chan struct{}
@@ -56,26 +54,22 @@ type batch struct {
 	dropped chan struct{}
 }
 
-// batch is dropped if it hasn't begun when a choice ends, or if its budgets have shrunk meanwhile.
-func (c *crew) batch(choice context.Context, p *Preemption, namespace string) *batch {
-	b := &batch{ctx: c.ctx, slots: c.others, dropped: make(chan struct{})}
-	if namespace == c.namespace {
-		b.slots = c.own
-	}
-	inTime := context.AfterFunc(choice, func() { close(b.dropped) })
-	b.begin = sync.OnceValue(func() bool { return inTime() && stillAllowed(p, namespace) })
+// batch is dropped if it hasn't begun when a choice ends.
+func (c *crew) batch(choice context.Context, slots chan struct{}) *batch {
+	b := &batch{ctx: c.ctx, slots: slots, dropped: make(chan struct{})}
+	b.begin = sync.OnceValue(context.AfterFunc(choice, func() { close(b.dropped) }))
 	return b
 }
 
-// inTurn removes a victim when a slot is free.
-func (b *batch) inTurn(remove func(context.Context) outcome) outcome {
+// inTurn removes a victim when a slot is free, if it is still allowed then.
+func (b *batch) inTurn(allowed func() bool, remove func(context.Context) outcome) outcome {
 	select {
 	case b.slots <- struct{}{}:
 		defer func() { <-b.slots }()
-		if b.begin() && b.ctx.Err() == nil {
+		if b.begin() && b.ctx.Err() == nil && allowed() {
 			return remove(b.ctx)
 		}
 	case <-b.dropped:
 	}
-	return dropped
+	return outcome{how: dropped}
 }

@@ -94,19 +94,22 @@ func TestChoiceEnds(t *testing.T) {
 		if why, held := s.evictor.Gates(p.UID); held || s.remaining(p, a) != 0 || len(s.deleted()) != 0 {
 			t.Errorf("%s: want no victim deleted or waited for, got %v and %q", name, s.deleted(), why)
 		}
+		if told := len(s.recorder.Events) > 0 && strings.Contains(<-s.recorder.Events, "chooses again"); (told && len(s.activated) == 1) != (name == "too late") {
+			t.Errorf("%s: want only a pod that exists told and tried again, got told %t and %v", name, told, s.activated)
+		}
 	}
 }
 
-// The victims of a namespace may be a gang.
 func TestBatchGoesOn(t *testing.T) {
 	crew, leave := newStage(t).evictor.enter("default")
 	defer leave()
 	choice, withdraw := context.WithCancel(t.Context())
-	begun, waiting := crew.batch(choice, &Preemption{}, "a"), crew.batch(choice, &Preemption{}, "b")
+	begun, waiting := crew.batch(choice, crew.own), crew.batch(choice, crew.others)
+	allowed := func() bool { return true }
 	remove := func(context.Context) outcome { return outcome{how: evicted} }
-	begun.inTurn(remove)
+	begun.inTurn(allowed, remove)
 	withdraw()
-	if a, b := begun.inTurn(remove), waiting.inTurn(remove); a.how != evicted || b != dropped {
+	if a, b := begun.inTurn(allowed, remove), waiting.inTurn(allowed, remove); a.how != evicted || b.how != dropped {
 		t.Errorf("want only the batch that has begun evicted, got %s and %s", a, b)
 	}
 }

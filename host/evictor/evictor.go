@@ -12,6 +12,8 @@
 //	                    │                       │
 //	                    └───────► activate ◄────┘
 //
+// Victims whose turn comes too late are dropped, and aren't waited for: see batch.
+//
 // Nothing of this survives a restart but what is on the API server: the
 // nomination, and the condition that names the preemptor on each victim.
 package evictor
@@ -47,7 +49,7 @@ const (
 	// LongestWait is the most that a preemptor is held for its victims' sake: the
 	// grace period is their owners', and may be years.
 	LongestWait = 5 * time.Minute
-	// ChoiceLasts is how soon the evictions in a namespace must begin. After that the policy chooses again: budgets
+	// ChoiceLasts is how soon evictions must begin. After that the policy chooses again: budgets
 	// change, and a tenant that delays its evictions could otherwise pick the worst moment.
 	ChoiceLasts = 10 * time.Second
 )
@@ -64,6 +66,8 @@ type Victim struct {
 	takes   []string // from these budgets, from Start until its eviction has ended
 	unknown bool     // from which it takes
 }
+
+func (v Victim) violates() bool { return v.Violates != "" || v.Unchecked }
 
 // Preemption is what a policy asked for.
 type Preemption struct {
@@ -122,6 +126,7 @@ type record struct {
 	seen        map[types.UID]string               // the same, but for those that the snapshot may still hold
 	spared      map[types.UID]weak.Pointer[v1.Pod] // victims that weren't deleted, as the snapshot had them
 	forgotten   int                                // of Pods
+	staying     int                                // victims whose evictions failed or were dropped
 	working     bool                               // evictions are under way
 	open        bool                               // its pods may be tried
 	failed      string                             // why an eviction failed
@@ -191,7 +196,7 @@ func (e *Evictor) run(r *record) {
 		e.evictAll(crew, r, others)
 	} else { // they would go in vain, on one node after the other
 		for _, v := range others {
-			e.done(r, v, dropped)
+			e.done(r, v, outcome{how: dropped})
 		}
 	}
 	if e.ctx.Err() != nil {
@@ -205,11 +210,16 @@ func (e *Evictor) run(r *record) {
 		wait = pace.Backoff(e.retry, lastRetry, e.failures[r.UID])
 		e.failures[r.UID]++
 	}
-	if !failed || !slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] != nil }) { // or forgotten meanwhile
+	needed := slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] != nil })
+	if r.staying == 0 || !needed {
 		delete(e.failures, r.UID)
 	}
 	e.prune(r)
 	e.mu.Unlock()
+	if r.staying > 0 && needed && !failed {
+		r.Handle.EventRecorder().Eventf(r.Object, nil, v1.EventTypeWarning, "PreemptionDelayed", "Preempting",
+			"policy %s chooses again: %d evictions couldn't begin within %s, or a PodDisruptionBudget changed", r.Policy, r.staying, e.lasts)
+	}
 	switch {
 	case failed:
 		r.Handle.EventRecorder().Eventf(r.Object, nil, v1.EventTypeWarning, "PreemptionFailed", "Preempting", "policy %s: %s", r.Policy, r.failed)
@@ -229,14 +239,19 @@ func (e *Evictor) run(r *record) {
 // evictAll returns when the evictions of some victims have ended.
 func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
 	var wg sync.WaitGroup
-	batches := map[string]*batch{}
+	own, others := crew.batch(r.choice, crew.own), crew.batch(r.choice, crew.others)
+	by := map[string][]Victim{}
 	for _, v := range victims {
-		b := batches[v.Pod.Namespace]
-		if b == nil {
-			b = crew.batch(r.choice, r.Preemption, v.Pod.Namespace)
-			batches[v.Pod.Namespace] = b
+		by[v.Pod.Namespace] = append(by[v.Pod.Namespace], v)
+	}
+	for namespace, victims := range by {
+		b, allowed := others, sync.OnceValue(func() bool { return e.budgets.stillAllow(r.Preemption, victims) })
+		if namespace == crew.namespace {
+			b = own
 		}
-		wg.Go(func() { e.done(r, v, e.evict(b, r, v)) })
+		for _, v := range victims {
+			wg.Go(func() { e.done(r, v, e.evict(r, v, b, allowed)) })
+		}
 	}
 	wg.Wait()
 }
@@ -245,20 +260,21 @@ func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
 func (e *Evictor) done(r *record, v Victim, result outcome) {
 	e.budgets.settle(r.Preemption, v, result.deleted)
 	metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
-	if (v.Violates != "" || v.Unchecked) && !result.stays && result.how != failed {
+	if v.violates() && result.how != dropped && result.how != failed {
 		metrics.BudgetViolations.WithLabelValues(r.Policy).Inc()
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	switch {
-	case result.how == failed:
+	switch result.how {
+	case failed:
 		r.failed = "evict " + r.About(v.Pod, ": "+result.err.Error(), " failed")
 		r.refusing[v.Pod.UID] = v.Pod.Namespace
 		fallthrough
-	case result.stays:
+	case dropped:
+		r.staying++
 		delete(r.left, v.Pod.UID)
 		delete(r.seen, v.Pod.UID)
-	case result.how != evicted:
+	case gone, cancelled:
 		r.spared[v.Pod.UID] = weak.Make(v.Pod)
 		delete(r.left, v.Pod.UID)
 	}

@@ -414,6 +414,7 @@ func TestSlowClearing(t *testing.T) {
 func TestUnboundVictims(t *testing.T) {
 	a := testPod("a", "n1", 1)
 	s := newStage(t, a)
+	s.evictor.lasts = time.Hour
 	var looked atomic.Int64
 	s.evictor.Assumed = func(pod *v1.Pod) bool { looked.Add(1); return pod != a }
 	p := *s.preempt("n1", slices.Repeat([]Victim{{Pod: testPod("unbound", "n1", 1), Node: "n1"}}, calls)...)

@@ -15,6 +15,8 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // clearing takes back the nominations of pods of lower priority to the nodes where a pod is nominated
@@ -44,7 +46,7 @@ func (e *Evictor) clearing(p *Preemption) *clearing {
 func (c *clearing) run() {
 	crew, leave := c.enter(c.namespace)
 	defer leave()
-	ctx, cancel := context.WithTimeout(crew.ctx, c.lasts)
+	ctx, cancel := context.WithTimeout(pace.InLane(c.ctx, c.namespace+" clears nominations"), c.lasts)
 	defer cancel()
 	select {
 	case crew.clearing <- struct{}{}:

@@ -30,31 +30,28 @@ const bindWait = 2 * time.Second
 // How an eviction ended.
 const (
 	evicted   = iota // deleted, or being deleted already
-	cancelled        // it never got to its node, or it was dropped
+	cancelled        // it never got to its node
 	gone             // it isn't on the node any more
 	failed
+	dropped // it wasn't tried
 )
 
 type outcome struct {
 	how     int
 	err     error
 	deleted bool // by this eviction
-	stays   bool // on its node, although nothing failed
 }
 
 func (o outcome) String() string { return metrics.EvictionResults[o.how] }
-
-// dropped is the outcome for a victim that wasn't touched.
-var dropped = outcome{how: cancelled, stays: true}
 
 // assumedEvery is how often a victim is looked at that the scheduler is still binding.
 const assumedEvery = 250 * time.Millisecond
 
 // evict makes one victim leave: one that waits in Permit or in PreBind in memory, others by deleting them.
 // Between these stages it can't be reached. It holds no slot until then.
-func (e *Evictor) evict(b *batch, r *record, v Victim) outcome {
+func (e *Evictor) evict(r *record, v Victim, b *batch, allowed func() bool) outcome {
 	const why = "preempted by a pod of higher priority"
-	p, o := r.Preemption, dropped
+	p, o := r.Preemption, outcome{how: dropped}
 	_ = wait.PollUntilContextCancel(r.choice, assumedEvery, true, func(context.Context) (bool, error) {
 		if w := p.Handle.GetWaitingPod(v.Pod.UID); w != nil && w.Preempt(pluginName, why) {
 			o = outcome{how: cancelled}
@@ -64,7 +61,7 @@ func (e *Evictor) evict(b *batch, r *record, v Victim) outcome {
 			e.say(p, v, " (it was about to be bound)")
 		} else if e.Assumed != nil && e.Assumed(v.Pod) {
 			return false, nil
-		} else if o = b.inTurn(func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted && v.Pod.DeletionTimestamp == nil {
+		} else if o = b.inTurn(allowed, func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted && v.Pod.DeletionTimestamp == nil {
 			e.say(p, v, "")
 		}
 		return true, nil

@@ -252,6 +252,18 @@ func (g *gallery) delete(names ...string) {
 	}
 }
 
+// placeInOtherNamespace creates a pod in a new namespace, and waits until it is bound.
+func (g *gallery) placeInOtherNamespace(pod *corev1.Pod) {
+	g.t.Helper()
+	pod.Namespace += "-other"
+	g.apply("{apiVersion: v1, kind: Namespace, metadata: {name: " + pod.Namespace + "}}")
+	g.create(pod)
+	g.until("a node for "+pod.Name, func() bool {
+		p, err := cluster.Client.CoreV1().Pods(pod.Namespace).Get(g.ctx, pod.Name, metav1.GetOptions{})
+		return err == nil && p.Spec.NodeName != ""
+	})
+}
+
 // says waits until the scheduler says of a pod why it has no node, in words that
 // contain want.
 func (g *gallery) says(pod, want string) {

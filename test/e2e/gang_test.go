@@ -135,13 +135,7 @@ func TestWaitingPodsShareRequests(t *testing.T) {
 	g.says("too-large", "Insufficient cpu")
 	g.create(g.pod("single", "1"))
 	g.bound("single")
-	other := g.name + "-other"
-	g.apply("{apiVersion: v1, kind: Namespace, metadata: {name: " + other + "}}")
-	g.create(g.pod("urgent", "1", port, class("requests-urgent"), inNamespace(other)))
-	g.until("the preemptor of a waiting pod", func() bool {
-		p, err := cluster.Client.CoreV1().Pods(other).Get(g.ctx, "urgent", metav1.GetOptions{})
-		return err == nil && p.Spec.NodeName != ""
-	})
+	g.placeInOtherNamespace(g.pod("urgent", "1", port, class("requests-urgent")))
 	nominated, err := cluster.Client.CoreV1().Pods(g.name).List(g.ctx, metav1.ListOptions{FieldSelector: "status.nominatedNodeName!="})
 	g.check(err)
 	if n := len(nominated.Items); n == 0 || n > waiting*3/4 {

@@ -20,7 +20,7 @@ func TestQueuedBindingsRevoked(t *testing.T) { revokeQueued(t, "bind", "bind: bi
 
 // revokeQueued has a policy release many pods at once, so that their requests wait. Then it loses the permission.
 func revokeQueued(t *testing.T, action, config string) {
-	const pods = 60
+	const pods = 100
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("revoked-"+action, 1, cores("100")), Config: "clientConnection: {qps: 10, burst: 20}"})
 	rights, err := os.ReadFile("../../config/patch-pods.yaml")
 	g.check(err)

@@ -53,16 +53,17 @@ func TestNominationTakenOver(t *testing.T) {
 
 // A victim is evicted even if its binding waits behind many others.
 func TestVictimBoundLate(t *testing.T) {
-	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("bound-late", 1, cores("1")), Config: "clientConnection: {qps: 10, burst: 10}"})
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("bound-late", 1, cores("1"), lab.Capacity("pods", "300")), Config: "clientConnection: {qps: 10, burst: 10}"})
 	g.classes("late-high", 1000)
 	g.load("strict-budgets", nil)
-	const before = 100
+	const before = 250
 	for i := range before {
 		g.create(g.pod(fmt.Sprint("before-", i), "0"))
 	}
 	g.create(g.pod("victim", "1"))
 	g.until("all pods to have a node", func() bool { return g.metric("scheduler_scheduling_algorithm_duration_seconds_count") > before })
-	g.create(g.pod("urgent", "1", class("late-high")))
-	g.gone("victim")
-	g.bound("urgent")
+	g.placeInOtherNamespace(g.pod("urgent", "1", class("late-high")))
+	if n := g.placed(""); n >= before {
+		t.Errorf("want the victim evicted before all other pods are bound, got %d", n)
+	}
 }
