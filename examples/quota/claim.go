@@ -64,8 +64,10 @@ func (all claims) byNode() map[string][]*claim {
 func (p *elastic) remember(x *claim, victims []berth.Victim) {
 	p.claims[x.uid] = x
 	for _, v := range victims {
-		if p.chosen[v.UID] == nil { // the first eviction may go on, whatever becomes of this claim
+		if p.chosen[v.UID] == nil {
 			p.chosen[v.UID] = x
+		} else { // either eviction may go on, so neither pod can take the choice back
+			p.chosen[v.UID] = &claim{at: x.at}
 		}
 	}
 }

@@ -138,3 +138,21 @@ func TestGangWithinMinimum(t *testing.T) {
 		}
 	}
 }
+
+// The scheduler may have dropped the first eviction, so a victim counts as leaving from its last choice.
+func TestVictimChosenAgain(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("1", "")})
+	blue := pods("blue", 2)
+	n, m := node("n", blue[:1]).Allocatable("cpu", 1000), node("m", blue[1:]).Allocatable("cpu", 1000)
+	for i, step := range []struct {
+		second  int64
+		nodes   []*berthtest.NodeBuilder
+		victims int
+	}{{1, []*berthtest.NodeBuilder{n, m}, 1}, {29, []*berthtest.NodeBuilder{n, m}, 1}, {35, []*berthtest.NodeBuilder{m, n}, 0}} {
+		h.SetNow(time.Unix(step.second, 0))
+		h.SetNominated("n")
+		if got := preempt(h, pod("red", fmt.Sprint("p", i)), step.nodes...); len(got.Victims) != step.victims {
+			t.Errorf("at second %d: want %d victims, got %v", step.second, step.victims, got.Victims)
+		}
+	}
+}

@@ -9,18 +9,17 @@ import (
 	"github.com/berth-scheduler/berth/host/pace"
 )
 
-// calls is how many victims are evicted at once for the pods of one namespace. With one line for
-// all, everybody would wait behind a tenant that preempts thousands of its own pods. Victims in other
-// namespaces have as many in a second line: else the tenant could choose how long they seem to be safe.
+// calls is how many victims in one namespace are evicted at once for the pods of one namespace. With one line for
+// all, everybody would wait behind a tenant that preempts thousands of its own pods, or is a victim with thousands.
 const calls = 16
 
 // crew is what the preemptions of a namespace share while they evict.
 type crew struct {
-	namespace   string
-	ctx         context.Context // of their requests
-	own, others chan struct{}   // slots
-	clearing    chan struct{}   // one slot, or each would clear the same nominations
-	users       int
+	ctx      context.Context // of their requests
+	lines    sync.Map        // slots, by the victims' namespace
+	all      chan struct{}   // slots for all lines, so that a request is sent soon after its checks
+	clearing chan struct{}   // one slot, or each would clear the same nominations
+	users    int
 }
 
 // enter returns the crew of a namespace, which is kept until leave is called.
@@ -29,10 +28,7 @@ func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	defer e.mu.Unlock()
 	l := e.crews[namespace]
 	if l == nil {
-		l = &crew{
-			namespace: namespace, ctx: pace.InLane(e.ctx, namespace+" evicts"),
-			own: make(chan struct{}, calls), others: make(chan struct{}, calls), clearing: make(chan struct{}, 1),
-		}
+		l = &crew{ctx: pace.InLane(e.ctx, namespace+" evicts"), all: make(chan struct{}, 2*calls), clearing: make(chan struct{}, 1)}
 		e.crews[namespace] = l
 	}
 	l.users++
@@ -45,31 +41,39 @@ func (e *Evictor) enter(namespace string) (_ *crew, leave func()) {
 	}
 }
 
-// batch is the victims of a preemption in one line. Once the first has a slot, all get one: they may be
-// a gang, and a part of them makes no room.
-type batch struct {
-	ctx     context.Context // of their requests
-	slots   chan struct{}
-	begin   func() bool
-	dropped chan struct{}
+func (c *crew) line(namespace string) chan struct{} {
+	slots, _ := c.lines.LoadOrStore(namespace, make(chan struct{}, calls))
+	return slots.(chan struct{})
 }
 
-// batch is dropped if it hasn't begun when a choice ends.
-func (c *crew) batch(choice context.Context, slots chan struct{}) *batch {
-	b := &batch{ctx: c.ctx, slots: slots, dropped: make(chan struct{})}
-	b.begin = sync.OnceValue(context.AfterFunc(choice, func() { close(b.dropped) }))
+// batch is the victims of a preemption in one namespace. They may be a gang, so the first decides for all.
+type batch struct {
+	crew            *crew
+	line, dropped   chan struct{}
+	inTime, allowed func() bool
+}
+
+// batch is dropped if it has no slot in its line when a choice ends, or isn't allowed when its turn comes.
+func (c *crew) batch(choice context.Context, namespace string, allowed func() bool) *batch {
+	b := &batch{crew: c, line: c.line(namespace), dropped: make(chan struct{}), allowed: sync.OnceValue(allowed)}
+	b.inTime = sync.OnceValue(context.AfterFunc(choice, func() { close(b.dropped) }))
 	return b
 }
 
-// inTurn removes a victim when a slot is free, if it is still allowed then.
-func (b *batch) inTurn(allowed func() bool, remove func(context.Context) outcome) outcome {
+// inTurn removes a victim when it has its slots.
+func (b *batch) inTurn(remove func(context.Context) outcome) outcome {
 	select {
-	case b.slots <- struct{}{}:
-		defer func() { <-b.slots }()
-		if b.begin() && b.ctx.Err() == nil && allowed() {
-			return remove(b.ctx)
-		}
+	case b.line <- struct{}{}:
+		defer func() { <-b.line }()
 	case <-b.dropped:
 	}
-	return outcome{how: dropped}
+	if !b.inTime() {
+		return outcome{how: dropped}
+	}
+	b.crew.all <- struct{}{}
+	defer func() { <-b.crew.all }()
+	if b.crew.ctx.Err() != nil || !b.allowed() {
+		return outcome{how: dropped}
+	}
+	return remove(b.crew.ctx)
 }

@@ -47,10 +47,10 @@ func TestEvictionsOfOthers(t *testing.T) {
 	}
 }
 
-// A tenant can't delay the eviction of another's pod by evicting its own.
+// Many victims in one namespace don't delay the eviction of another's pod.
 func TestEvictionsInTwoLines(t *testing.T) {
 	a, pod, own := testPod("a", "n1", 1), testPod("p", "", 10), testPod("own", "n2", 1)
-	pod.Namespace, own.Namespace = "tenant", "tenant"
+	pod.Namespace, own.Namespace = "preemptor", "tenant"
 	s := newStage(t, a)
 	slow := &stalling{stage: s}
 	s.evictor.Start(&Preemption{Handle: slow, Pods: []*v1.Pod{pod}, Victims: slices.Repeat([]Victim{{Pod: own, Node: "n2"}}, 2*calls)})
@@ -83,7 +83,7 @@ func TestChoiceEnds(t *testing.T) {
 		s.evictor.lasts = lasts
 		crew, leave := s.evictor.enter("default")
 		for range calls {
-			crew.own <- struct{}{}
+			crew.line("default") <- struct{}{}
 		}
 		p := s.preempt("n1", Victim{Pod: a, Node: "n1"})
 		if name == "deleted" {
@@ -104,12 +104,12 @@ func TestBatchGoesOn(t *testing.T) {
 	crew, leave := newStage(t).evictor.enter("default")
 	defer leave()
 	choice, withdraw := context.WithCancel(t.Context())
-	begun, waiting := crew.batch(choice, crew.own), crew.batch(choice, crew.others)
 	allowed := func() bool { return true }
+	begun, waiting := crew.batch(choice, "a", allowed), crew.batch(choice, "b", allowed)
 	remove := func(context.Context) outcome { return outcome{how: evicted} }
-	begun.inTurn(allowed, remove)
+	begun.inTurn(remove)
 	withdraw()
-	if a, b := begun.inTurn(allowed, remove), waiting.inTurn(allowed, remove); a.how != evicted || b.how != dropped {
+	if a, b := begun.inTurn(remove), waiting.inTurn(remove); a.how != evicted || b.how != dropped {
 		t.Errorf("want only the batch that has begun evicted, got %s and %s", a, b)
 	}
 }

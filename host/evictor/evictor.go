@@ -239,18 +239,14 @@ func (e *Evictor) run(r *record) {
 // evictAll returns when the evictions of some victims have ended.
 func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
 	var wg sync.WaitGroup
-	own, others := crew.batch(r.choice, crew.own), crew.batch(r.choice, crew.others)
 	by := map[string][]Victim{}
 	for _, v := range victims {
 		by[v.Pod.Namespace] = append(by[v.Pod.Namespace], v)
 	}
 	for namespace, victims := range by {
-		b, allowed := others, sync.OnceValue(func() bool { return e.budgets.stillAllow(r.Preemption, victims) })
-		if namespace == crew.namespace {
-			b = own
-		}
+		b := crew.batch(r.choice, namespace, func() bool { return e.budgets.stillAllow(r.Preemption, victims) })
 		for _, v := range victims {
-			wg.Go(func() { e.done(r, v, e.evict(r, v, b, allowed)) })
+			wg.Go(func() { e.done(r, v, e.evict(r, v, b)) })
 		}
 	}
 	wg.Wait()

@@ -49,7 +49,7 @@ const assumedEvery = 250 * time.Millisecond
 
 // evict makes one victim leave: one that waits in Permit or in PreBind in memory, others by deleting them.
 // Between these stages it can't be reached. It holds no slot until then.
-func (e *Evictor) evict(r *record, v Victim, b *batch, allowed func() bool) outcome {
+func (e *Evictor) evict(r *record, v Victim, b *batch) outcome {
 	const why = "preempted by a pod of higher priority"
 	p, o := r.Preemption, outcome{how: dropped}
 	_ = wait.PollUntilContextCancel(r.choice, assumedEvery, true, func(context.Context) (bool, error) {
@@ -61,7 +61,7 @@ func (e *Evictor) evict(r *record, v Victim, b *batch, allowed func() bool) outc
 			e.say(p, v, " (it was about to be bound)")
 		} else if e.Assumed != nil && e.Assumed(v.Pod) {
 			return false, nil
-		} else if o = b.inTurn(allowed, func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted && v.Pod.DeletionTimestamp == nil {
+		} else if o = b.inTurn(func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted && v.Pod.DeletionTimestamp == nil {
 			e.say(p, v, "")
 		}
 		return true, nil
