@@ -11,13 +11,13 @@ type claim struct {
 	priority  int32
 	requests  map[berth.ID]int64
 	at        berth.Time
+	withdrawn bool // its evictions have ended, and the pod chooses anew
 }
 
 const (
-	evictionTime = 30 * berth.Second // until victims are seen terminating
-	keepTime     = 2 * berth.Minute  // until a borrower that isn't placed is taken to be gone
-	maxClaims    = 64                // of one namespace: all others pay for looking at them
-	maxReviewed  = 500               // nodes and nominated pods per attempt
+	keepTime    = 2 * berth.Minute // until a borrower that isn't placed is taken to be gone
+	maxClaims   = 64               // of one namespace: all others pay for looking at them
+	maxReviewed = 500              // nodes and nominated pods per attempt
 )
 
 func newClaim(pod berth.Pod, own quota, node string, now berth.Time) *claim {
@@ -61,17 +61,6 @@ func (all claims) byNode() map[string][]*claim {
 	return by
 }
 
-func (p *elastic) remember(x *claim, victims []berth.Victim) {
-	p.claims[x.uid] = x
-	for _, v := range victims {
-		if p.chosen[v.UID] == nil {
-			p.chosen[v.UID] = x
-		} else { // either eviction may go on, so neither pod can take the choice back
-			p.chosen[v.UID] = &claim{at: x.at}
-		}
-	}
-}
-
 // review forgets the claims that have lost their nomination. Tenants can make the lists of nominated pods
 // long, so one attempt reads only some, in the map's random order.
 func (p *elastic) review(c *berth.Cycle) {
@@ -108,7 +97,8 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 		}
 	}
 	if node := pod.NominatedNode(); node != "" && p.claims[pod.UID()] == nil && p.entitled(u.quotas[u.own], pod) {
-		p.remember(newClaim(pod, u.quotas[u.own], node, c.Now()), nil) // nominations outlast a restart
+		x := newClaim(pod, u.quotas[u.own], node, c.Now()) // nominations outlast a restart
+		p.claims[x.uid] = x
 	}
 }
 
@@ -131,16 +121,6 @@ func (u *usage) keptOn(node berth.Node, resource berth.ID) (sum int64) {
 		}
 	}
 	return sum
-}
-
-// leaving says whether another pod is gone soon, without the help of the pod that is tried.
-func (p *elastic) leaving(pod berth.Pod, other berth.NodePod) bool {
-	if len(p.chosen) > 0 {
-		if x := p.chosen[other.UID()]; x != nil && x.uid != pod.UID() {
-			return true
-		}
-	}
-	return other.Terminating()
 }
 
 // entitled says whether the namespace stays within its minimum with the pod, and with those that have claims.

@@ -156,3 +156,28 @@ func TestVictimChosenAgain(t *testing.T) {
 		}
 	}
 }
+
+// Two pods choose a victim that can't be evicted. They must not hold each other to it.
+func TestSharedVictimStays(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("2", "")})
+	large := func(name string) *berthtest.NodeBuilder {
+		return node(name, nil).Allocatable("cpu", 2000).Pod(berthtest.Pod("blue", name).Request("cpu", 2000))
+	}
+	a, b, n, m := pod("red", "a"), pod("red", "b"), large("n"), large("m")
+	for i, step := range []struct {
+		pod     *berthtest.PodBuilder
+		nodes   []*berthtest.NodeBuilder
+		victims int
+	}{
+		{a, []*berthtest.NodeBuilder{n, m}, 1},
+		{b, []*berthtest.NodeBuilder{n, m}, 1},
+		{a, []*berthtest.NodeBuilder{m, n}, 0}, // b's eviction may still go on
+		{a, []*berthtest.NodeBuilder{n, m}, 0},
+		{b, []*berthtest.NodeBuilder{m, n}, 1},
+	} {
+		h.SetNominated("n", a, b)
+		if got := preempt(h, step.pod, step.nodes...); len(got.Victims) != step.victims {
+			t.Errorf("step %d: want %d victims, got %v", i, step.victims, got.Victims)
+		}
+	}
+}

@@ -26,10 +26,10 @@ const quotas = "example.com/v1alpha1/quotas"
 type elastic struct {
 	claims claims // of nominated pods
 	kept   claims // of borrowers, which aren't nominated
-	chosen claims // of nominated pods, by the UIDs of their victims
+	chosen chosen
 }
 
-func newElastic() *elastic { return &elastic{claims: claims{}, kept: claims{}, chosen: claims{}} }
+func newElastic() *elastic { return &elastic{claims: claims{}, kept: claims{}, chosen: chosen{}} }
 
 var (
 	_ berth.PreFilterNodesPlugin = &elastic{}
@@ -119,7 +119,7 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if u.own < 0 {
 		return berth.Skip()
 	}
-	p.chosen.forget(func(x *claim) bool { return c.Now().Sub(x.at) >= evictionTime })
+	p.chosen.expire(c.Now())
 	c.SetState(u)
 	return nil
 }
@@ -200,7 +200,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 				delete(p.kept, other.UID())
 			}
 			u.gang.count(other)
-			leaving := p.leaving(pod, other)
+			leaving := p.chosen.leaving(pod, other)
 			for i, before := range q.amounts {
 				a := &q.amounts[i]
 				if a.add(other.Requests().Get(a.resource), node, 1); leaving {

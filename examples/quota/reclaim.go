@@ -18,10 +18,12 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
-	nominated := p.claims[pod.UID()] != nil || pod.NominatedNode() != ""
-	delete(p.claims, pod.UID()) // it chooses anew
+	nominated := pod.NominatedNode() != ""
+	if x := p.claims[pod.UID()]; x != nil {
+		nominated, x.withdrawn = true, true
+	}
+	delete(p.claims, pod.UID())
 	delete(p.kept, pod.UID())
-	p.chosen.forget(func(x *claim) bool { return x.uid == pod.UID() })
 	own := u.quotas[u.own]
 	entitled, claimed := p.entitled(own, pod) && u.gang.within(own, pod), p.claims.byNode()
 	borrower := !entitled && len(own.amounts) > 0
@@ -39,11 +41,13 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		lack := lackOn(node, own, pod, claimed[name])
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
-			leaving := p.leaving(pod, other)
+			leaving := p.chosen.leaving(pod, other)
 			eligible := other.Priority() < pod.Priority()
 			switch {
 			case other.Namespace() == pod.Namespace():
 			case borrower:
+				eligible = false
+			case leaving && p.chosen.inVain(pod, other): // or two pods would keep it leaving for each other without end
 				eligible = false
 			case u.of(other.Namespace()) != nil:
 				lent = loans.giveBack(other, leaving, lack)
@@ -70,7 +74,8 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		return p.borrow(x, victims)
 	}
 	if entitled {
-		p.remember(x, victims)
+		p.claims[x.uid] = x
+		p.chosen.add(x, victims)
 	}
 	return &berth.Nomination{Node: x.node, Victims: victims, AnyPriority: entitled, Final: true}, nil
 }
