@@ -129,9 +129,10 @@ func (b *budgets) spend(p *Preemption) {
 	}
 }
 
-// stillAllow says whether the budgets that victims of one namespace respect have room for all that is promised.
-func (b *budgets) stillAllow(p *Preemption, victims []Victim) bool {
-	namespace, respected, violations := victims[0].Pod.Namespace, sets.New[string](), map[string]int32{}
+// guard says whether budgets still allow a victim to go when it is its turn. The victims are of one namespace,
+// and may be a gang. So none goes unless all can, and after the first only a budget that allows nothing stops them.
+func (b *budgets) guard(p *Preemption, victims []Victim) func(Victim) bool {
+	respected, violations := sets.New[string](), map[string]int32{}
 	for _, v := range victims {
 		for _, name := range v.takes {
 			if v.violates() {
@@ -141,14 +142,22 @@ func (b *budgets) stillAllow(p *Preemption, victims []Victim) bool {
 			}
 		}
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for name := range respected {
-		if budget, err := p.budget(namespace, name); err == nil && b.spent[namespace].left(budget)+violations[name] < 0 {
-			return false
+	namespace := victims[0].Pod.Namespace
+	allowAll := sync.OnceValue(func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		for name := range respected {
+			if budget, err := p.budget(namespace, name); err == nil && b.spent[namespace].left(budget)+violations[name] < 0 {
+				return false
+			}
 		}
+		return true
+	})
+	usedUp := func(name string) bool {
+		budget, err := p.budget(namespace, name)
+		return err == nil && budget.Status.DisruptionsAllowed <= 0 && violations[name] == 0
 	}
-	return true
+	return func(v Victim) bool { return allowAll() && !slices.ContainsFunc(v.takes, usedUp) }
 }
 
 func (p *Preemption) budget(namespace, name string) (*policyv1.PodDisruptionBudget, error) {
@@ -170,7 +179,10 @@ func (b *budgets) settle(p *Preemption, v Victim, deleted bool) {
 		if s.promised[name]--; s.promised[name] == 0 {
 			delete(s.promised, name)
 		}
-		if budget, err := p.budget(v.Pod.Namespace, name); err == nil && deleted {
+		if !deleted {
+			continue
+		}
+		if budget, err := p.budget(v.Pod.Namespace, name); err == nil {
 			s.pods[versionOf(budget)]++
 		}
 	}

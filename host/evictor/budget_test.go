@@ -218,6 +218,31 @@ func TestBudgetShrinks(t *testing.T) {
 	}
 }
 
+// The first deletion changes the budget, while half of the victims wait for their turns.
+func TestBudgetShrinksMeanwhile(t *testing.T) {
+	for name, c := range map[string]struct {
+		left     int32
+		violates string
+		all      bool
+	}{"smaller": {1, "", true}, "used up": {0, "", false}, "violated anyway": {0, "b", true}} {
+		objects, victims := []runtime.Object{testBudget("b", 2*calls, nil)}, make([]Victim, 2*calls)
+		for i := range victims {
+			victims[i] = Victim{Pod: testPod(fmt.Sprint("v", i), "n1", 1), Node: "n1"}
+			objects = append(objects, victims[i].Pod)
+		}
+		victims[0].Violates = c.violates
+		s := newStage(t, objects...)
+		s.client.PrependReactor("delete", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return true, nil, s.informers.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Update(testBudget("b", c.left, nil))
+		})
+		s.preempt("n1", victims...)
+		s.evictor.wg.Wait()
+		if n := len(s.deleted()); c.all && n != len(victims) || !c.all && n > calls {
+			t.Errorf("%s: want all deleted %t, got %d of %d", name, c.all, n, len(victims))
+		}
+	}
+}
+
 func TestBudgetShrinksForSeveral(t *testing.T) {
 	a, b := testPod("a", "n1", 1), testPod("b", "n1", 1)
 	s := newStage(t, a, b, testBudget("b", 1, nil))

@@ -46,22 +46,23 @@ func (c *crew) line(namespace string) chan struct{} {
 	return slots.(chan struct{})
 }
 
-// batch is the victims of a preemption in one namespace. They may be a gang, so the first decides for all.
+// batch is the victims of a preemption in one namespace. They may be a gang, so all are in time if the first is.
 type batch struct {
-	crew            *crew
-	line, dropped   chan struct{}
-	inTime, allowed func() bool
+	crew          *crew
+	line, dropped chan struct{}
+	inTime        func() bool
+	allowed       func(Victim) bool
 }
 
-// batch is dropped if it has no slot in its line when a choice ends, or isn't allowed when its turn comes.
-func (c *crew) batch(choice context.Context, namespace string, allowed func() bool) *batch {
-	b := &batch{crew: c, line: c.line(namespace), dropped: make(chan struct{}), allowed: sync.OnceValue(allowed)}
+// batch is dropped if it has no slot in its line when a choice ends.
+func (c *crew) batch(choice context.Context, namespace string, allowed func(Victim) bool) *batch {
+	b := &batch{crew: c, line: c.line(namespace), dropped: make(chan struct{}), allowed: allowed}
 	b.inTime = sync.OnceValue(context.AfterFunc(choice, func() { close(b.dropped) }))
 	return b
 }
 
-// inTurn removes a victim when it has its slots.
-func (b *batch) inTurn(remove func(context.Context) outcome) outcome {
+// inTurn removes a victim when it has its slots, if that is still allowed.
+func (b *batch) inTurn(v Victim, remove func(context.Context) outcome) outcome {
 	select {
 	case b.line <- struct{}{}:
 		defer func() { <-b.line }()
@@ -72,7 +73,7 @@ func (b *batch) inTurn(remove func(context.Context) outcome) outcome {
 	}
 	b.crew.all <- struct{}{}
 	defer func() { <-b.crew.all }()
-	if b.crew.ctx.Err() != nil || !b.allowed() {
+	if b.crew.ctx.Err() != nil || !b.allowed(v) {
 		return outcome{how: dropped}
 	}
 	return remove(b.crew.ctx)

@@ -15,6 +15,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // stalling is a handle with which no eviction ends before the test does.
@@ -104,12 +106,12 @@ func TestBatchGoesOn(t *testing.T) {
 	crew, leave := newStage(t).evictor.enter("default")
 	defer leave()
 	choice, withdraw := context.WithCancel(t.Context())
-	allowed := func() bool { return true }
+	allowed := func(Victim) bool { return true }
 	begun, waiting := crew.batch(choice, "a", allowed), crew.batch(choice, "b", allowed)
 	remove := func(context.Context) outcome { return outcome{how: evicted} }
-	begun.inTurn(remove)
+	begun.inTurn(Victim{}, remove)
 	withdraw()
-	if a, b := begun.inTurn(remove), waiting.inTurn(remove); a.how != evicted || b.how != dropped {
+	if a, b := begun.inTurn(Victim{}, remove), waiting.inTurn(Victim{}, remove); a.how != evicted || b.how != dropped {
 		t.Errorf("want only the batch that has begun evicted, got %s and %s", a, b)
 	}
 }
@@ -125,5 +127,18 @@ func TestVictimEntersPreBind(t *testing.T) {
 	s.preempt("n1", Victim{Pod: a, Node: "n1"})
 	if s.evictor.wg.Wait(); len(s.recorder.Events) != 1 || !strings.Contains(<-s.recorder.Events, "about to be bound") {
 		t.Error("want the victim called back")
+	}
+}
+
+func TestLaneOfEachNamespace(t *testing.T) {
+	e := newStage(t).evictor
+	lane := func(namespace string) string {
+		crew, leave := e.enter(namespace)
+		defer leave()
+		name, _ := pace.LaneOf(crew.ctx)
+		return name
+	}
+	if lane("a") == lane("b") {
+		t.Errorf("want a lane for each namespace, got %q twice", lane("a"))
 	}
 }

@@ -244,7 +244,7 @@ func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
 		by[v.Pod.Namespace] = append(by[v.Pod.Namespace], v)
 	}
 	for namespace, victims := range by {
-		b := crew.batch(r.choice, namespace, func() bool { return e.budgets.stillAllow(r.Preemption, victims) })
+		b := crew.batch(r.choice, namespace, e.budgets.guard(r.Preemption, victims))
 		for _, v := range victims {
 			wg.Go(func() { e.done(r, v, e.evict(r, v, b)) })
 		}

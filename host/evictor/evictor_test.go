@@ -22,8 +22,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	clienttesting "k8s.io/client-go/testing"
-
-	"github.com/berth-scheduler/berth/host/pace"
 )
 
 func held(s *stage) bool {
@@ -392,22 +390,27 @@ func TestNominations(t *testing.T) {
 	}
 }
 
-// No eviction waits until nominations are cleared.
+// The clearings of a namespace take turns, and no eviction waits for them.
 func TestSlowClearing(t *testing.T) {
 	a := testPod("a", "n1", 1)
 	s := newStage(t, a)
-	own, leave := s.evictor.enter("default")
-	defer leave()
-	other, leaveOther := s.evictor.enter("other")
-	defer leaveOther()
-	first, _ := pace.LaneOf(own.ctx)
-	if second, _ := pace.LaneOf(other.ctx); first == second {
-		t.Errorf("want a lane for each namespace, got %q twice", first)
+	s.nominated = map[string][]*v1.Pod{"n1": {testPod("nominee", "", 5)}}
+	cleared := func() bool {
+		return slices.ContainsFunc(s.client.Actions(), func(a clienttesting.Action) bool {
+			patch, ok := a.(clienttesting.PatchAction)
+			return ok && patch.GetName() == "nominee"
+		})
 	}
-	own.clearing <- struct{}{}
+	crew, leave := s.evictor.enter("default")
+	defer leave()
+	crew.clearing <- struct{}{}
 	s.evictor.lasts = time.Hour
 	s.preempt("n1", Victim{Pod: a, Node: "n1"})
-	s.until("the eviction", func() bool { return len(s.deleted()) == 1 })
+	if s.until("the eviction", func() bool { return len(s.activated) == 1 }); cleared() {
+		t.Error("want no nomination cleared before its turn")
+	}
+	<-crew.clearing
+	s.until("the clearing", cleared)
 }
 
 // Victims whose bindings wait hold up no other eviction, and aren't waited for once their preemptor is gone.

@@ -56,6 +56,9 @@ func (c *clearing) run() {
 	}
 	var first error
 	for node := range c.nodes {
+		if ctx.Err() != nil {
+			break
+		}
 		for _, info := range c.handle.NominatedPodsForNode(node) {
 			pod := info.GetPod()
 			if corev1.PodPriority(pod) >= c.priority || c.own.Has(pod.UID) || ctx.Err() != nil {

@@ -61,7 +61,7 @@ func (e *Evictor) evict(r *record, v Victim, b *batch) outcome {
 			e.say(p, v, " (it was about to be bound)")
 		} else if e.Assumed != nil && e.Assumed(v.Pod) {
 			return false, nil
-		} else if o = b.inTurn(func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted && v.Pod.DeletionTimestamp == nil {
+		} else if o = b.inTurn(v, func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted && v.Pod.DeletionTimestamp == nil {
 			e.say(p, v, "")
 		}
 		return true, nil
