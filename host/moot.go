@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
 	"github.com/berth-scheduler/berth/host/pace"
-	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -70,24 +70,27 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 	return f.Framework.RunPreBindPlugins(f.requests.whileExists(ctx, errDeleted, pod), state, pod, node)
 }
 
-// preemptInTurn has the requests of kube-scheduler's own preemption take the turns of the preemptor, and end with it.
+// preemptInTurn has the requests of kube-scheduler's own preemption take the turns of the preemptor.
+//
+// They end with the victim, because they name no UID. The first eviction of a victim outlasts its preemptor, as in
+// kube-scheduler: a group may have to go as a whole. Further ones don't, or they would pile up.
 func (q *requests) preemptInTurn(e *preemption.Executor) {
 	preempt := e.PreemptPod
+	var evicting sync.Map // UIDs of victims
 	e.PreemptPod = func(ctx context.Context, c preemption.Candidate, by preemption.ExecutorPreemptor, victim *v1.Pod, plugin string) (bool, error) {
 		if !q.shared() {
 			return preempt(ctx, c, by, victim, plugin)
 		}
 		q.hurry(victim, by.GetNamespace())
-		if !queue.InGroup(victim) { // a group may have to go as a whole
-			ctx = q.whileExists(ctx, errDeleted, slices.Collect(maps.Values(by.Pods()))...)
+		gone := podNotFound(victim.Name) // any other error would stop the other victims half way
+		if _, further := evicting.LoadOrStore(victim.UID, nil); further {
+			ctx = q.whileExists(ctx, gone, slices.Collect(maps.Values(by.Pods()))...)
+		} else {
+			defer evicting.Delete(victim.UID)
 		}
-		if _, inCycle := pace.LaneOf(ctx); !inCycle {
-			ctx = pace.InLane(ctx, preemptorLane(by.GetNamespace()))
+		if _, inCycle := pace.LaneOf(ctx); !inCycle { // this lane can be long, so nothing else uses it
+			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
-		inMemory, err := preempt(ctx, c, by, victim, plugin)
-		if errors.Is(err, errDeleted) { // an error would stop the other victims half way
-			err = nil
-		}
-		return inMemory, err
+		return preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
 	}
 }

@@ -92,14 +92,11 @@ func (q *requests) shared() bool { return q.pods != nil && len(q.cycles.Active.L
 // await returns the request to send, when it is its turn.
 func (q *requests) await(r *http.Request) (*http.Request, error) {
 	ctx, to := r.Context(), q.targetOf(r)
-	if r.Method == http.MethodDelete { // is never moot: a victim has its condition already
-		return r, q.wait(ctx, r, q.lane(ctx, to))
-	}
 	if to.resource != "pods" || r.Method != http.MethodPatch && r.Method != http.MethodPost {
 		return r, q.waitInLane(ctx, r, to)
 	}
 	if to.pod == nil {
-		return nil, to.gone()
+		return nil, podNotFound(to.name)
 	}
 	if to.action == "status" {
 		patch, err := io.ReadAll(r.Body)
@@ -107,7 +104,7 @@ func (q *requests) await(r *http.Request) (*http.Request, error) {
 			return nil, err
 		}
 		if to.patch = patch; q.replaced(ctx, to) {
-			return nil, to.gone()
+			return nil, podNotFound(to.name)
 		}
 		r = withUID(r, to)
 	}
@@ -117,7 +114,7 @@ func (q *requests) await(r *http.Request) (*http.Request, error) {
 		}
 		defer q.clearing.Delete(to.pod.UID)
 	}
-	return r, q.waitInLane(q.whileExists(ctx, to.gone(), to.pod), r, to)
+	return r, q.waitInLane(q.whileExists(ctx, podNotFound(to.name), to.pod), r, to)
 }
 
 // WrappedRoundTripper lets client-go reach the connections.
@@ -155,14 +152,11 @@ func (q *requests) waitInLane(ctx context.Context, r *http.Request, to target) e
 	}
 }
 
-// preemptorLane can be long, so it isn't the evictor's: what that has checked must be sent soon.
-func preemptorLane(namespace string) string { return namespace + " preempts" }
-
 // hurry gives a victim the turns of its preemptor's namespace. One that isn't bound yet keeps its node until its
 // own request is sent, which may be the last of thousands.
 func (q *requests) hurry(victim *v1.Pod, preemptor string) {
 	if victim.Namespace != preemptor {
-		q.victims.Set(victim.UID, preemptorLane(preemptor), evictor.LongestWait)
+		q.victims.Set(victim.UID, preemptor+" waits for victims", evictor.LongestWait)
 	}
 }
 
@@ -185,7 +179,7 @@ func (q *requests) targetOf(r *http.Request) target {
 	return to
 }
 
-func (to target) gone() error { return apierrors.NewNotFound(v1.Resource(to.resource), to.name) }
+func podNotFound(name string) error { return apierrors.NewNotFound(v1.Resource("pods"), name) }
 
 // losesNomination says whether kube-scheduler's preemption sends the request. It evicts only afterwards.
 func (to target) losesNomination(ctx context.Context) bool {

@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -15,8 +16,11 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/cache"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/util/flowcontrol"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -35,7 +39,7 @@ import (
 type echo struct{}
 
 func (echo) RoundTrip(r *http.Request) (*http.Response, error) {
-	return &http.Response{Body: r.Body}, nil
+	return &http.Response{StatusCode: http.StatusOK, Body: r.Body}, nil
 }
 
 const (
@@ -221,37 +225,74 @@ type preemptor struct {
 func (p preemptor) GetNamespace() string     { return p.pod.Namespace }
 func (p preemptor) Pods() map[string]*v1.Pod { return map[string]*v1.Pod{"": p.pod} }
 
-// Requests about other objects end with the pod that needs them.
-func TestRequestsOfPlugins(t *testing.T) {
-	for name, send := range map[string]func(j jammed, pod, victim *v1.Pod) error{
-		"PreBind": func(j jammed, pod, _ *v1.Pod) error {
-			return (&wrapped{Framework: claiming{jammed: j}, requests: j.requests}).RunPreBindPlugins(j.ctx, nil, pod, "n").AsError()
-		},
-		"DefaultPreemption": func(j jammed, pod, victim *v1.Pod) (err error) {
-			e := &preemption.Executor{PreemptPod: func(ctx context.Context, _ preemption.Candidate, _ preemption.ExecutorPreemptor, _ *v1.Pod, _ string) (bool, error) {
-				j.ctx = ctx
-				_, _, err = j.send(http.MethodPatch, waitingPod)
-				return false, err
-			}}
-			j.preemptInTurn(e)
-			if _, err := e.PreemptPod(j.ctx, nil, preemptor{pod: pod}, victim, ""); err != nil {
-				return errors.New("it stops the other victims")
-			}
-			return err
-		},
-	} {
+func TestPreBindEndsWithPod(t *testing.T) {
+	inBubble(t, "it stays, and is deleted", func(t *testing.T) {
+		l := newStreet(t, "aa")
+		j := l.jam()
+		f := &wrapped{Framework: claiming{jammed: j}, requests: j.requests}
+		l.must(f.RunPreBindPlugins(j.ctx, nil, l.pods[1], "n").AsError())
+		time.AfterFunc(time.Millisecond, func() { _ = l.store.Delete(l.pods[1]) })
+		if err := f.RunPreBindPlugins(j.ctx, nil, l.pods[1], "n").AsError(); !errors.Is(err, errDeleted) {
+			t.Errorf("want it dropped, got %v", err)
+		}
+	})
+}
+
+// deleting is kube-scheduler's own preemption, with one request per victim.
+func (j jammed) deleting() func(by, victim *v1.Pod) error {
+	e := &preemption.Executor{PreemptPod: func(ctx context.Context, _ preemption.Candidate, _ preemption.ExecutorPreemptor, victim *v1.Pod, _ string) (bool, error) {
+		_, _, err := jammed{j.requests, ctx, ""}.send(http.MethodDelete, "/api/v1/namespaces/"+victim.Namespace+"/pods/"+victim.Name)
+		return false, err
+	}}
+	j.preemptInTurn(e)
+	return func(by, victim *v1.Pod) error {
+		_, err := e.PreemptPod(j.ctx, nil, preemptor{pod: by}, victim, "")
+		return err
+	}
+}
+
+// A victim is chosen three times, and a pod is replaced while the requests wait.
+func TestEvictionsOfDefaultPreemption(t *testing.T) {
+	for name, c := range map[string]struct{ replaced, sent int }{"victim": {0, 0}, "preemptor": {1, 1}, "another": {2, 3}} {
 		inBubble(t, name, func(t *testing.T) {
-			l, begun := newStreet(t, "aa"), time.Now()
-			j := l.jam()
-			if err := send(j, l.pods[1], l.pods[0]); err != nil || time.Since(begun) > 5*time.Second {
-				t.Errorf("want it sent soon, got %v after %s", err, time.Since(begun))
+			l, results := newStreet(t, "aaa"), make(chan error, 3)
+			evict := l.jam().deleting()
+			l.must(evict(l.pods[1], l.pods[0])) // one that has ended doesn't count
+			for range cap(results) {
+				go func() { results <- evict(l.pods[1], l.pods[0]) }()
 			}
-			time.AfterFunc(time.Millisecond, func() { _ = l.store.Delete(l.pods[1]) })
-			if err := send(j, l.pods[1], l.pods[0]); !errors.Is(err, errDeleted) {
-				t.Errorf("want it dropped, got %v", err)
+			synctest.Wait()
+			heir, sent := l.pods[c.replaced].DeepCopy(), 0
+			heir.UID = "another"
+			l.must(l.store.Update(heir))
+			for range cap(results) {
+				if err := <-results; !apierrors.IsNotFound(err) {
+					l.must(err)
+					sent++
+				}
+			}
+			if sent != c.sent {
+				t.Errorf("want %d deletions, got %d", c.sent, sent)
 			}
 		})
 	}
+}
+
+// Many evictions for one namespace delay neither those for another, nor the requests of the victim itself.
+func TestLanesOfDefaultPreemption(t *testing.T) {
+	inBubble(t, "beside 60 evictions", func(t *testing.T) {
+		l, begun := newStreet(t, "aabc"), time.Now()
+		j := l.jam()
+		evict := j.deleting()
+		for range 60 {
+			go func() { _ = evict(l.pods[2], l.pods[1]) }()
+		}
+		synctest.Wait()
+		_, _, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status")
+		if err = errors.Join(err, evict(l.pods[3], l.pods[1])); err != nil || time.Since(begun) > 10*time.Second {
+			t.Errorf("want both sent soon, got %v after %s", err, time.Since(begun))
+		}
+	})
 }
 
 func TestOneClearingPerPod(t *testing.T) {
@@ -278,5 +319,31 @@ func TestNoEventsOfDeletedPods(t *testing.T) {
 	}
 	if got := l.handle.Events(); len(got) != 1 || !strings.Contains(got[0], "about p1") {
 		t.Errorf("want only the event of the pod that exists, got %q", got)
+	}
+}
+
+type configured struct {
+	*hosttest.Handle
+	config *rest.Config
+}
+
+func (c configured) KubeConfig() *rest.Config { return c.config }
+
+// As in kube-scheduler, a negative rate is no limit.
+func TestRateOfRequests(t *testing.T) {
+	for qps, want := range map[float32]time.Duration{1: 4 * time.Second, -1: 0} {
+		inBubble(t, fmt.Sprint(qps), func(t *testing.T) {
+			l, h, begun := newStreet(t, "a"), &Host{options: Options{OwnsClient: true}}, time.Now()
+			config := &rest.Config{QPS: qps, Burst: 1, Transport: echo{}}
+			l.handle.Client = kubernetes.NewForConfigOrDie(config)
+			h.cycles.Active.Store(l.way.cycles.Active.Load())
+			l.must(h.shareRequests(configured{l.handle, config}))
+			for range 5 {
+				l.must(l.handle.Client.CoreV1().Nodes().Delete(t.Context(), "n", metav1.DeleteOptions{}))
+			}
+			if took := time.Since(begun); took != want {
+				t.Errorf("want five requests sent in %s, got %s", want, took)
+			}
+		})
 	}
 }
