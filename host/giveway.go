@@ -252,7 +252,10 @@ func (w *way) policies(pods ...*v1.Pod) (names []string) {
 // tell writes events about pods that give way.
 func (w *way) tell(pods []*v1.Pod) {
 	for _, pod := range pods {
-		if ok, _ := w.events.Take(pod.Namespace); ok && !w.desk.Rejections.Gone(pod.UID) {
+		if w.desk.Rejections.Gone(pod.UID) {
+			continue
+		}
+		if ok, _ := w.events.Take(pod.Namespace); ok {
 			w.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, delayedReason, world.EventAction, "%s", world.CutNote(
 				"other pods go first, because scheduling attempts in this namespace are slow. Policies for this pod: "+strings.Join(w.policies(pod), ", ")))
 		}
