@@ -251,3 +251,19 @@ func TestDryRunsGoOn(t *testing.T) {
 		}
 	}
 }
+
+// A state keeps all its changes, so a long search needs new ones.
+func TestDraftWearsOut(t *testing.T) {
+	const pods = 4
+	handle, _ := fullNodes(1, pods)
+	node, _ := handle.Snapshot.Get("n0")
+	all := trial{node: node}
+	for _, p := range node.GetPods() {
+		all.remove = append(all.remove, world.PlacedPod{Node: node, Pod: p})
+	}
+	for changes, want := range map[int]bool{draftChanges * pods: true, draftChanges*pods + 1: false} {
+		if d := (draft{nodes: map[string]fwk.NodeInfo{"n0": node}, changes: changes}); d.serves(all, 1) != want {
+			t.Errorf("after %d changes: want it used again %t", changes, want)
+		}
+	}
+}

@@ -31,11 +31,11 @@ func TestClaimEnds(t *testing.T) {
 		after     time.Duration
 		want      berthtest.Code
 	}{
-		"pod deleted":       {nil, 0, berthtest.Success},
-		"slow victims":      {[]*berthtest.PodBuilder{owner}, time.Hour, berthtest.Unschedulable},
-		"hidden by its own": {pods("red", berth.MaxNominated), time.Hour, berthtest.Unschedulable},
-		"hidden by others":  {pods("blue", berth.MaxNominated), time.Minute, berthtest.Unschedulable},
-		"hidden for long":   {pods("blue", berth.MaxNominated), time.Hour, berthtest.Success},
+		"pod or node deleted": {nil, 0, berthtest.Success},
+		"slow victims":        {[]*berthtest.PodBuilder{owner}, time.Hour, berthtest.Unschedulable},
+		"hidden by its own":   {pods("red", berth.MaxNominated), time.Hour, berthtest.Unschedulable},
+		"hidden by others":    {pods("blue", berth.MaxNominated), time.Minute, berthtest.Unschedulable},
+		"hidden for long":     {pods("blue", berth.MaxNominated), time.Hour, berthtest.Success},
 	} {
 		h := newHost(t, map[string]map[string]any{"red": spec("4", ""), "blue": spec("0", "")})
 		h.SetNow(time.Unix(1, 0))

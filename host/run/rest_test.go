@@ -145,3 +145,20 @@ func TestCodeLost(t *testing.T) {
 		t.Error("want no quarantine")
 	}
 }
+
+// A replaced version keeps only the instance that has the states of waiting pods.
+func TestShed(t *testing.T) {
+	x := newCluster(t, settings{nodes: 3, wasm: purePools, memo: 8, most: 2})
+	v := x.versions[0]
+	v.pool.start(v)
+	x.host.world.Closing.Wait()
+	if err := v.Aside.Warm(); err != nil || v.pool.made != 1 || v.Aside.session.Inst == nil {
+		t.Fatalf("want a worker and an instance for the queue, got %d workers and %v", v.pool.made, err)
+	}
+	if n := v.Shed(); n != 1 || v.own.inst == nil {
+		t.Errorf("want its own instance kept, got %d", n)
+	}
+	if v.pool.made != 0 || v.Aside.session.Inst != nil {
+		t.Errorf("want no others, got %d workers, and one for the queue %t", v.pool.made, v.Aside.session.Inst != nil)
+	}
+}

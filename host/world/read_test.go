@@ -505,3 +505,10 @@ func TestEventsEndWithPermission(t *testing.T) {
 		}
 	})
 }
+
+// The queue keeps nominations to a deleted node. A policy that saw them would keep their room.
+func TestNominatedToDeletedNode(t *testing.T) {
+	if _, code := readWorld(t).treeOf(t, abi.ReadNominated, "deleted"); code != abi.ReadAbsent {
+		t.Errorf("want no list, got the answer %d", code)
+	}
+}

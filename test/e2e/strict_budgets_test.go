@@ -51,19 +51,35 @@ func TestNominationTakenOver(t *testing.T) {
 	g.bound("second")
 }
 
-// A victim is evicted even if its binding waits behind many others.
-func TestVictimBoundLate(t *testing.T) {
-	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("bound-late", 1, cores("1"), lab.Capacity("pods", "300")), Config: "clientConnection: {qps: 10, burst: 10}"})
-	g.classes("late-high", 1000)
+// lateVictim opens a gallery in which the binding of the pod "victim" waits behind those of other pods.
+func lateVictim(t *testing.T, name string, before int) *gallery {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes(name, 1, cores("1"), lab.Capacity("pods", "300")), Config: "clientConnection: {qps: 10, burst: 10}"})
+	g.classes(name, 1000)
 	g.load("strict-budgets", nil)
-	const before = 250
 	for i := range before {
 		g.create(g.pod(fmt.Sprint("before-", i), "0"))
 	}
 	g.create(g.pod("victim", "1"))
-	g.until("all pods to have a node", func() bool { return g.metric("scheduler_scheduling_algorithm_duration_seconds_count") > before })
-	g.placeInOtherNamespace(g.pod("urgent", "1", class("late-high")))
+	g.until("all pods to have a node", func() bool {
+		return g.metric("scheduler_scheduling_algorithm_duration_seconds_count") > float64(before)
+	})
+	return g
+}
+
+// A pod of another namespace doesn't wait for the bindings before its victim's.
+func TestVictimBoundLate(t *testing.T) {
+	const before = 250
+	g := lateVictim(t, "bound-late", before)
+	g.placeInOtherNamespace(g.pod("urgent", "1", class("bound-late")))
 	if n := g.placed(""); n >= before {
 		t.Errorf("want the victim evicted before all other pods are bound, got %d", n)
 	}
+}
+
+// A pod of the same namespace does, for longer than a choice lasts.
+func TestOwnVictimBoundLate(t *testing.T) {
+	g := lateVictim(t, "own-late", 150)
+	g.create(g.pod("urgent", "1", class("own-late")))
+	g.gone("victim")
+	g.bound("urgent")
 }
