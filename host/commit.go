@@ -64,27 +64,23 @@ func (c *commit) remove(state fwk.CycleState, pod *v1.Pod, node string) {
 
 // before is a node of the snapshot as it was before a pod was given it: without the pod, and with the earlier ones of
 // its group. A policy would else give them all the same part of the node.
-func (c *commit) before(logger klog.Logger, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) (fwk.NodeInfo, error) {
-	if state.IsPodGroupSchedulingCycle() && slices.ContainsFunc(ni.GetPods(), func(p fwk.PodInfo) bool { return p.GetPod().UID == pod.UID }) {
-		ni = view.Copy(ni) // a simulation has put the pod there already
-		return ni, ni.RemovePod(logger, pod)
+func (c *commit) before(state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) fwk.NodeInfo {
+	if state.IsPodGroupSchedulingCycle() { // a simulation may have put the pod there already
+		return view.WithPods(ni, func(p *v1.Pod) bool { return p.UID != pod.UID })
 	}
 	if !commits(state, pod) {
-		return ni, nil
+		return ni
 	}
 	so := c.so.Lock()
 	defer c.so.Unlock()
-	with := ni
+	pods := slices.Clone(ni.GetPods())
 	for _, p := range so.pods[ni.Node().Name] {
 		if p.Pod.UID == pod.UID {
 			break
 		}
-		if with == ni {
-			with = view.Copy(ni)
-		}
-		with.AddPodInfo(p)
+		pods = append(pods, p)
 	}
-	return with, nil
+	return view.Sketch(ni.Node(), ni.GetImageStates(), pods)
 }
 
 // AddAttemptedPodGroupIfNeeded has a group back off if a policy refused a pod of it. After a successful simulation it

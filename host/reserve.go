@@ -42,5 +42,5 @@ func (b *Berth) nodeOf(p abi.Point, state fwk.CycleState, pod *v1.Pod, name stri
 	if err != nil {
 		return nil, fmt.Errorf("%s: node %q: %w", p, name, err)
 	}
-	return b.host.commit.before(b.host.world.Logger, state, pod, ni)
+	return b.host.commit.before(state, pod, ni), nil
 }

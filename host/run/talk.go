@@ -9,7 +9,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
@@ -404,9 +403,7 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 	}
 	t.refBuf = append(t.refBuf[:0], ref)
 	if err := t.call(&guest.Call{Nodes: t.refBuf, Arg: other}); err != nil {
-		alone := framework.NewNodeInfo(pod) // it was shown, too
-		alone.SetNode(ni.Node())
-		t.nodes = append(t.nodes, alone)
+		t.nodes = append(t.nodes, view.Sketch(ni.Node(), nil, []fwk.PodInfo{view.Placed(pod)})) // it was shown, too
 		return nil, err
 	}
 	said := t.Result.Verdict // the framework keeps it for each node, and logs and joins the errors

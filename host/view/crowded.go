@@ -5,8 +5,6 @@ package view
 import (
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -14,12 +12,10 @@ import (
 // weights say about how much a pod adds to the sections of its node that pods can fill.
 var weights = map[uint32]func(*v1.Pod) int{
 	abi.NodePods:  func(*v1.Pod) int { return 1 },
-	abi.NodePorts: func(pod *v1.Pod) int { return len(util.GetHostPorts(pod)) },
+	abi.NodePorts: func(pod *v1.Pod) int { return len(placedPorts(pod)) },
 	abi.NodePVCs: func(pod *v1.Pod) (n int) {
-		for i := range pod.Spec.Volumes {
-			if c := pod.Spec.Volumes[i].PersistentVolumeClaim; c != nil {
-				n += abi.NodePVCSize + len(pod.Namespace) + len(c.ClaimName)
-			}
+		for _, name := range placedClaims(pod) {
+			n += abi.NodePVCSize + len(name)
 		}
 		return n
 	},
@@ -42,19 +38,6 @@ func withoutHeaviest(ni fwk.NodeInfo, weight func(*v1.Pod) int) fwk.NodeInfo {
 		}
 	}
 	return WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace != heaviest })
-}
-
-// WithPods is a copy of a node with some of its pods.
-func WithPods(ni fwk.NodeInfo, keep func(*v1.Pod) bool) *framework.NodeInfo {
-	part := framework.NewNodeInfo()
-	part.SetNode(ni.Node())
-	part.ImageStates = ni.GetImageStates()
-	for _, p := range ni.GetPods() {
-		if keep(p.GetPod()) {
-			part.AddPodInfo(p)
-		}
-	}
-	return part
 }
 
 // Part is Node for what WithPods left of one: the record says that it lacks pods.

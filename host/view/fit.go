@@ -57,7 +57,17 @@ func bare(pod *v1.Pod) *v1.Pod {
 func Entries(pod *v1.Pod) int {
 	spec := &pod.Spec
 	n := len(pod.Labels) + len(pod.Annotations) + len(pod.OwnerReferences) + len(spec.NodeSelector) + len(spec.Tolerations) +
-		len(spec.Volumes) + len(spec.SchedulingGates) + len(spec.TopologySpreadConstraints)
+		len(spec.Volumes) + len(spec.SchedulingGates) + len(spec.TopologySpreadConstraints) + containerEntries(spec)
+	for i := range spec.TopologySpreadConstraints {
+		n += selectorEntries(spec.TopologySpreadConstraints[i].LabelSelector) + len(spec.TopologySpreadConstraints[i].MatchLabelKeys)
+	}
+	if a := spec.Affinity; a != nil {
+		n += nodeEntries(a.NodeAffinity) + termEntries(a)
+	}
+	return n
+}
+
+func containerEntries(spec *v1.PodSpec) (n int) {
 	for _, list := range [2][]v1.Container{spec.InitContainers, spec.Containers} {
 		for i := range list {
 			n += 1 + len(list[i].Ports) + len(list[i].Resources.Requests) + len(list[i].Resources.Limits)
@@ -65,12 +75,6 @@ func Entries(pod *v1.Pod) int {
 	}
 	if r := spec.Resources; r != nil { // huge pages may have any number of sizes
 		n += len(r.Requests) + len(r.Limits)
-	}
-	for i := range spec.TopologySpreadConstraints {
-		n += selectorEntries(spec.TopologySpreadConstraints[i].LabelSelector) + len(spec.TopologySpreadConstraints[i].MatchLabelKeys)
-	}
-	if a := spec.Affinity; a != nil {
-		n += nodeEntries(a.NodeAffinity) + termEntries(a)
 	}
 	return n
 }

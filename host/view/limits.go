@@ -3,10 +3,6 @@
 package view
 
 import (
-	"runtime"
-	"sync"
-	"weak"
-
 	v1 "k8s.io/api/core/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	resourcehelper "k8s.io/component-helpers/resource"
@@ -23,28 +19,6 @@ func (e *Encoder) addLimits(column int, pod *v1.Pod, counted fwk.Resource, slowl
 		e.amounts = e.amounts[:start]
 		e.addList(column, slowly(pod), counted, false)
 	}
-}
-
-// limitsOfPlaced has the limits of pods on nodes, by a weak pointer to the pod.
-var limitsOfPlaced sync.Map
-
-// manyContainers is from how many containers on a pod's limits are worth keeping.
-const manyContainers = 4
-
-// placedLimits is podLimits of a pod on a node, which is shown in the attempts of other tenants. Those of
-// a pod with many containers take up to a millisecond, and are kept for as long as the object lives.
-func placedLimits(pod *v1.Pod) v1.ResourceList {
-	if len(pod.Spec.Containers)+len(pod.Spec.InitContainers) < manyContainers {
-		return podLimits(pod)
-	}
-	key := weak.Make(pod)
-	limits, ok := limitsOfPlaced.Load(key)
-	if !ok {
-		limits = podLimits(pod)
-		limitsOfPlaced.Store(key, limits)
-		runtime.AddCleanup(pod, limitsOfPlaced.Delete, any(key))
-	}
-	return limits.(v1.ResourceList)
 }
 
 // podLimits is the limits of a whole pod, under the feature gates that the

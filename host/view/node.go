@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
-	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -81,13 +80,13 @@ func (e *Encoder) nodeSection(index uint32, ni fwk.NodeInfo, listed []fwk.PodInf
 	case abi.NodeResources:
 		e.nodeResources(ni)
 	case abi.NodePorts:
-		e.nodePorts(ni)
+		e.nodePorts(ni.GetPods())
 	case abi.NodeImages:
 		e.nodeImages(ni.GetImageStates())
 	case abi.NodePods:
 		e.nodePods(ni.GetPods(), ni.GetAllocatable())
 	case abi.NodePVCs:
-		e.nodePVCs(ni.GetPVCRefCounts())
+		e.nodePVCs(ni.GetPods())
 	case abi.NodeFeatures:
 		e.nodeFeatures(node.Status.DeclaredFeatures)
 	case abi.NodePodAffinity:
@@ -162,7 +161,7 @@ const maxAddress = 64
 func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
 	ids := map[string]uint32{}
 	for _, p := range pods {
-		for _, port := range util.GetHostPorts(p.GetPod()) {
+		for _, port := range placedPorts(p.GetPod()) {
 			if len(port.HostIP) > maxAddress {
 				continue
 			}
@@ -174,25 +173,28 @@ func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
 	return ids
 }
 
-func (e *Encoder) nodePorts(ni fwk.NodeInfo) {
-	used := ni.GetUsedPorts()
-	if e.full = len(used) > maxHarmless/abi.PortSize || used.Len() > maxHarmless/abi.PortSize; e.full {
-		return
-	}
-	ports := e.ports[:0]
-	for ip, list := range used {
-		if len(ip) > maxAddress {
-			e.lacks(abi.NodePorts)
-			continue
+func (e *Encoder) nodePorts(pods []fwk.PodInfo) {
+	e.ports = e.ports[:0]
+	left := maxHarmless / abi.PortSize
+	for _, pi := range pods {
+		list := placedPorts(pi.GetPod())
+		if left -= len(list); left < 0 {
+			e.full = true
+			return
 		}
-		for p := range list {
-			ports = append(ports, hostPort{ip: ip, protocol: p.Protocol, port: p.Port})
+		for _, p := range list {
+			if len(p.HostIP) > maxAddress {
+				e.lacks(abi.NodePorts)
+				continue
+			}
+			e.ports = append(e.ports, hostPort{ip: cmp.Or(p.HostIP, fwk.DefaultBindAllHostIP), protocol: string(cmp.Or(p.Protocol, v1.ProtocolTCP)), port: p.HostPort})
 		}
 	}
-	e.ports = ports
-	slices.SortFunc(ports, func(a, b hostPort) int {
+	slices.SortFunc(e.ports, func(a, b hostPort) int {
 		return cmp.Or(cmp.Compare(a.port, b.port), cmp.Compare(a.protocol, b.protocol), cmp.Compare(a.ip, b.ip))
 	})
+	e.ports = slices.Compact(e.ports)
+	ports := e.ports
 	var unusual map[string]uint32
 	for i := range ports {
 		p := &ports[i]
@@ -200,7 +202,7 @@ func (e *Encoder) nodePorts(ni fwk.NodeInfo) {
 			p.ipID = e.id(p.ip)
 		} else {
 			if unusual == nil {
-				unusual = e.addresses(ni.GetPods())
+				unusual = e.addresses(pods)
 			}
 			p.ipID = unusual[p.ip]
 		}
@@ -370,18 +372,21 @@ func (e *Encoder) keep(at int, lists ...uint32) bool {
 	return false
 }
 
-func (e *Encoder) nodePVCs(counts map[string]int) {
-	if e.full = len(counts) > maxHarmless/abi.NodePVCSize; e.full {
-		return
-	}
-	names := e.names[:0]
-	for name := range counts {
-		if len(name) <= abi.MaxNamePartBytes { // a pod may name a claim that can't exist
-			names = append(names, name)
+func (e *Encoder) nodePVCs(pods []fwk.PodInfo) {
+	e.names = e.names[:0]
+	for _, pi := range pods {
+		list := placedClaims(pi.GetPod())
+		if e.full = len(e.names)+len(list) > maxHarmless/abi.NodePVCSize; e.full {
+			return
 		}
+		e.names = append(e.names, list...)
 	}
-	e.names = names
-	slices.Sort(names)
+	counts := map[string]int{}
+	for _, name := range e.names {
+		counts[name]++
+	}
+	slices.Sort(e.names)
+	names := slices.Compact(e.names)
 	off := e.listSection(abi.NodePVCs, len(names), abi.NodePVCSize)
 	for _, name := range names {
 		e.w.text(off+abi.NodePVCName, name)

@@ -138,6 +138,9 @@ func checkRandom(t *testing.T, f *randfill.Filler) {
 	if second, _ := view.NewEncoder(table, allSections()).Node(nil, fresh(ni)); !bytes.Equal(first, second) {
 		t.Error("another encoder, same table: want the same bytes")
 	}
+	if sketched, _ := enc.Node(nil, view.WithPods(fresh(ni), func(*v1.Pod) bool { return true })); !bytes.Equal(first, sketched) {
+		t.Error("a sketch of the node: want the same bytes")
+	}
 	checkAgain(t, table, nodeInfo(node, plainPod(f)), ni)
 	for _, v := range []any{node, pod} {
 		rec, err := view.ValueOf(v)

@@ -32,16 +32,21 @@ func approximate(q *resource.Quantity) float64 {
 const digitsField = 1
 
 // Tamed is a pod whose requests and limits can be added up quickly: the pod itself, or a copy
-// that shares all else with it.
+// that is good only for that.
 func Tamed(pod *v1.Pod) *v1.Pod {
+	tamed := pod
 	for range wildOf(pod) {
-		tamed := withOwnResources(pod)
+		tamed = withOwnResources(pod)
 		for list, name := range wildOf(tamed) {
 			list[name] = *resource.NewScaledQuantity(1, 20)
 		}
-		return tamed
+		break
 	}
-	return pod
+	if slowSidecars(pod) {
+		tamed = withOwnResources(tamed)
+		foldSidecars(tamed)
+	}
+	return tamed
 }
 
 // withOwnResources is a pod with copies of the lists that wildOf finds. A deep copy would take
@@ -73,27 +78,32 @@ func withOwnResources(pod *v1.Pod) *v1.Pod {
 	return &copied
 }
 
-// wildOf finds the wild requests and limits of a pod, also where the kubelet repeats them.
-func wildOf(pod *v1.Pod) iter.Seq2[v1.ResourceList, v1.ResourceName] {
-	lists := []v1.ResourceList{pod.Status.AllocatedResources}
-	add := func(r *v1.ResourceRequirements) {
-		if r != nil {
-			lists = append(lists, r.Requests, r.Limits)
-		}
+func appendLists(lists []v1.ResourceList, r *v1.ResourceRequirements) []v1.ResourceList {
+	if r == nil {
+		return lists
 	}
-	add(pod.Spec.Resources)
-	add(pod.Status.Resources)
+	return append(lists, r.Requests, r.Limits)
+}
+
+// containerLists are the requests and limits of a pod's containers, also where the kubelet repeats them.
+func containerLists(pod *v1.Pod) (lists []v1.ResourceList) {
 	for _, containers := range [][]v1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
 		for i := range containers {
-			add(&containers[i].Resources)
+			lists = appendLists(lists, &containers[i].Resources)
 		}
 	}
 	for _, statuses := range [][]v1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 		for i := range statuses {
-			add(statuses[i].Resources)
-			lists = append(lists, statuses[i].AllocatedResources)
+			lists = append(appendLists(lists, statuses[i].Resources), statuses[i].AllocatedResources)
 		}
 	}
+	return lists
+}
+
+// wildOf finds the wild requests and limits of a pod.
+func wildOf(pod *v1.Pod) iter.Seq2[v1.ResourceList, v1.ResourceName] {
+	lists := appendLists(containerLists(pod), pod.Spec.Resources)
+	lists = append(appendLists(lists, pod.Status.Resources), pod.Status.AllocatedResources)
 	return func(yield func(v1.ResourceList, v1.ResourceName) bool) {
 		for _, list := range lists {
 			for name, q := range list {

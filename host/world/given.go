@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Given is the node that a pod was given, for the time in which the pod waits and is bound. It keeps none
@@ -39,24 +41,23 @@ func (w *World) Give(ni fwk.NodeInfo) *Given {
 	return g
 }
 
-// Info is the node with the pods that it had. One that has changed since may be as it is now, and one that
+// Info is a view.Sketch of the node with the pods that it had. One that has changed since may be as it is now, and one that
 // is deleted may be missing.
 func (g *Given) Info() *framework.NodeInfo {
 	if ni := g.last.Value(); ni != nil {
 		return ni
 	}
-	ni := framework.NewNodeInfo()
-	ni.SetNode(g.node)
-	ni.ImageStates = g.images
+	pods := make([]fwk.PodInfo, 0, len(g.pods))
 	for _, p := range g.pods {
 		if info := p.info.Value(); info != nil {
-			ni.AddPodInfo(info)
+			pods = append(pods, info)
 		} else if f := g.world.factory(); f != nil {
 			if pod, err := f.Core().V1().Pods().Lister().Pods(p.name.Namespace).Get(p.name.Name); err == nil && pod.UID == p.uid {
-				ni.AddPodInfo(&framework.PodInfo{Pod: pod}) // AddPod would parse its affinity terms, which no view needs
+				pods = append(pods, view.Placed(pod))
 			}
 		}
 	}
+	ni := view.Sketch(g.node, g.images, pods)
 	g.last = weak.Make(ni)
 	return ni
 }

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+	"weak"
+
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/util"
+
+	"github.com/berth-scheduler/berth/abi"
+)
+
+// A pod on a node is shown again and again, also in the attempts of other tenants. So its lists are read only once.
+var (
+	placedTotal  = oncePerPod(totalOf)
+	placedLimits = oncePerPod(podLimits)
+	placedPorts  = oncePerPod(util.GetHostPorts)
+	placedClaims = oncePerPod(func(pod *v1.Pod) []string {
+		impossible := func(name string) bool { return len(name) > abi.MaxNamePartBytes }
+		return slices.DeleteFunc(slices.Collect(framework.PodPVCKeys(pod)), impossible)
+	})
+)
+
+// oncePerPod keeps the results for pods that aren't small, for as long as the object lives. They must not point to it.
+func oncePerPod[T any](read func(*v1.Pod) T) func(*v1.Pod) T {
+	var results sync.Map // by a weak pointer to the pod
+	return func(pod *v1.Pod) T {
+		if small(pod) {
+			return read(pod)
+		}
+		key := weak.Make(pod)
+		result, known := results.Load(key)
+		if !known {
+			if result, known = results.LoadOrStore(key, sync.OnceValue(func() T { return read(pod) })); !known {
+				runtime.AddCleanup(pod, results.Delete, any(key))
+			}
+		}
+		return result.(func() T)()
+	}
+}
+
+// small says whether a pod's containers and volumes are read in microseconds.
+func small(pod *v1.Pod) bool {
+	const manyContainers, manyEntries = 4, 64
+	spec := &pod.Spec
+	return len(spec.Containers)+len(spec.InitContainers) < manyContainers && containerEntries(spec)+len(spec.Volumes) < manyEntries &&
+		!slices.ContainsFunc(spec.Volumes, func(v v1.Volume) bool { return v.PersistentVolumeClaim.Size() > abi.MaxNamePartBytes })
+}
+
+// Placed is a pod for Sketch. Its terms of affinity aren't parsed.
+func Placed(pod *v1.Pod) fwk.PodInfo { return &placed{framework.PodInfo{Pod: pod}, placedTotal(pod)} }
+
+type placed struct {
+	framework.PodInfo
+	total fwk.PodResource
+}
+
+func (p *placed) CalculateResource() fwk.PodResource { return p.total }
+
+// Sketch is a node with some pods, good only for its record. Its cost doesn't depend on their size: a
+// whole NodeInfo would copy each of their ports, claims and made-up resources.
+func Sketch(node *v1.Node, images map[string]*fwk.ImageStateSummary, pods []fwk.PodInfo) *framework.NodeInfo {
+	ni := framework.NewNodeInfo()
+	ni.SetNode(node)
+	ni.ImageStates, ni.Pods = images, pods
+	for _, p := range pods {
+		total := p.CalculateResource()
+		ni.NonZeroRequested.MilliCPU += total.Non0CPU
+		ni.NonZeroRequested.Memory += total.Non0Mem
+		ni.Requested.MilliCPU += total.Resource.GetMilliCPU()
+		ni.Requested.Memory += total.Resource.GetMemory()
+		ni.Requested.EphemeralStorage += total.Resource.GetEphemeralStorage()
+		amounts := total.Resource.GetScalarResources()
+		names := amounts
+		if len(names) > MaxPodResources {
+			names = ni.Allocatable.ScalarResources
+		}
+		for name := range names {
+			ni.Requested.AddScalar(name, amounts[name])
+		}
+	}
+	return ni
+}
+
+// WithPods is a Sketch of a node with some of its pods.
+func WithPods(ni fwk.NodeInfo, keep func(*v1.Pod) bool) *framework.NodeInfo {
+	return Sketch(ni.Node(), ni.GetImageStates(), slices.DeleteFunc(slices.Clone(ni.GetPods()), func(p fwk.PodInfo) bool { return !keep(p.GetPod()) }))
+}

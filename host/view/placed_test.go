@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+	"weak"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/intern"
+)
+
+func allocated(work func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	work()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+// bulky is a pod with so many ports, claims and resources, in a namespace of its own.
+func bulky(name string, n int) *v1.Pod {
+	list, pod := v1.ResourceList{}, &v1.Pod{Status: v1.PodStatus{QOSClass: v1.PodQOSBestEffort}}
+	c := v1.Container{Resources: v1.ResourceRequirements{Requests: list, Limits: list}}
+	for i := range n {
+		list[v1.ResourceName(fmt.Sprint("a.b/", i))] = resource.MustParse("1")
+		c.Ports = append(c.Ports, v1.ContainerPort{HostPort: int32(i + 1)})
+		claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: fmt.Sprint(i)}
+		pod.Spec.Volumes = append(pod.Spec.Volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}})
+	}
+	pod.Name, pod.Namespace, pod.Spec.Containers = name, name, []v1.Container{c}
+	return pod
+}
+
+// Each pod that waits on a node has its own sketch of it, so large neighbours must not cost again each time.
+func TestSketchOfLargePods(t *testing.T) {
+	node := &v1.Node{Status: v1.NodeStatus{Allocatable: v1.ResourceList{"a.b/0": resource.MustParse("9")}}}
+	a, b := bulky("a", 20_000), bulky("b", 20_000)
+	e := NewEncoder(intern.New(intern.MaxBytes, intern.MaxCount), []string{"node.pods", "node.resources", "node.ports", "node.pvcs"})
+	show := func() {
+		ni := Sketch(node, nil, []fwk.PodInfo{Placed(a), Placed(b)})
+		record, err := e.Node(nil, ni)
+		if err != nil || Incomplete(record) != 1<<abi.NodePorts|1<<abi.NodePVCs || ni.Requested.ScalarResources["a.b/0"] != 2 {
+			t.Fatalf("want what they take of the node, without ports and claims, got %v and %v", ni.Requested, err)
+		}
+	}
+	if first, again := allocated(show), allocated(show); again > 64<<10 {
+		t.Errorf("want little allocated after the first %d bytes, got %d", first, again)
+	}
+}
+
+func TestPlacedKeepsNoPod(t *testing.T) {
+	pod := bulky("a", 100)
+	_, _, _, _ = placedTotal(pod), placedLimits(pod), placedPorts(pod), placedClaims(pod)
+	known := weak.Make(pod)
+	if runtime.GC(); known.Value() != nil {
+		t.Error("want the pod collected, got it kept")
+	}
+}
