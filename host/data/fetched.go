@@ -23,6 +23,8 @@ type Query struct {
 	Interval time.Duration
 	Timeout  time.Duration
 	Fetch    Fetch
+	// Allowed, if it is set, says whether this holder may still have it fetched.
+	Allowed func() bool
 }
 
 // Fetched are the values of a data set as they were fetched last.
@@ -34,9 +36,10 @@ type Fetched struct {
 // Feed is a version's hold on a data set. Its methods are safe for concurrent
 // use.
 type Feed struct {
-	f    *fetcher
-	in   *Feeds
-	once sync.Once
+	f       *fetcher
+	in      *Feeds
+	once    sync.Once
+	allowed func() bool
 }
 
 // Feeds fetch data sets in the background for those who hold them.
@@ -85,7 +88,7 @@ func (in *Feeds) Acquire(q Query, tell func(age time.Duration, changed bool)) *F
 		defer func() { go f.run(ctx, q, in.clock) }() // once tell is there for the first try
 	}
 	f.users++
-	d := &Feed{f: f, in: in}
+	d := &Feed{f: f, in: in, allowed: q.Allowed}
 	f.mu.Lock()
 	f.watchers[d] = tell
 	f.mu.Unlock()
@@ -138,7 +141,9 @@ func (d *Feed) Unready() error {
 func (f *fetcher) run(ctx context.Context, q Query, clock func() time.Time) {
 	logger := klog.FromContext(ctx)
 	for first := true; ; first = false {
-		f.try(ctx, q, clock, logger)
+		if f.allowed() {
+			f.try(ctx, q, clock, logger)
+		}
 		if first {
 			close(f.tried)
 		}
@@ -149,6 +154,18 @@ func (f *fetcher) run(ctx context.Context, q Query, clock func() time.Time) {
 		case <-time.After(q.Interval + jitter):
 		}
 	}
+}
+
+// allowed is false if all holders have lost their rights. A waiting pod can keep one for minutes.
+func (f *fetcher) allowed() bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	for d := range f.watchers {
+		if d.allowed == nil || d.allowed() {
+			return true
+		}
+	}
+	return false
 }
 
 // try fetches once. A failure keeps the values, which grow old; the log says it

@@ -53,6 +53,7 @@ func (w *World) watchDataSets(ctx context.Context, c *Client) error {
 		if err != nil {
 			return fmt.Errorf("policy.yaml: spec.dataSets: %s: %w", d.Name, err)
 		}
+		q.Allowed = func() bool { return c.fed(d.Name) }
 		queries = append(queries, q)
 	}
 	c.DataSets = make(map[string]*data.Feed, len(queries))

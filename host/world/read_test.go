@@ -18,6 +18,9 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
@@ -355,6 +358,26 @@ func TestReadDataSet(t *testing.T) {
 	if _, code := r.treeOf(t, abi.ReadDataSet, "load", "n3"); code != abi.ReadAbsent {
 		t.Errorf("no such key: want %d, got %d", abi.ReadAbsent, code)
 	}
+}
+
+// A waiting pod keeps its version, which mustn't keep sending requests.
+func TestDataSetEndsWithPermission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{data.NodeMetricsResource: "NodeMetricsList"})
+		w, _ := testWorld(&hosttest.Handle{})
+		w.Connect(t.Context(), api, "")
+		c := testClient(t, "p", "dataSets: [{name: load, intervalSeconds: 10, nodeMetrics: {}}]")
+		if err := w.Provide(t.Context(), c, func() {}); err != nil {
+			t.Fatal(err)
+		}
+		for i, rules := range []*policy.Policy{hosttest.Policy(t, "p", ""), c.Policy} {
+			c.Rules.Store(rules)
+			api.ClearActions()
+			if time.Sleep(time.Minute); (len(api.Actions()) > 0) != (rules == c.Policy) {
+				t.Errorf("policy.yaml %d: want requests only if it has the data set, got %d", i, len(api.Actions()))
+			}
+		}
+	})
 }
 
 func fetchAfter(ready chan struct{}) data.Fetch {
