@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -19,13 +20,13 @@ import (
 // run in parallel. The framework may leave the call out.
 func (b *Berth) PreBindPreFlight(_ context.Context, state fwk.CycleState, _ *v1.Pod, _ string) (*fwk.PreBindPreFlightResult, *fwk.Status) {
 	cs := run.StateOf(state)
-	if cs == nil || !cs.Implements(abi.PreBind) {
+	if cs == nil || !cs.Implements(abi.PreBind) && !cs.Promises() {
 		return &fwk.PreBindPreFlightResult{AllowParallel: true}, fwk.NewStatus(fwk.Skip)
 	}
 	if cs.Done.Load() {
 		return nil, fwk.AsStatus(run.ErrClosed)
 	}
-	work := false
+	work := cs.Promises()
 	for i := range cs.Policies {
 		some, status := askPreFlight(cs, i)
 		if status != nil {
@@ -62,16 +63,16 @@ func askPreFlight(cs *run.CycleState, i int) (work bool, _ *fwk.Status) {
 }
 
 // PreBind asks the policies in order for their work on the pod. When all agree
-// the host carries it out: one patch of the pod's metadata.
+// the host carries it out: one patch of the pod's metadata, with what they asked for at Reserve.
 func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, _ string) *fwk.Status {
 	cs := run.StateOf(state)
-	if cs == nil || !cs.Implements(abi.PreBind) {
+	if cs == nil || !cs.Implements(abi.PreBind) && !cs.Promises() {
 		return nil
 	}
 	if cs.Done.Load() {
 		return fwk.AsStatus(run.ErrClosed)
 	}
-	var changes world.Patch
+	changes := cs.Promised()
 	for i, cp := range cs.Policies {
 		if err := ctx.Err(); err != nil {
 			return fwk.AsStatus(err)
@@ -80,9 +81,13 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 		if status != nil {
 			return status
 		}
-		if patches {
-			ctx = whilePermitted(ctx, &cp.Client, abi.IntentPatch)
+		if !patches && cp.Promised == nil {
+			continue
 		}
+		if err := cp.MayDo(abi.IntentPatch); err != nil { // the pod may have waited since Reserve
+			return fwk.AsStatus(fmt.Errorf("%s: %w", cp.Name, err))
+		}
+		ctx = whilePermitted(ctx, &cp.Client, abi.IntentPatch)
 	}
 	err := changes.Send(ctx, b.handle.ClientSet(), pod)
 	if errors.Is(err, world.ErrBound) {

@@ -19,7 +19,7 @@ import (
 func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
 	b.host.world.Aggregates.Assume(pod, node)
 	find := func() (fwk.NodeInfo, error) { return b.nodeOf(abi.Reserve, state, pod, node) }
-	status := run.StateOf(state).Reserve(find)
+	status := run.StateOf(state).Reserve(pod, find)
 	b.host.commit.add(state, pod, node)
 	if status.IsSuccess() {
 		b.host.shadow.Reserved(state, b.profile, pod, find)

@@ -6,7 +6,6 @@ import (
 	"math/bits"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 )
@@ -38,16 +37,6 @@ func (g gpus) take(from set, each int64) {
 			g[i] -= each
 		}
 	}
-}
-
-// have says whether each of some GPUs has so much free.
-func (g gpus) have(s set, each int64) bool {
-	for i, free := range g {
-		if s>>i&1 == 1 && free < each {
-			return false
-		}
-	}
-	return true
 }
 
 // first are the first n GPUs that have so much free, or none.
@@ -118,14 +107,9 @@ func parseSet(text string) (s set) {
 func (p *gpuShare) each(want int64) int64  { return min(want, p.perGPU) }
 func (p *gpuShare) count(want int64) int64 { return max(0, want-1)/p.perGPU + 1 }
 
-// annotatedPod is a pod that is placed, or is to be.
-type annotatedPod interface {
-	Annotation(berth.Key) (string, bool)
-}
-
 // annotated are the GPUs in a pod's annotation. It may be a user's, so there are none unless it
 // names exactly as many of the node's GPUs as the share needs.
-func annotated[Pod annotatedPod](p *gpuShare, pod Pod, share int64) set {
+func (p *gpuShare) annotated(pod berth.NodePod, share int64) set {
 	text, _ := pod.Annotation(index)
 	if len(text) > len("63,")*len(p.free) {
 		return 0
@@ -137,102 +121,37 @@ func annotated[Pod annotatedPod](p *gpuShare, pod Pod, share int64) set {
 	return s
 }
 
-// claim is what Reserve gave to a pod, and the state of the pod's cycle.
-type claim struct {
-	gpus      set
-	namespace berth.ID
-	bound     bool
-	among     []string // UIDs of the pods that may be its own
-}
-
-// Clone shares the claim with the node's record.
-func (c *claim) Clone() berth.State { return c }
-
-// reserved are the GPUs of a node's pods for the moment until they are written to the pods.
-type reserved struct {
-	last *claim            // of the latest pod, whose UID isn't known yet
-	pods map[string]*claim // of those before, by UID
-	open []*claim          // of those before that may be one of several pods
-}
-
-// look works out what is free on a node. Reserve knows the GPUs that it gave to pods being bound.
-// Filter and Score don't, and take them for the tightest ones that fit.
-func (p *gpuShare) look(node berth.Node, known *reserved) {
+// look works out what is free on a node.
+func (p *gpuShare) look(node berth.Node) {
 	all := node.Resource(p.resource)
-	p.free, p.unsure = p.free[:0], 0
+	p.free = p.free[:0]
 	if all.Requested() > all.Allocatable() || all.Requested() < 0 { // by pods that name their node: any number, with any sum
 		return
 	}
 	for range min(all.Allocatable()/p.perGPU, maxGPUs) {
 		p.free = append(p.free, p.perGPU)
 	}
-	if known != nil {
-		p.identify(node, known)
-	}
-	binding := false
+	unknown := false
 	for pod := range node.Pods().All() {
 		if share := pod.Requests().Get(p.resource); share > 0 {
-			s := annotated(p, pod, share)
+			s := p.annotated(pod, share)
 			p.free.take(s, p.each(share))
-			binding = binding || s == 0
+			unknown = unknown || s == 0
 		}
 	}
-	if binding {
-		p.lookAtBinding(node, known)
+	if unknown {
+		p.guess(node)
 	}
 }
 
-// identify finds the pod of the last claim, since reading its UID in Reserve would turn the answer
-// cache off. Another instance may place pods of the namespace, too. So the pod must still be on
-// its way, and the only new one, or the only one of these that is left.
-func (p *gpuShare) identify(node berth.Node, known *reserved) {
-	pods, last := map[string]*claim{}, known.last
-	var fresh []string
-	unstarted := map[string]bool{}
-	for pod := range node.Pods().All() {
-		if share := pod.Requests().Get(p.resource); share <= 0 || annotated(p, pod, share) != 0 {
-			continue
-		}
-		uid := strings.Clone(pod.UID())
-		c, seen := known.pods[uid]
-		pods[uid], unstarted[uid] = c, pod.Started() == 0
-		if !seen && last != nil && pod.Namespace() == last.namespace && pod.Started() == 0 {
-			fresh = append(fresh, uid)
-		}
-	}
-	if last != nil {
-		last.among, known.open = fresh, append(known.open, last)
-	}
-	open := slices.DeleteFunc(known.open, func(c *claim) bool {
-		c.among = slices.DeleteFunc(c.among, func(uid string) bool { return !unstarted[uid] })
-		if len(c.among) == 1 && !c.bound {
-			pods[c.among[0]] = c
-		}
-		return len(c.among) <= 1 || c.bound
-	})
-	*known = reserved{pods: pods, open: open}
-}
-
-// lookAtBinding takes what pods have that are being bound, or have no valid annotation.
-func (p *gpuShare) lookAtBinding(node berth.Node, known *reserved) {
+// guess takes GPUs for the pods without a valid annotation: nominated ones, and those that bypassed the policy.
+func (p *gpuShare) guess(node berth.Node) {
 	for pod := range node.Pods().All() {
 		share := pod.Requests().Get(p.resource)
-		if share <= 0 || annotated(p, pod, share) != 0 {
+		if share <= 0 || p.annotated(pod, share) != 0 {
 			continue
 		}
-		s := set(0)
-		if known != nil {
-			if c := known.pods[pod.UID()]; c != nil {
-				s = c.gpus
-			}
-			if _, noted := pod.Annotation(index); s == 0 && !noted && pod.Started() == 0 {
-				p.unsure += p.each(share)
-				continue
-			}
-		}
-		if s == 0 {
-			s = p.tightest(share)
-		}
+		s := p.tightest(share)
 		if s == 0 { // it fits nowhere, but it is there
 			s = p.free.emptiest(p.count(share))
 		}

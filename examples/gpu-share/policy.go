@@ -7,7 +7,6 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 )
@@ -20,7 +19,7 @@ var index = berth.NewSymbol(indexKey)
 var policy = berth.Policy{
 	Name:    "gpu-share",
 	Version: "1.0.0",
-	Reads:   []berth.Section{berth.PodResources, berth.PodAnnotation(indexKey), berth.NodeResources, berth.NodePodAnnotation(indexKey)},
+	Reads:   []berth.Section{berth.PodResources, berth.NodeResources, berth.NodePodAnnotation(indexKey)},
 	Pure:    true,
 	Actions: []berth.Action{berth.ActionPatch},
 }
@@ -34,10 +33,8 @@ type gpuShare struct {
 	packing  string
 	workload []shape
 
-	pods     int64 // of the workload, in all
-	free     gpus  // of the node that is looked at
-	unsure   int64 // what any of its GPUs may lack: see Reserve
-	reserved map[string]*reserved
+	pods int64 // of the workload, in all
+	free gpus  // of the node that is looked at
 }
 
 var (
@@ -45,8 +42,6 @@ var (
 	_ berth.ScorePlugin          = &gpuShare{}
 	_ berth.NormalizeScorePlugin = &gpuShare{}
 	_ berth.ReservePlugin        = &gpuShare{}
-	_ berth.PreBindPlugin        = &gpuShare{}
-	_ berth.PostBindPlugin       = &gpuShare{}
 )
 
 // Ways to pack.
@@ -57,9 +52,8 @@ const (
 
 // Reasons.
 var (
-	full    = berth.Unschedulable("no GPU of the node has room for the pod")
-	unknown = berth.Error("the GPUs of a new pod on the node aren't known yet") // so that the pod is tried again soon
-	uneven  = berth.UnschedulableAndUnresolvable("a pod can have a part of one GPU or whole GPUs")
+	full   = berth.Unschedulable("no GPU of the node has room for the pod")
+	uneven = berth.UnschedulableAndUnresolvable("a pod can have a part of one GPU or whole GPUs")
 )
 
 // Config is the policy's config.
@@ -98,7 +92,7 @@ func (p *gpuShare) Configured() error {
 	if p.packing == fragmentation && len(p.workload) == 0 {
 		return errors.New("config.workload: want the usual pods for LeastFragmentation, got none")
 	}
-	p.pods, p.reserved = 0, map[string]*reserved{}
+	p.pods = 0
 	for i := range p.workload {
 		s, ok := &p.workload[i], false
 		if _, s.milliCPU, ok = berth.ParseAmount(s.cpu); !ok {
@@ -119,8 +113,8 @@ func (p *gpuShare) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth
 	case want > p.perGPU && want%p.perGPU != 0:
 		return uneven
 	}
-	p.look(node, nil)
-	if p.free.fitting(p.each(want)) < p.count(want) || !p.free.have(annotated(p, pod, want), p.each(want)) {
+	p.look(node)
+	if p.free.fitting(p.each(want)) < p.count(want) {
 		return full
 	}
 	return nil
@@ -133,7 +127,7 @@ const fine = 1_000_000
 // Score is how well the pod fits what is left of the node. CPU and GPUs are looked at together,
 // as GPUs without CPU are of no use.
 func (p *gpuShare) Score(_ *berth.Cycle, pod berth.Pod, node berth.Node) (int64, *berth.Status) {
-	p.look(node, nil)
+	p.look(node)
 	cpu, idle := node.Resource(berth.CPU).Free(), p.free.sum()
 	before := p.waste(cpu)
 	_, after := p.choose(pod.Resource(p.resource).Request(), cpu-pod.Resource(berth.CPU).Request())
@@ -156,62 +150,23 @@ func (p *gpuShare) NormalizeScore(_ *berth.Cycle, _ berth.Pod, scores []int64) *
 	return nil
 }
 
-// Reserve chooses the pod's GPUs. Another instance or version of the policy may have given GPUs to a
-// pod that is still being bound. The choice must be right whichever these are.
-//
-// A pod that has the annotation already, as after a failed binding, keeps those GPUs: until
-// it is bound, the node shows the pod with them.
+// Reserve chooses the pod's GPUs, and writes their numbers to the pod for the device plugin. Later pods see
+// them at once, however long this one waits to be bound. So the policy remembers nothing itself.
 func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	want := pod.Resource(p.resource).Request()
 	if want == 0 {
 		return nil
 	}
-	r := p.reserved[node.Name()]
-	if r == nil {
-		r = &reserved{}
-		p.reserved[strings.Clone(node.Name())] = r
-	}
-	p.look(node, r)
-	p.free.take(^set(0), p.unsure)
-	var chosen set
-	kept := annotated(p, pod, want)
-	if kept == 0 {
-		chosen, _ = p.choose(want, node.Resource(berth.CPU).Free()-pod.Resource(berth.CPU).Request())
-	} else if p.free.have(kept, p.each(want)) {
-		chosen = kept
-	}
-	if chosen == 0 && p.unsure > 0 {
-		return unknown
-	} else if chosen == 0 {
+	p.look(node)
+	chosen, _ := p.choose(want, node.Resource(berth.CPU).Free()-pod.Resource(berth.CPU).Request())
+	if chosen == 0 {
 		return full
 	}
-	x := &claim{gpus: chosen, namespace: pod.Namespace()}
-	if c.SetState(x); kept == 0 {
-		r.last = x
-	}
+	c.PatchAnnotations(indexKey, chosen.String())
 	return nil
 }
 
-// Unreserve takes the GPUs back. Another instance may give the pod other ones.
-func (p *gpuShare) Unreserve(c *berth.Cycle, _ berth.Pod, _ berth.Node) {
-	if chosen, ok := berth.StateOf[*claim](c); ok {
-		chosen.gpus = 0
-	}
-}
-
-// PreBind writes the numbers of the GPUs to the pod, for the device plugin and for later pods.
-func (p *gpuShare) PreBind(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status {
-	if chosen, ok := berth.StateOf[*claim](c); ok {
-		c.PatchAnnotations(indexKey, chosen.gpus.String())
-	}
-	return nil
-}
-
-// PostBind notes that a new pod without the annotation may be another pod from now on.
-func (p *gpuShare) PostBind(c *berth.Cycle, _ berth.Pod, _ berth.Node) {
-	if chosen, ok := berth.StateOf[*claim](c); ok {
-		chosen.bound = true
-	}
-}
+// Unreserve has nothing to undo: the GPUs are free when the pod has left the node.
+func (*gpuShare) Unreserve(*berth.Cycle, berth.Pod, berth.Node) {}
 
 func main() {}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -58,7 +57,7 @@ func TestFilter(t *testing.T) {
 		{"one too many", 2000, node("n", 2, on("1", 1)), noRoom},
 		{"one and a half", 1500, node("n", 4), "unschedulable_and_unresolvable: a pod can have a part of one GPU or whole GPUs"},
 		{"taken as a whole", 1, node("n", 3, on("0,2", 2000), on("1", 1000)), noRoom},
-		{"a pod that is being bound", 600, node("n", 1, pod("p", 0, 500)), noRoom},
+		{"a pod without the annotation", 600, node("n", 1, pod("p", 0, 500)), noRoom},
 		{"it is where there is little room", 1000, node("n", 2, on("1", 100), pod("p", 0, 500)), "success"},
 		{"numbers that no GPU has", 1000, node("n", 1, on("7,x,-,99999999999999999999", 1000)), noRoom},
 		{"a GPU that the node lacks", 1000, node("n", 1, on("1", 1)), noRoom},
@@ -74,6 +73,9 @@ func TestFilter(t *testing.T) {
 			h := berthtest.New(t, &policy, &gpuShare{}, nil)
 			if got := h.Filter(pod("p", 1000, test.gpu), test.node)[0].String(); got != test.want {
 				t.Errorf("want %q, got %q", test.want, got)
+			}
+			if got := h.Cycle(pod("p", 1000, test.gpu)).Reserve(test.node).String(); test.want == "success" && got != test.want {
+				t.Errorf("want Reserve to agree, got %q", got)
 			}
 		})
 	}
@@ -115,16 +117,15 @@ func TestBestStandsOut(t *testing.T) {
 	}
 }
 
-// given runs a pod from Reserve to PreBind and returns the numbers of its GPUs.
+// given reserves a node for a pod, and returns the numbers of its GPUs.
 func given(t *testing.T, h *berthtest.Host, p *berthtest.PodBuilder, n *berthtest.NodeBuilder) string {
 	t.Helper()
 	c := h.Cycle(p)
 	defer c.End()
+	before := len(h.Actions(berth.ActionPatch))
 	if v := c.Reserve(n); v.Code != berthtest.Success {
 		return v.String()
 	}
-	before := len(h.Actions(berth.ActionPatch))
-	c.PreBind(n)
 	for _, a := range h.Actions(berth.ActionPatch)[before:] {
 		return a.Keys["annotations"].(map[string]any)[indexKey].(string)
 	}
@@ -153,25 +154,6 @@ func TestGPUs(t *testing.T) {
 				t.Errorf("want %q, got %q", test.want, got)
 			}
 		})
-	}
-}
-
-// Pods that come faster than the numbers are written get GPUs of their own, in whatever order they
-// are written.
-func TestBurst(t *testing.T) {
-	h := berthtest.New(t, &policy, &gpuShare{}, nil)
-	old := on("0", 400)
-	a, b, c := pod("a", 0, 500), pod("b", 0, 500), pod("c", 0, 600)
-	if got := given(t, h, a, node("n", 3, old)); got != "0" {
-		t.Fatalf("a: want GPU 0, got %q", got)
-	}
-	if got := given(t, h, b, node("n", 3, old, a)); got != "1" {
-		t.Fatalf("b: want GPU 1, got %q", got)
-	}
-	// b's number is there first: alone it would look as if a were on GPU 1, too.
-	b.Annotation(indexKey, "1")
-	if got := given(t, h, c, node("n", 3, old, b, a)); got != "2" {
-		t.Errorf("c: want GPU 2, got %q", got)
 	}
 }
 
@@ -213,16 +195,11 @@ func TestREADME(t *testing.T) {
 	}
 }
 
-// A pod whose binding has failed is counted on the GPUs of its annotation, so it gets no others.
+// A pod whose binding has failed gets GPUs that are free now.
 func TestStaleAnnotation(t *testing.T) {
-	const noRoom = "unschedulable: no GPU of the node has room for the pod"
-	h, stale := berthtest.New(t, &policy, &gpuShare{}, nil), pod("stale", 0, 1000).Annotation(indexKey, "2")
-	taken := node("n", 3, on("2", 600))
-	if filtered, reserved := h.Filter(stale, taken)[0].String(), given(t, h, stale, taken); filtered != noRoom || reserved != noRoom {
-		t.Errorf("want no other GPU, got %q and %q", filtered, reserved)
-	}
-	if got := given(t, h, stale, node("n", 3)); got != "2" {
-		t.Errorf("want GPU 2, got %q", got)
+	h := berthtest.New(t, &policy, &gpuShare{}, nil)
+	if got := given(t, h, on("0", 1000), node("n", 2, on("0", 600))); got != "1" {
+		t.Errorf("want GPU 1, got %q", got)
 	}
 }
 
@@ -232,85 +209,5 @@ func TestWrappedSum(t *testing.T) {
 	n := node("n", 2, pod("a", 0, 1<<62), pod("b", 0, 1<<62))
 	if got := h.Filter(pod("p", 0, 1), n)[0].Code; got != berthtest.Unschedulable {
 		t.Errorf("want no room, got %v", got)
-	}
-}
-
-// A pod that drops its annotation isn't mistaken for the pod that is being bound.
-func TestDroppedAnnotation(t *testing.T) {
-	h := berthtest.New(t, &policy, &gpuShare{}, nil)
-	a := pod("a", 0, 2000)
-	given(t, h, a, node("n", 4, on("0", 1)))
-	dropped := berthtest.Pod("other", "dropped").Request(resource, 1).Started(time.Unix(1, 0))
-	if got := given(t, h, pod("b", 0, 1000), node("n", 4, dropped, a)); got != "3" {
-		t.Errorf("want GPU 3, got %q", got)
-	}
-}
-
-// Nor is a pod of the same namespace that has had no annotation before.
-func TestOldPodWithoutAnnotation(t *testing.T) {
-	h := berthtest.New(t, &policy, &gpuShare{}, nil)
-	old, a := pod("old", 0, 1).Started(time.Unix(1, 0)), pod("a", 0, 2000)
-	given(t, h, pod("first", 0, 1), node("n", 4))
-	given(t, h, a, node("n", 4, pod("first", 0, 1), old))
-	if got := given(t, h, pod("b", 0, 1000), node("n", 4, pod("first", 0, 1), old, a)); got != "3" {
-		t.Errorf("want GPU 3, got %q", got)
-	}
-}
-
-// A pod that another instance has reserved for may be on any GPU.
-func TestReservedElsewhere(t *testing.T) {
-	for gpu, want := range map[int64]string{500: "1", 700: "error: the GPUs of a new pod on the node aren't known yet"} {
-		h := berthtest.New(t, &policy, &gpuShare{}, nil)
-		if got := given(t, h, pod("p", 0, gpu), node("n", 2, on("0", 400), on("1", 200), pod("binding", 0, 300))); got != want {
-			t.Errorf("%d: want %q, got %q", gpu, want, got)
-		}
-	}
-}
-
-// Of two new pods, either may be the one that this instance reserved for.
-func TestTwoNewPods(t *testing.T) {
-	h := berthtest.New(t, &policy, &gpuShare{}, nil)
-	a, b := pod("a", 0, 100), pod("b", 0, 950)
-	given(t, h, a, node("n", 2))
-	if got := given(t, h, pod("p", 0, 500), node("n", 2, b, a)); got == "1" {
-		t.Error("want a GPU with room or none, got the GPU of b")
-	}
-}
-
-// If one of them goes, the other is. Else its part would be missing on every GPU as long as it waits.
-func TestOneOfTwoLeft(t *testing.T) {
-	h := berthtest.New(t, &policy, &gpuShare{}, nil)
-	waits := pod("waits", 0, 1)
-	given(t, h, waits, node("n", 2))
-	given(t, h, pod("next", 0, 1), node("n", 2, waits, pod("decoy", 0, 1)))
-	if got := given(t, h, pod("whole", 0, 1000), node("n", 2, waits)); got != "1" {
-		t.Errorf("want GPU 1, got %q", got)
-	}
-}
-
-// A namespace's pods can move to another instance. None of them is taken for the last pod of this one.
-func TestNamespaceMoves(t *testing.T) {
-	a, b, n := pod("a", 0, 1000), pod("b", 0, 1000), node("n", 4)
-	for name, then := range map[string]func(*berthtest.Host, *berthtest.Cycle) *berthtest.NodeBuilder{
-		"bound": func(_ *berthtest.Host, c *berthtest.Cycle) *berthtest.NodeBuilder {
-			c.PostBind(n)
-			return node("n", 4, on("0", 1000), b)
-		},
-		"unreserved": func(_ *berthtest.Host, c *berthtest.Cycle) *berthtest.NodeBuilder {
-			c.Unreserve(n)
-			return node("n", 4, b)
-		},
-		"reserved again": func(h *berthtest.Host, c *berthtest.Cycle) *berthtest.NodeBuilder {
-			h.Cycle(b).Reserve(node("n", 4, a))
-			c.Unreserve(n)
-			return node("n", 4, a, b)
-		},
-	} {
-		h := berthtest.New(t, &policy, &gpuShare{}, nil)
-		c := h.Cycle(a)
-		c.Reserve(n)
-		if got := given(t, h, pod("p", 0, 1000), then(h, c)); !strings.HasSuffix(got, "aren't known yet") {
-			t.Errorf("%s: want no GPU, got %q", name, got)
-		}
 	}
 }

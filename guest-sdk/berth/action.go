@@ -173,13 +173,14 @@ func (c *Cycle) Forget(key string) {
 }
 
 // PatchLabels sets labels of the pod, key after value, before it is bound: in
-// PreBind.
+// Reserve or PreBind.
 func (c *Cycle) PatchLabels(pairs ...string) { c.patch("labels", pairsOf(pairs)) }
 
-// PatchAnnotations is PatchLabels for annotations.
+// PatchAnnotations is PatchLabels for annotations. NodePod.Annotation shows those of
+// Reserve at once, also while the pod waits.
 func (c *Cycle) PatchAnnotations(pairs ...string) { c.patch("annotations", pairsOf(pairs)) }
 
-// RemoveLabels removes labels of the pod before it is bound: in PreBind.
+// RemoveLabels removes labels of the pod before it is bound: in Reserve or PreBind.
 func (c *Cycle) RemoveLabels(keys ...string) { c.patch("labels", removed(keys)) }
 
 // RemoveAnnotations is RemoveLabels for annotations.
@@ -199,8 +200,8 @@ func (c *Cycle) BindPod(annotations ...string) {
 }
 
 func (c *Cycle) patch(what string, pairs []pair) {
-	if c.point != abi.PreBind {
-		panic("berth: a patch in " + pointName(c.point) + ": want it in pre_bind")
+	if c.point != abi.Reserve && c.point != abi.PreBind {
+		panic("berth: a patch in " + pointName(c.point) + ": want it in reserve or pre_bind")
 	}
 	c.ask(ActionPatch, 2, func(o *object) {
 		if what == "annotations" {

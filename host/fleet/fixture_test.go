@@ -26,18 +26,18 @@ type calm struct {
 	unmatched            []string
 	waits, orders, never bool
 	unasked              string
+	noPreBind            bool
 }
 
-func (c *calm) Waits() bool                                     { return c.waits }
-func (c *calm) Ready(string)                                    { c.waits = false }
-func (c *calm) Swapped()                                        {}
-func (c *calm) TryAgain(string, string)                         {}
-func (c *calm) TryPending(func(*v1.Pod) bool)                   {}
-func (c *calm) Unasked(*policy.Policy, [64]bool) (string, bool) { return c.unasked, c.never }
-func (c *calm) OrdersQueue() bool                               { return c.orders }
-func (c *calm) Unmatched(*policy.Policy) []string               { return c.unmatched }
-func (c *calm) Weights(*policy.Policy) map[string]float64       { return nil }
-func (c *calm) Forget(string)                                   {}
+func (c *calm) Waits() bool                               { return c.waits }
+func (c *calm) Ready(string)                              { c.waits = false }
+func (c *calm) Swapped()                                  {}
+func (c *calm) TryAgain(string, string)                   {}
+func (c *calm) TryPending(func(*v1.Pod) bool)             {}
+func (c *calm) OrdersQueue() bool                         { return c.orders }
+func (c *calm) Unmatched(*policy.Policy) []string         { return c.unmatched }
+func (c *calm) Weights(*policy.Policy) map[string]float64 { return nil }
+func (c *calm) Forget(string)                             {}
 
 // testManager has no loaders, and policies that decide.
 func testManager(t testing.TB, logger klog.Logger, entries ...*run.Entry) (*Manager, *calm) {
@@ -74,4 +74,11 @@ func testVersion(t testing.TB, name, spec string, points ...abi.Point) *run.Vers
 
 func entryOf(v *run.Version) *run.Entry {
 	return &run.Entry{Name: v.Name, Order: v.Policy.Order, Policy: v.Policy, Version: v}
+}
+
+func (c *calm) Unasked(_ *policy.Policy, points [64]bool) (string, bool) {
+	if c.noPreBind && points[abi.PreBind] {
+		return "pre_bind: not called", false
+	}
+	return c.unasked, c.never
 }

@@ -58,6 +58,19 @@ func TestNotAsked(t *testing.T) {
 	}
 }
 
+// A patch of reserve is lost in a profile without preBind.
+func TestPatchNeedsPreBind(t *testing.T) {
+	m, scheduler := testManager(t, klog.Logger{})
+	scheduler.noPreBind = true
+	for action, want := range map[string]string{abi.IntentEvent: "", abi.IntentPatch: "pre_bind: not called"} {
+		v := testVersion(t, "p", "", abi.Reserve)
+		v.Desc.Intents = []string{action}
+		if got := m.Status(&standing{current: v, doc: &source.Document{Policy: v.Policy}}).Message; got != want {
+			t.Errorf("%s: want %q, got %q", action, want, got)
+		}
+	}
+}
+
 type reports struct {
 	runtest.Nobody
 	count int

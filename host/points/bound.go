@@ -80,7 +80,7 @@ func bound() []Info {
 			},
 			Default: Default{abi.Success, "The pod is bound."},
 			Fail:    unreserved,
-			Ignore:  "The pod is bound without the patch of this policy.",
+			Ignore:  "The pod is bound without the patch that this policy requests here.",
 		},
 		{
 			Point: abi.Bind, Family: "binding", EnabledAt: "preFilter bind", State: Needs, Outside: true,

@@ -72,8 +72,8 @@ func (b *plugin) NormalizeScore(ctx context.Context, state fwk.CycleState, pod *
 	return nil
 }
 
-func (b *plugin) Reserve(_ context.Context, state fwk.CycleState, _ *v1.Pod, node string) *fwk.Status {
-	return StateOf(state).Reserve(func() (fwk.NodeInfo, error) { return hosttest.Nodes(node)[0], nil })
+func (b *plugin) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
+	return StateOf(state).Reserve(pod, func() (fwk.NodeInfo, error) { return hosttest.Nodes(node)[0], nil })
 }
 
 func (b *plugin) Unreserve(_ context.Context, state fwk.CycleState, _ *v1.Pod, _ string) {

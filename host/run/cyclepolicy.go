@@ -58,6 +58,8 @@ type CyclePolicy struct {
 	binding atomic.Bool            // only the pod's own goroutine asks from now on
 	undo    atomic.Bool            // Unreserve is owed for a Reserve
 	Idle    bool                   // PreBind has no work
+
+	Promised *world.Patch // at Reserve
 }
 
 // turn is how a policy's own instance stands with a cycle.

@@ -75,7 +75,7 @@ func TestSimulationsShare(t *testing.T) {
 		for at, ask := range map[string]func(*CycleState) *fwk.Status{
 			"filter": func(cs *CycleState) *fwk.Status { return cs.Filter(x.nodes[0]) },
 			"reserve": func(cs *CycleState) *fwk.Status {
-				return cs.Reserve(func() (fwk.NodeInfo, error) { return x.nodes[0], nil })
+				return cs.Reserve(cs.Pod, func() (fwk.NodeInfo, error) { return x.nodes[0], nil })
 			},
 		} {
 			member = groupState(framework.NewCycleState())

@@ -150,7 +150,7 @@ func TestNeighbourWithoutFilter(t *testing.T) {
 			state := framework.NewCycleState()
 			_, s := x.plugin.PreFilter(t.Context(), state, victim, x.nodes)
 			cs := StateOf(state)
-			return (s.IsSkip() || s == nil && cs.Filter(ni) == nil) && cs.Reserve(func() (fwk.NodeInfo, error) { return ni, nil }) == nil
+			return (s.IsSkip() || s == nil && cs.Filter(ni) == nil) && cs.Reserve(cs.Pod, func() (fwk.NodeInfo, error) { return ni, nil }) == nil
 		}
 		if diff := cmp.Diff(c.want, []bool{gets(x.nodes[1]), gets(x.nodes[1]), gets(x.nodes[0])}); diff != "" {
 			t.Errorf("%s, %s: -want +got\n%s", c.at, c.failure, diff)

@@ -5,9 +5,12 @@ package run
 import (
 	"slices"
 
+	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/view"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // Implements says whether a policy of the cycle that can run has a point.
@@ -60,7 +63,7 @@ func (cs *CycleState) passReserve() {
 const maxReserves = 16
 
 // Reserve tells the policies in order that the pod was given a node, until one doesn't agree.
-func (cs *CycleState) Reserve(node func() (fwk.NodeInfo, error)) *fwk.Status {
+func (cs *CycleState) Reserve(assumed *v1.Pod, node func() (fwk.NodeInfo, error)) *fwk.Status {
 	if cs == nil {
 		return nil
 	}
@@ -81,11 +84,18 @@ func (cs *CycleState) Reserve(node func() (fwk.NodeInfo, error)) *fwk.Status {
 		cs.give(ni)
 	}
 	cs.passReserve()
+	promised := cs.Promises() // in an earlier simulation
 	for i, cp := range cs.Policies {
 		if f := cp.failed.Load(); cp.Version != nil && cp.Points[abi.Reserve] && (f == nil || !f.Strict) {
 			cp.undo.Store(cp.Points[abi.Unreserve]) // also after a fault: what it did before that is to be undone
 		}
-		status := cs.Ask(i, abi.Reserve, func(t *Talk) (*fwk.Status, error) { return t.reserve(ni) })
+		cp.Promised = nil
+		status := cs.Ask(i, abi.Reserve, func(t *Talk) (status *fwk.Status, err error) {
+			if status, err = t.reserve(ni); err == nil {
+				cp.Promised, err = world.Promised(&t.Result)
+			}
+			return status, err
+		})
 		if status.IsRejected() {
 			return cs.Refuse(cp, status)
 		}
@@ -93,7 +103,25 @@ func (cs *CycleState) Reserve(node func() (fwk.NodeInfo, error)) *fwk.Status {
 			return status
 		}
 	}
+	if promised || cs.Promises() {
+		view.Promise(assumed, cs.Promised().Annotations)
+	}
 	return nil
+}
+
+// Promises says whether a policy has asked for a patch at reserve.
+func (c *Cycle) Promises() bool {
+	return slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Promised != nil })
+}
+
+// Promised is all these patches in one.
+func (c *Cycle) Promised() (all world.Patch) {
+	for _, cp := range c.Policies {
+		if cp.Promised != nil {
+			all.Merge(cp.Promised)
+		}
+	}
+	return all
 }
 
 // reserve is About. A group's preemption reserves each of its pods again for each pod that it might evict.

@@ -39,3 +39,26 @@ func TestOtherAnnotations(t *testing.T) {
 		}
 	}
 }
+
+// A promise is shown as if it were written, but only for this copy of the pod.
+func TestPromise(t *testing.T) {
+	pod := func(annotations map[string]string) *v1.Pod {
+		return &v1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}
+	}
+	record := func(p *v1.Pod) string {
+		rec, err := view.NewEncoder(newTable(), []string{"node.pods/a", "node.pods/b", "node.pods/c"}).Node(nil, nodeInfo(&v1.Node{}, p))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(rec)
+	}
+	reserved := pod(map[string]string{"a": "old", "b": "old", "c": "old"})
+	before := record(reserved)
+	view.Promise(reserved, map[string]*string{"a": new("new"), "b": nil, "undeclared": new("new")})
+	if record(reserved) != record(pod(map[string]string{"a": "new", "c": "old"})) || record(reserved.DeepCopy()) != before {
+		t.Error("want the changes shown for this copy only")
+	}
+	if view.Promise(reserved, nil); record(reserved) != before {
+		t.Error("want the promise taken back")
+	}
+}

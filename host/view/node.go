@@ -348,7 +348,7 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 // notes writes the declared annotations of a pod on a node. It is false where they are
 // too large: a tenant could use up the room of all pods on the node.
 func (e *Encoder) notes(at uint32, pod *v1.Pod) bool {
-	m, size := e.only(pod.Annotations, e.reads.OnNode), 0
+	m, size := e.declaredNotes(pod), 0
 	for _, v := range m {
 		size += len(v)
 	}

@@ -204,3 +204,31 @@ func TestPatch(t *testing.T) {
 		t.Errorf("want the API server's error, got %v", err)
 	}
 }
+
+func TestPromised(t *testing.T) {
+	for name, c := range map[string]struct {
+		keys, bytes int // of each key with its value
+		code        abi.Code
+		kept        int
+		want        string
+	}{
+		"none":     {},
+		"the most": {keys: abi.MaxReservedKeys, bytes: abi.MaxReservedBytes / abi.MaxReservedKeys, kept: abi.MaxReservedKeys},
+		"an error": {keys: 1, bytes: 1, code: abi.Error},
+		"too many": {keys: abi.MaxReservedKeys + 1, bytes: 1, want: "want at most 16 keys and 2048 bytes, got 17 and 17"},
+		"too long": {keys: 1, bytes: abi.MaxReservedBytes + 1, want: "got 1 and 2049"},
+	} {
+		r := &guest.Result{Verdict: guest.Verdict{Code: c.code}}
+		for i := range c.keys {
+			changes := map[string]any{string(rune('a' + i)): strings.Repeat("x", c.bytes-1)}
+			r.Intents = append(r.Intents, guest.Intent{Kind: abi.IntentPatch, Value: hosttest.Value(t, map[string]any{"annotations": changes})})
+		}
+		patch, err := Promised(r)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: want the error %q, got %v", name, c.want, err)
+		}
+		if (patch == nil) != (c.kept == 0) || patch != nil && len(patch.Annotations) != c.kept {
+			t.Errorf("%s: want %d annotations, got %v", name, c.kept, patch)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -16,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 )
 
 // Patch is changes of a pod's metadata; nil removes a key. Of two changes of
@@ -49,6 +51,45 @@ func (m *Patch) Add(v abi.Value) error {
 		}
 	}
 	return nil
+}
+
+// Merge takes over the changes of another patch.
+func (m *Patch) Merge(later *Patch) {
+	m.Labels, m.Annotations = merged(m.Labels, later.Labels), merged(m.Annotations, later.Annotations)
+}
+
+func merged(changes, later map[string]*string) map[string]*string {
+	if changes == nil {
+		return maps.Clone(later)
+	}
+	maps.Copy(changes, later)
+	return changes
+}
+
+// Promised is the patch that a policy asks for at reserve, nil if there is none. It is kept for each
+// pod that waits or is simulated, so it must be small.
+func Promised(r *guest.Result) (*Patch, error) {
+	intents := IntentsOf(r, abi.IntentPatch)
+	if len(intents) == 0 || r.Code != abi.Success {
+		return nil, nil
+	}
+	m, size := &Patch{}, 0
+	for _, v := range intents {
+		if err := m.Add(v); err != nil {
+			return nil, err
+		}
+	}
+	for _, changes := range []map[string]*string{m.Labels, m.Annotations} {
+		for key, value := range changes {
+			if size += len(key); value != nil {
+				size += len(*value)
+			}
+		}
+	}
+	if keys := len(m.Labels) + len(m.Annotations); keys > abi.MaxReservedKeys || size > abi.MaxReservedBytes {
+		return nil, guest.Wrong("action patch: want at most %d keys and %d bytes, got %d and %d; request larger patches in pre_bind", abi.MaxReservedKeys, abi.MaxReservedBytes, keys, size)
+	}
+	return m, nil
 }
 
 // ErrBound is why a pod that has a node isn't patched.

@@ -62,6 +62,7 @@ var cases = []struct {
 	{"Binding", testBinding},
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},
+	{"GPUs of waiting pods", testPromisedGPUs},
 	{"Counts of pods", testCounts},
 	{"Counts of pods in a gang", testCountedGang},
 	{"C10 endless calls", testEndless},

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conformance
+
+import (
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+// testPromisedGPUs has tiny pods wait on both GPUs of the fullest node. Their annotations aren't written yet,
+// but even a new version of the policy knows that no whole GPU is free there.
+func testPromisedGPUs(t *testing.T, e Engine) {
+	const milli, index = "example.com/gpu-milli", "example.com/gpu-index"
+	n1, n2 := node("n1", "a", 8), node("n2", "a", 8)
+	n1.Status.Allocatable[milli], n2.Status.Allocatable[milli] = resource.MustParse("2000"), resource.MustParse("8000")
+	w := e.NewWorld(t, Setting{Run: true, Objects: objects(n1, n2)})
+	const fields = "weight: 100\nmatch: {podSelector: {matchLabels: {gpu: any}}}\n"
+	gpus := Policy{Name: "gpus", Module: goGuest(t, gpuShare), Fields: fields + "permissions: [{action: patch}]"}
+	w.Load(gpus, binding(t, "waits", "{permit: wait, preBind: patch}", ""))
+	share := func(namespace, name, amount string) *v1.Pod {
+		p := pod(name).Namespace(namespace).Label("gpu", "any").Obj()
+		p.Spec.Containers = []v1.Container{{Name: "c", Resources: v1.ResourceRequirements{Requests: v1.ResourceList{milli: resource.MustParse(amount)}}}}
+		if namespace == "waits" {
+			w.Waiting(p)
+		} else {
+			w.Create(p)
+		}
+		return p
+	}
+	open := func(name string) { w.Create(pod(name).Namespace("waits").Label("opens", "").Obj()) }
+
+	first, filler, second := share("waits", "first", "1"), share("waits", "filler", "999"), share("waits", "second", "1")
+	w.Delete(filler)
+	gpus.Config = "{packing: BestFit}"
+	w.Load(gpus)
+	if got := w.Bound(share("other", "whole", "1000")); got != "n2" {
+		t.Errorf("want the whole GPU on n2, got %s", got)
+	}
+	if got := w.live(first).Annotations; len(got) > 0 {
+		t.Errorf("want nothing written while the pod waits, got %v", got)
+	}
+	open("opens")
+	for want, p := range map[string]*v1.Pod{"0": first, "1": second} {
+		if w.Bound(p); w.live(p).Annotations[index] != want || w.live(p).Annotations["node"] != "n1" {
+			t.Errorf("%s: want GPU %s of n1, got %v", p.Name, want, w.live(p).Annotations)
+		}
+	}
+
+	late := share("waits", "late", "1")
+	gpus.Fields = fields // takes the permission back
+	w.Refuse(gpus)
+	open("opens-again")
+	if w.Pending(late, w.Named("gpus"), "doesn't permit it any more"); len(w.live(late).Annotations) > 0 {
+		t.Errorf("want no patch without the permission, got %v", w.live(late).Annotations)
+	}
+}
