@@ -17,6 +17,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/record"
 	"github.com/berth-scheduler/berth/host/simulator"
 )
@@ -39,7 +40,7 @@ type Explanation struct {
 	// Timeline is what happened to the pod, and when the policies became what they are.
 	Timeline []Happening `json:"timeline,omitempty"`
 
-	// Attempts are those that the scheduler's record has, the oldest first.
+	// Attempts are the last ones that the scheduler's record has, the oldest first.
 	Attempts []Attempt `json:"attempts,omitempty"`
 
 	// About is the only node that is asked about, if not "".
@@ -82,9 +83,13 @@ type Attempt struct {
 	Decision *simulator.Decision `json:"decision"`
 }
 
-// shownReasons is how many reasons against a node an attempt has. They are repeated for each node, and
-// a pod gets one for each resource that its owner makes up.
-const shownReasons = 8
+// A pod gets a reason for each resource that its owner makes up, and reasons may quote a megabyte of its spec.
+// They are repeated for each node or attempt, and the scheduler makes the page in its own memory.
+const (
+	shownReasons = 8    // against one node
+	shownBytes   = 2048 // of these together, and of a message
+	keptAttempts = 200
+)
 
 // past is an attempt without its rejected nodes.
 func past(a *record.Attempt) Attempt {
@@ -92,15 +97,25 @@ func past(a *record.Attempt) Attempt {
 	if d.Message = a.Failure; a.Node == "" {
 		d.Message = a.Message()
 	}
+	d.Message = clip.Dotted(d.Message, shownBytes)
 	return Attempt{a.Time, a.Number, a.Woken, d}
+}
+
+func shown(reasons []record.Reason) []record.Reason {
+	if more := len(reasons) - shownReasons; more > 1 {
+		reasons = append(reasons[:shownReasons:shownReasons], record.Reason{Plugin: reasons[shownReasons].Plugin, Reason: fmt.Sprintf("%d more reasons", more)})
+	}
+	reasons = slices.Clone(reasons)
+	for i, r := range reasons {
+		reasons[i].Reason = clip.Dotted(r.Reason, shownBytes/len(reasons))
+	}
+	return reasons
 }
 
 // addRejected gives a decision the nodes that were rejected in its attempt.
 func addRejected(d *simulator.Decision, a *record.Attempt) {
 	for _, r := range a.Rejected {
-		if more := len(r.Reasons) - shownReasons; more > 1 {
-			r.Reasons = append(r.Reasons[:shownReasons:shownReasons], record.Reason{Plugin: r.Reasons[shownReasons].Plugin, Reason: fmt.Sprintf("%d more reasons", more)})
-		}
+		r.Reasons = shown(r.Reasons)
 		for node := range r.Nodes.All() {
 			d.Rejected = append(d.Rejected, simulator.Rejection{Node: node, Reasons: r.Reasons, Final: r.Final})
 		}
@@ -130,6 +145,9 @@ func OfRecord(at time.Time, attempts []*record.Attempt) *Explanation {
 // Remember adds what the scheduler's record has of the pod. Only the attempt that counts gets its
 // rejected nodes: the record holds thousands of attempts for one pod, with a bit for each node.
 func (e *Explanation) Remember(attempts []*record.Attempt) {
+	if older := len(attempts) - keptAttempts; older > 0 {
+		attempts, e.Notes = attempts[older:], append(e.Notes, fmt.Sprintf("only the last %d attempts are included", keptAttempts))
+	}
 	e.Attempts = make([]Attempt, len(attempts))
 	for i, a := range attempts {
 		e.Attempts[i] = past(a)

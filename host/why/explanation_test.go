@@ -25,6 +25,7 @@ func TestPageBounded(t *testing.T) {
 		want              string
 	}{
 		{"many attempts", 200, 1, "attempt 1: no node"},
+		{"very many attempts", 5000, 1, "only the last 200 attempts"},
 		{"many reasons", 1, 200, "192 more reasons"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

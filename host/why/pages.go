@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/duration"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/why/page"
@@ -81,10 +82,11 @@ func pending(pods []*v1.Pod) (list []page.Pending) {
 		why := "No scheduler has tried it yet."
 		for _, c := range p.Status.Conditions {
 			if c.Type == v1.PodScheduled {
-				why = c.Message
+				why = clip.Dotted(c.Message, shownBytes/2)
 			}
 		}
-		list = append(list, page.Pending{Namespace: p.Namespace, Name: p.Name, Scheduler: p.Spec.SchedulerName, For: duration.HumanDuration(time.Since(p.CreationTimestamp.Time)), Why: why})
+		scheduler := clip.Dotted(p.Spec.SchedulerName, validation.DNS1123SubdomainMaxLength) // the API server takes any text
+		list = append(list, page.Pending{Namespace: p.Namespace, Name: p.Name, Scheduler: scheduler, For: duration.HumanDuration(time.Since(p.CreationTimestamp.Time)), Why: why})
 	}
 	return list
 }
