@@ -124,39 +124,49 @@ func (p *gpuShare) annotated(pod berth.NodePod, share int64) set {
 // look works out what is free on a node.
 func (p *gpuShare) look(node berth.Node) {
 	all := node.Resource(p.resource)
-	p.free = p.free[:0]
+	p.free, p.coming, p.unknown = p.free[:0], p.coming[:0], p.unknown[:0]
 	if all.Requested() > all.Allocatable() || all.Requested() < 0 { // by pods that name their node: any number, with any sum
 		return
 	}
 	for range min(all.Allocatable()/p.perGPU, maxGPUs) {
 		p.free = append(p.free, p.perGPU)
 	}
-	unknown := false
-	for pod := range node.Pods().All() {
-		if share := pod.Requests().Get(p.resource); share > 0 {
-			s := p.annotated(pod, share)
-			p.free.take(s, p.each(share))
-			unknown = unknown || s == 0
-		}
-	}
-	if unknown {
-		p.guess(node)
-	}
-}
-
-// guess takes GPUs for the pods without a valid annotation: nominated ones, and those that bypassed the policy.
-func (p *gpuShare) guess(node berth.Node) {
 	for pod := range node.Pods().All() {
 		share := pod.Requests().Get(p.resource)
-		if share <= 0 || p.annotated(pod, share) != 0 {
+		if share <= 0 {
 			continue
 		}
+		if s := p.annotated(pod, share); s != 0 {
+			p.free.take(s, p.each(share))
+		} else if pod.Started() == 0 {
+			p.coming = append(p.coming, share)
+		} else {
+			p.unknown = append(p.unknown, share)
+		}
+	}
+	for _, share := range p.unknown {
 		s := p.tightest(share)
 		if s == 0 { // it fits nowhere, but it is there
 			s = p.free.emptiest(p.count(share))
 		}
 		p.free.take(s, p.each(share))
 	}
+}
+
+// leavesRoom says whether nominated pods still fit if a pod gets the GPUs that Reserve would choose. Reserve doesn't see them.
+func (p *gpuShare) leavesRoom(want, cpu int64) bool {
+	if len(p.coming) == 0 {
+		return true
+	}
+	chosen, _ := p.choose(want, cpu)
+	p.free.take(chosen, p.each(want))
+	for _, share := range p.coming {
+		if chosen = p.tightest(share); chosen == 0 {
+			return false
+		}
+		p.free.take(chosen, p.each(share))
+	}
+	return true
 }
 
 // tightest are the GPUs with the least room that is enough, or none.

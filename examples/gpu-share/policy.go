@@ -34,7 +34,11 @@ type gpuShare struct {
 	workload []shape
 
 	pods int64 // of the workload, in all
-	free gpus  // of the node that is looked at
+
+	// of the node that is looked at
+	free    gpus
+	unknown []int64 // shares of running pods without a valid annotation, whose GPUs are guessed
+	coming  []int64 // shares of such pods that haven't started, mostly nominated ones
 }
 
 var (
@@ -114,10 +118,14 @@ func (p *gpuShare) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth
 		return uneven
 	}
 	p.look(node)
-	if p.free.fitting(p.each(want)) < p.count(want) {
+	if p.free.fitting(p.each(want)) < p.count(want) || !p.leavesRoom(want, cpuLeft(pod, node)) {
 		return full
 	}
 	return nil
+}
+
+func cpuLeft(pod berth.Pod, node berth.Node) int64 {
+	return node.Resource(berth.CPU).Free() - pod.Resource(berth.CPU).Request()
 }
 
 // fine is how many steps of a raw score are a point: they settle which of nearly equal nodes is
@@ -158,7 +166,7 @@ func (p *gpuShare) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *bert
 		return nil
 	}
 	p.look(node)
-	chosen, _ := p.choose(want, node.Resource(berth.CPU).Free()-pod.Resource(berth.CPU).Request())
+	chosen, _ := p.choose(want, cpuLeft(pod, node))
 	if chosen == 0 {
 		return full
 	}

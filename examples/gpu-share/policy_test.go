@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -31,7 +32,7 @@ func node(name string, gpus int64, pods ...*berthtest.PodBuilder) *berthtest.Nod
 
 // on is a pod without CPU that has some GPUs.
 func on(gpus string, gpu int64) *berthtest.PodBuilder {
-	return pod("on-"+gpus+fmt.Sprint("-", gpu), 0, gpu).Annotation(indexKey, gpus)
+	return pod("on-"+gpus+fmt.Sprint("-", gpu), 0, gpu).Annotation(indexKey, gpus).Started(time.Unix(1, 0))
 }
 
 // usual is a workload of pods with half a GPU and some with two.
@@ -57,6 +58,8 @@ func TestFilter(t *testing.T) {
 		{"one too many", 2000, node("n", 2, on("1", 1)), noRoom},
 		{"one and a half", 1500, node("n", 4), "unschedulable_and_unresolvable: a pod can have a part of one GPU or whole GPUs"},
 		{"taken as a whole", 1, node("n", 3, on("0,2", 2000), on("1", 1000)), noRoom},
+		{"a nominated pod waits for its victim", 1, node("n", 4, on("0", 700), on("1", 600), on("2", 600), on("3", 600), pod("p", 0, 1000)), noRoom},
+		{"it needs the GPU that Reserve would choose", 100, node("n", 2, on("0", 500), pod("p", 0, 500), pod("q", 0, 900)), noRoom},
 		{"a pod without the annotation", 600, node("n", 1, pod("p", 0, 500)), noRoom},
 		{"it is where there is little room", 1000, node("n", 2, on("1", 100), pod("p", 0, 500)), "success"},
 		{"numbers that no GPU has", 1000, node("n", 1, on("7,x,-,99999999999999999999", 1000)), noRoom},
