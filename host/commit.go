@@ -21,7 +21,7 @@ import (
 type commit struct{ so locked.Value[committed] }
 
 type committed struct {
-	pods    map[string][]*framework.PodInfo // by node
+	pods    map[string][]fwk.PodInfo // by node
 	refused bool
 }
 
@@ -45,9 +45,9 @@ func (c *commit) add(state fwk.CycleState, pod *v1.Pod, node string) {
 	so := c.so.Lock()
 	defer c.so.Unlock()
 	if so.pods == nil {
-		so.pods = map[string][]*framework.PodInfo{}
+		so.pods = map[string][]fwk.PodInfo{}
 	}
-	so.pods[node] = append(so.pods[node], &framework.PodInfo{Pod: pod})
+	so.pods[node] = append(so.pods[node], view.Placed(pod))
 }
 
 // remove notes that a pod loses its node. Policies may be the cause if any decides about it.
@@ -57,7 +57,7 @@ func (c *commit) remove(state fwk.CycleState, pod *v1.Pod, node string) {
 	}
 	so := c.so.Lock()
 	defer c.so.Unlock()
-	if i := slices.IndexFunc(so.pods[node], func(p *framework.PodInfo) bool { return p.Pod.UID == pod.UID }); i >= 0 {
+	if i := slices.IndexFunc(so.pods[node], func(p fwk.PodInfo) bool { return p.GetPod().UID == pod.UID }); i >= 0 {
 		so.pods[node], so.refused = slices.Delete(so.pods[node], i, i+1), so.refused || run.StateOf(state) != nil
 	}
 }
@@ -75,7 +75,7 @@ func (c *commit) before(state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) fwk.
 	defer c.so.Unlock()
 	pods := slices.Clone(ni.GetPods())
 	for _, p := range so.pods[ni.Node().Name] {
-		if p.Pod.UID == pod.UID {
+		if p.GetPod().UID == pod.UID {
 			break
 		}
 		pods = append(pods, p)

@@ -142,7 +142,7 @@ var callLimits = []limit{
 	{"labels of a pod on a node. Pods with more are shown without labels.", view.MaxPodLabels, "", "", "", "host/view/fit_test.go TestIncompletePodOnNode"},
 	{"time that a pod can wait for approval, seconds", args.DefaultPermitWait, "maxPermitWaitSeconds", noFault + `{limit="wait"}`, "timed out after 3s", "test/conformance/permit.go testWaits"},
 	{"labels and annotations that a policy patches in `reserve`", abi.MaxReservedKeys, "", badResult, "want at most 16 keys", "host/world/actions_test.go TestPromised"},
-	{"size of their keys and values, bytes", abi.MaxReservedBytes, "", badResult, "and 2048 bytes", "host/world/actions_test.go TestPromised"},
+	{"size of the keys and values that a policy patches in `reserve`, bytes", abi.MaxReservedBytes, "", badResult, "and 2048 bytes", "host/world/actions_test.go TestPromised"},
 	{"length of the name of a wait, bytes", abi.MaxHoldBytes, "", badResult, "hold: want at most 512 bytes", "host/permit_test.go TestHoldRefused"},
 	{"waiting pods in one list", world.MaxWaiting, "", "", "pods listed", "host/world/approval_test.go TestWaitingFits"},
 	{"labels of a pod in a pod group. Pods with more are shown without labels.", abi.MaxPodLabels, "", "", "incomplete", "host/world/grouparg_test.go TestGroupPods"},

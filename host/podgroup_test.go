@@ -9,11 +9,14 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // A group whose sets of nodes weren't all tried may fit as it is, so no later plugin may evict for it.
@@ -38,5 +41,29 @@ func TestNoPreemptionIfCutShort(t *testing.T) {
 				t.Errorf("want %v, got %v", want, s)
 			}
 		})
+	}
+}
+
+// A group's preemption reserves the queue's own pod. That must not keep the GPU of a simulation.
+func TestPromiseEndsWithSimulation(t *testing.T) {
+	const milli = "example.com/gpu-milli"
+	x := newCluster(t, settings{wasm: func() (*guestModule, error) { return loadGuest("../examples/gpu-share", "") }, fields: "permissions: [{action: patch}]\n"})
+	node := st.MakeNode().Name("n").Capacity(map[v1.ResourceName]string{milli: "1000"}).Obj()
+	handle := &hosttest.Handle{Snapshot: internalcache.NewSnapshot(nil, []*v1.Node{node})}
+	nodes, _ := handle.Snapshot.List()
+	x.plugin.handle = handle
+	pod, state := st.MakePod().Name("p").UID("p").Req(map[v1.ResourceName]string{milli: "1"}).Obj(), framework.NewCycleState()
+	shown := func() string {
+		record, _ := view.NewEncoder(intern.New(1<<10, 1<<10), x.versions[0].Desc.Reads).Node(nil, view.Sketch(node, nil, []fwk.PodInfo{view.Placed(pod)}))
+		return string(record)
+	}
+	before := shown()
+	state.SetPodGroupSchedulingCycle(framework.NewCycleState())
+	x.plugin.PreFilter(t.Context(), state, pod, nodes)
+	if s := x.plugin.Reserve(t.Context(), state, pod, "n"); s != nil || shown() == before {
+		t.Fatalf("want the pod shown with a GPU, got %v", s)
+	}
+	if x.plugin.Unreserve(t.Context(), state, pod, "n"); shown() != before || run.StateOf(state).Promises() {
+		t.Error("want the GPU taken back")
 	}
 }

@@ -20,7 +20,7 @@ import (
 // run in parallel. The framework may leave the call out.
 func (b *Berth) PreBindPreFlight(_ context.Context, state fwk.CycleState, _ *v1.Pod, _ string) (*fwk.PreBindPreFlightResult, *fwk.Status) {
 	cs := run.StateOf(state)
-	if cs == nil || !cs.Implements(abi.PreBind) && !cs.Promises() {
+	if !preBinds(cs) {
 		return &fwk.PreBindPreFlightResult{AllowParallel: true}, fwk.NewStatus(fwk.Skip)
 	}
 	if cs.Done.Load() {
@@ -38,6 +38,10 @@ func (b *Berth) PreBindPreFlight(_ context.Context, state fwk.CycleState, _ *v1.
 		return &fwk.PreBindPreFlightResult{AllowParallel: true}, fwk.NewStatus(fwk.Skip)
 	}
 	return nil, nil
+}
+
+func preBinds(cs *run.CycleState) bool {
+	return cs != nil && (cs.Implements(abi.PreBind) || cs.Promises())
 }
 
 // askPreFlight says whether the policy has work in PreBind: it has, if it doesn't
@@ -66,7 +70,7 @@ func askPreFlight(cs *run.CycleState, i int) (work bool, _ *fwk.Status) {
 // the host carries it out: one patch of the pod's metadata, with what they asked for at Reserve.
 func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, _ string) *fwk.Status {
 	cs := run.StateOf(state)
-	if cs == nil || !cs.Implements(abi.PreBind) && !cs.Promises() {
+	if !preBinds(cs) {
 		return nil
 	}
 	if cs.Done.Load() {

@@ -237,7 +237,7 @@ func TestBudgetShrinksMeanwhile(t *testing.T) {
 		})
 		s.preempt("n1", victims...)
 		s.evictor.wg.Wait()
-		if n := len(s.deleted()); c.all && n != len(victims) || !c.all && n > calls {
+		if n := len(s.deleted()); n == 0 || c.all && n != len(victims) || !c.all && n > calls {
 			t.Errorf("%s: want all deleted %t, got %d of %d", name, c.all, n, len(victims))
 		}
 	}

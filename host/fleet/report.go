@@ -154,9 +154,7 @@ func (m *Manager) Status(s *standing) store.Status {
 	}
 	if v := s.current; v != nil {
 		points, role := v.Points, m.keysSaid(v)
-		if points[abi.Reserve] && slices.Contains(v.Desc.Intents, abi.IntentPatch) { // it is written there
-			points[abi.PreBind] = true
-		}
+		points[abi.PreBind] = points[abi.PreBind] || v.MayPromise()
 		if v.Policy.Mode == policy.Shadow {
 			points, role, st.Shadow = observedAt, "mode Shadow: the policy decides nothing", m.Shadow.Of(v)
 		}

@@ -10,7 +10,7 @@ func bound() []Info {
 	return []Info{
 		{
 			Point: abi.Reserve, Family: "binding", EnabledAt: "preFilter reserve", State: Needs,
-			Use:      "choose a GPU of the node",
+			Use:      "choose a GPU of the node, and annotate the pod with it",
 			Called:   "when the pod got a node. For a pod group, also in simulations",
 			Parallel: onePod,
 			Codes: []Code{
@@ -22,11 +22,11 @@ func bound() []Info {
 			},
 			Default: Default{abi.Success, "The pod keeps the node."},
 			Fail:    unreserved,
-			Ignore:  "The pod keeps the node.",
+			Ignore:  "The pod keeps the node, without the patch of this policy.",
 		},
 		{
 			Point: abi.Unreserve, Family: "binding", EnabledAt: "preFilter reserve", Outside: true, Told: true,
-			Use:      "release the GPU",
+			Use:      "reject the rest of the pod's group",
 			Called:   "when the pod lost its node after reserve, in reverse order of the policies",
 			Parallel: "one pod at a time until permit, then in parallel with other pods",
 			Codes: []Code{
@@ -69,7 +69,7 @@ func bound() []Info {
 		},
 		{
 			Point: abi.PreBind, Family: "binding", EnabledAt: "preFilter preBind", State: Needs, Outside: true,
-			Use:      "write the chosen GPU to the pod",
+			Use:      "label the pod with its node's zone",
 			Called:   "before the pod is bound, after all waiting",
 			Parallel: binding,
 			Codes: []Code{

@@ -76,8 +76,8 @@ func (b *plugin) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, n
 	return StateOf(state).Reserve(pod, func() (fwk.NodeInfo, error) { return hosttest.Nodes(node)[0], nil })
 }
 
-func (b *plugin) Unreserve(_ context.Context, state fwk.CycleState, _ *v1.Pod, _ string) {
-	StateOf(state).Unreserve(state.IsPodGroupSchedulingCycle())
+func (b *plugin) Unreserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, _ string) {
+	StateOf(state).Unreserve(pod, state.IsPodGroupSchedulingCycle())
 }
 
 func (b *plugin) PostBind(_ context.Context, state fwk.CycleState, _ *v1.Pod, _ string) {

@@ -232,7 +232,7 @@ func TestGroupKeepsViews(t *testing.T) {
 	}
 	node.Requested.MilliCPU -= node.Allocatable.MilliCPU
 	for _, cpu := range []string{"1m", "1000"} { // as on two sets of nodes
-		other, generation := hosttest.ClusterPod("a", cpu), node.Generation
+		other, generation := hosttest.ClusterPod("a", "other"), node.Generation
 		other.Spec.Containers[0].Resources.Requests = v1.ResourceList{v1.ResourceCPU: resource.MustParse(cpu)}
 		node.AddPod(other)
 		node.Generation = generation

@@ -125,7 +125,8 @@ func (x *views) drop(slots []uint32) {
 func simulatedGeneration(ni fwk.NodeInfo, group uint64) int64 {
 	sum := maphash.Comparable(seed, [2]uint64{group, uint64(ni.GetGeneration())})
 	for _, p := range ni.GetPods() {
-		sum = bits.RotateLeft64(sum, 1) + maphash.String(seed, string(p.GetPod().UID))
+		pod := p.GetPod() // each set of nodes has another copy, maybe with another view.Promise
+		sum = bits.RotateLeft64(sum, 1) + maphash.String(seed, string(pod.UID)) + maphash.Comparable(seed, pod)
 	}
 	return int64(sum) | math.MinInt64
 }

@@ -18,8 +18,15 @@ func (c *Cycle) Implements(p abi.Point) bool {
 	return slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Version != nil && cp.Points[p] })
 }
 
-// Outlives says whether a version has a point outside of the scheduling cycle.
-func (v *Version) Outlives() bool { return v.has(func(r *rule) bool { return r.Outside }) }
+// Outlives says whether a version has work outside of the scheduling cycle.
+func (v *Version) Outlives() bool {
+	return v.has(func(r *rule) bool { return r.Outside }) || v.MayPromise()
+}
+
+// MayPromise says whether a version may ask for a patch at reserve, which PreBind writes.
+func (v *Version) MayPromise() bool {
+	return v.Points[abi.Reserve] && slices.Contains(v.Desc.Intents, abi.IntentPatch)
+}
 
 func (c *Cycle) outlives() bool {
 	return slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Version != nil && cp.Outlives() })
@@ -84,12 +91,10 @@ func (cs *CycleState) Reserve(assumed *v1.Pod, node func() (fwk.NodeInfo, error)
 		cs.give(ni)
 	}
 	cs.passReserve()
-	promised := cs.Promises() // in an earlier simulation
 	for i, cp := range cs.Policies {
 		if f := cp.failed.Load(); cp.Version != nil && cp.Points[abi.Reserve] && (f == nil || !f.Strict) {
 			cp.undo.Store(cp.Points[abi.Unreserve]) // also after a fault: what it did before that is to be undone
 		}
-		cp.Promised = nil
 		status := cs.Ask(i, abi.Reserve, func(t *Talk) (status *fwk.Status, err error) {
 			if status, err = t.reserve(ni); err == nil {
 				cp.Promised, err = world.Promised(&t.Result)
@@ -103,7 +108,7 @@ func (cs *CycleState) Reserve(assumed *v1.Pod, node func() (fwk.NodeInfo, error)
 			return status
 		}
 	}
-	if promised || cs.Promises() {
+	if cs.Promises() {
 		view.Promise(assumed, cs.Promised().Annotations)
 	}
 	return nil
@@ -124,6 +129,16 @@ func (c *Cycle) Promised() (all world.Patch) {
 	return all
 }
 
+// takeBackPromises ends those of a simulation. A group's preemption reserves the queue's own pod, which lives on.
+func (c *Cycle) takeBackPromises(pod *v1.Pod) {
+	for _, cp := range c.Policies {
+		if cp.Promised != nil {
+			cp.Promised = nil
+			view.Promise(pod, nil)
+		}
+	}
+}
+
 // reserve is About. A group's preemption reserves each of its pods again for each pod that it might evict.
 func (t *Talk) reserve(ni fwk.NodeInfo) (status *fwk.Status, err error) {
 	if !t.preempts {
@@ -141,7 +156,7 @@ func (t *Talk) reserve(ni fwk.NodeInfo) (status *fwk.Status, err error) {
 
 // Unreserve tells the policies, the last first, that the pod loses its node: each that was
 // asked to reserve, once. It ends the cycle, unless that is one of a pod group's simulation.
-func (cs *CycleState) Unreserve(simulated bool) {
+func (cs *CycleState) Unreserve(assumed *v1.Pod, simulated bool) {
 	if cs == nil {
 		return
 	}
@@ -154,6 +169,7 @@ func (cs *CycleState) Unreserve(simulated bool) {
 	}
 	if simulated {
 		cs.Reserved.Store(false)
+		cs.takeBackPromises(assumed)
 		return
 	}
 	cs.End()

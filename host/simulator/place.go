@@ -59,6 +59,7 @@ func (s *Simulator) Place(ctx context.Context, pod *v1.Pod) (*v1.Pod, error) {
 		return nil, fmt.Errorf("pod %s/%s on node %s: %w", pod.Namespace, pod.Name, placed.Spec.NodeName, status.AsError())
 	}
 	f.RunPostBindPlugins(ctx, state, placed, placed.Spec.NodeName)
+	placed = new(*placed) // what policies promised for the reserved copy is written now
 	return placed, s.scheduler.Cache.AddPod(klog.FromContext(ctx), placed)
 }
 

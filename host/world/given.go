@@ -26,6 +26,7 @@ type Given struct {
 
 type givenPod struct {
 	info weak.Pointer[framework.PodInfo]
+	pod  weak.Pointer[v1.Pod] // which may have a view.Promise
 	name types.NamespacedName
 	uid  types.UID
 }
@@ -36,7 +37,7 @@ func (w *World) Give(ni fwk.NodeInfo) *Given {
 	for i, p := range ni.GetPods() {
 		info, _ := p.(*framework.PodInfo)
 		pod := p.GetPod()
-		g.pods[i] = givenPod{weak.Make(info), types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, pod.UID}
+		g.pods[i] = givenPod{weak.Make(info), weak.Make(pod), types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, pod.UID}
 	}
 	return g
 }
@@ -51,6 +52,8 @@ func (g *Given) Info() *framework.NodeInfo {
 	for _, p := range g.pods {
 		if info := p.info.Value(); info != nil {
 			pods = append(pods, info)
+		} else if pod := p.pod.Value(); pod != nil {
+			pods = append(pods, view.Placed(pod))
 		} else if f := g.world.factory(); f != nil {
 			if pod, err := f.Core().V1().Pods().Lister().Pods(p.name.Namespace).Get(p.name.Name); err == nil && pod.UID == p.uid {
 				pods = append(pods, view.Placed(pod))

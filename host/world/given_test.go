@@ -11,9 +11,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // A pod that waits keeps no old version of its neighbours in memory, and sees none that came after it.
@@ -55,4 +57,14 @@ func TestGiven(t *testing.T) {
 		t.Error("want no terms parsed for each pod that waits, got some")
 	}
 	runtime.KeepAlive(stays)
+}
+
+// An earlier pod of the same group is only assumed. The informer's copy of it lacks its promise.
+func TestGivenSibling(t *testing.T) {
+	w, _ := testWorld(&hosttest.Handle{})
+	assumed := hosttest.Pod("sibling")
+	given := w.Give(view.Sketch(&v1.Node{}, nil, []fwk.PodInfo{view.Placed(assumed)}))
+	if pods := given.Info().Pods; len(pods) != 1 || pods[0].GetPod() != assumed {
+		t.Errorf("want the assumed copy, got %v", pods)
+	}
 }

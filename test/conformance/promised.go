@@ -5,6 +5,7 @@ package conformance
 import (
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 )
@@ -18,7 +19,7 @@ func testPromisedGPUs(t *testing.T, e Engine) {
 	w := e.NewWorld(t, Setting{Run: true, Objects: objects(n1, n2)})
 	const fields = "weight: 100\nmatch: {podSelector: {matchLabels: {gpu: any}}}\n"
 	gpus := Policy{Name: "gpus", Module: goGuest(t, gpuShare), Fields: fields + "permissions: [{action: patch}]"}
-	w.Load(gpus, binding(t, "waits", "{permit: wait, preBind: patch}", ""))
+	w.Load(gpus, binding(t, "waits", "{reserve: patch, permit: wait, preBind: patch}", ""))
 	share := func(namespace, name, amount string) *v1.Pod {
 		p := pod(name).Namespace(namespace).Label("gpu", "any").Obj()
 		p.Spec.Containers = []v1.Container{{Name: "c", Resources: v1.ResourceRequirements{Requests: v1.ResourceList{milli: resource.MustParse(amount)}}}}
@@ -43,8 +44,9 @@ func testPromisedGPUs(t *testing.T, e Engine) {
 	}
 	open("opens")
 	for want, p := range map[string]*v1.Pod{"0": first, "1": second} {
-		if w.Bound(p); w.live(p).Annotations[index] != want || w.live(p).Annotations["node"] != "n1" {
-			t.Errorf("%s: want GPU %s of n1, got %v", p.Name, want, w.live(p).Annotations)
+		w.Bound(p)
+		if diff := cmp.Diff(map[string]string{index: want, "reserve": "1", "node": "n1"}, w.live(p).Annotations); diff != "" {
+			t.Errorf("%s: annotations (-want +got):\n%s", p.Name, diff)
 		}
 	}
 

@@ -150,6 +150,9 @@ func (b *binder) Reserve(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.
 	if zone, _ := node.Label(berth.Zone); b.notes {
 		c.SetState(&kept{zone.String()})
 	}
+	if b.reserve == "patch" {
+		c.PatchAnnotations("node", "not yet", "reserve", b.tag)
+	}
 	return answer(b.reserve)
 }
 
