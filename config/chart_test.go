@@ -37,6 +37,7 @@ var plainValues = map[string]any{
 	"image":           map[string]any{"repository": name},
 	"rbac":            map[string]any{"patchPods": true, "pullSecret": "berth-pull-secret"},
 	"assignPods":      map[string]any{"enabled": true},
+	"limitPods":       map[string]any{"enabled": true},
 }
 
 // same compares a file with what it should be, or writes it.

@@ -64,7 +64,7 @@ func readKustomization(t *testing.T) kustomization {
 }
 
 // optional are manifests that not everybody applies.
-var optional = []string{"assign-pods.yaml", "patch-pods.yaml", "pull-secret.yaml"}
+var optional = []string{"assign-pods.yaml", "limit-pods.yaml", "patch-pods.yaml", "pull-secret.yaml"}
 
 // manifests is every object that the kustomization lists, decoded strictly, by
 // kind, namespace and name.

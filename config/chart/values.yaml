@@ -73,6 +73,22 @@ assignPods:
   # Give pods to Berth without a change of their manifests: those in namespaces with the label `berth.dev/scheduler-name`. Needs Kubernetes 1.36.
   enabled: false
 
+limitPods:
+  # Reject pods with very long lists in namespaces with the label `berth.dev/limit-pods=true`. Such pods stall any kube-scheduler.
+  enabled: false
+  # The most labels of a pod.
+  labels: 64
+  # The most containers of a pod, including init containers.
+  containers: 64
+  # The most resource requests of a pod and all its containers.
+  resources: 256
+  # The most ports of all containers of a pod.
+  ports: 256
+  # The most volumes of a pod.
+  volumes: 128
+  # The most pod affinity terms, pod anti-affinity terms and spread constraints of a pod.
+  terms: 32
+
 # The pods' priority class.
 priorityClassName: system-cluster-critical
 

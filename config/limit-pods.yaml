@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Made of chart/templates/limit-pods.yaml by: go test ./config -update
+#
+# Rejects pods with very long lists in namespaces with the label berth.dev/limit-pods=true.
+# One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: berth-scheduler-limit-pods
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, UPDATE]
+      resources: [pods]
+  variables:
+  - name: spec
+    expression: dyn(object.spec)
+  - name: allContainers
+    expression: variables.spec.containers + variables.spec.?initContainers.orValue([])
+  - name: labels
+    expression: size(object.metadata.?labels.orValue({}))
+  - name: containers
+    expression: size(variables.allContainers)
+  - name: resources
+    expression: (variables.allContainers + [variables.spec]).map(c, size(c.?resources.requests.orValue({}))).sum()
+  - name: ports
+    expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
+  - name: volumes
+    expression: size(variables.spec.?volumes.orValue([]))
+  - name: terms
+    expression: >-
+      size(variables.spec.?topologySpreadConstraints.orValue([])) +
+      [variables.spec.?affinity.podAffinity, variables.spec.?affinity.podAntiAffinity].map(a,
+        size(a.?requiredDuringSchedulingIgnoredDuringExecution.orValue([])) +
+        size(a.?preferredDuringSchedulingIgnoredDuringExecution.orValue([]))).sum()
+  validations:
+  - expression: oldObject != null || variables.containers <= 64
+    messageExpression: >-
+      "want at most 64 containers, got " + string(variables.containers) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null && variables.labels <= size(oldObject.metadata.?labels.orValue({})) || variables.labels <= 64
+    messageExpression: >-
+      "want at most 64 labels, got " + string(variables.labels) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null || variables.ports <= 256
+    messageExpression: >-
+      "want at most 256 ports, got " + string(variables.ports) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null || variables.resources <= 256
+    messageExpression: >-
+      "want at most 256 resource requests, got " + string(variables.resources) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null || variables.terms <= 32
+    messageExpression: >-
+      "want at most 32 pod affinity terms and spread constraints, got " + string(variables.terms) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null || variables.volumes <= 128
+    messageExpression: >-
+      "want at most 128 volumes, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: berth-scheduler-limit-pods
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  policyName: berth-scheduler-limit-pods
+  validationActions: [Deny]
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        berth.dev/limit-pods: "true"
