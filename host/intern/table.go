@@ -27,7 +27,8 @@ const (
 //
 // Strings that come with the objects of a tenant have an owner, its namespace. An
 // owner may take twice as much as it leaves free of three quarters of the
-// table, so that a new one always finds room; a quarter is the cluster's own.
+// table. A dozen owners can still leave next to nothing, so a sixteenth is a reserve
+// for pods that are decided about. The rest is the cluster's own.
 type Table struct {
 	maxBytes int
 	maxCount int
@@ -45,7 +46,14 @@ type shares struct {
 	owners  map[string]amount
 	owned   amount // of all owners together
 	crowded bool   // an owner has used most of its share, or something didn't fit
+
+	reserve amount            // what is left of it
+	ration  amount            // of each owner
+	drawn   map[string]amount // from it
 }
+
+// Rations is for how many owners the reserve is enough.
+const Rations = 32
 
 // amount is what strings take.
 type amount struct{ bytes, count int }
@@ -53,7 +61,10 @@ type amount struct{ bytes, count int }
 // New makes a table that refuses new strings past maxBytes of text or
 // maxCount entries, the empty string included.
 func New(maxBytes, maxCount int) *Table {
-	return &Table{maxBytes: maxBytes, maxCount: maxCount, ids: map[string]uint32{}, texts: []string{""}, shares: shares{most: amount{maxBytes / 4 * 3, maxCount / 4 * 3}}}
+	reserve := amount{maxBytes / 16, maxCount / 16}
+	return &Table{maxBytes: maxBytes, maxCount: maxCount, ids: map[string]uint32{}, texts: []string{""}, shares: shares{
+		most: amount{maxBytes / 4 * 3, maxCount / 4 * 3}, reserve: reserve, ration: amount{reserve.bytes / Rations, reserve.count / Rations},
+	}}
 }
 
 // ID is the id of s, which is added if it is new. It is false when the table is
@@ -72,8 +83,12 @@ func (t *Table) IDOf(owner, s string) (uint32, bool) {
 	if ok {
 		return id, true
 	}
-	return t.add(owner, s)
+	return t.add(owner, s, (*shares).take)
 }
+
+// FromReserve is for a string that IDOf has refused, of a pod that is decided about. Other
+// objects can be shown without their strings.
+func (t *Table) FromReserve(owner, s string) (uint32, bool) { return t.add(owner, s, (*shares).draw) }
 
 // IDBytesFor is IDOf of a string in b, which is copied only if it is new. A guest wants it in a call for owner.
 // Past the owner's share it is the cluster's: it may stem from anybody's object, and a refusal would end the call.
@@ -87,20 +102,20 @@ func (t *Table) IDBytesFor(owner string, b []byte) (uint32, bool) {
 	if ok {
 		return id, true
 	}
-	if id, ok = t.add(owner, string(b)); ok || owner == "" {
+	if id, ok = t.add(owner, string(b), (*shares).take); ok || owner == "" {
 		return id, ok
 	}
-	return t.add("", string(b))
+	return t.add("", string(b), (*shares).take)
 }
 
-func (t *Table) add(owner, s string) (uint32, bool) {
+func (t *Table) add(owner, s string, take func(x *shares, owner string, n int) bool) (uint32, bool) {
 	s = strings.Clone(internable(s)) // not the object that it is a part of
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if id, ok := t.ids[s]; ok {
 		return id, true
 	}
-	if len(t.texts) >= t.maxCount || t.bytes+len(s) > t.maxBytes || owner != "" && !t.shares.take(owner, len(s)) {
+	if len(t.texts) >= t.maxCount || t.bytes+len(s) > t.maxBytes || owner != "" && !take(&t.shares, owner, len(s)) {
 		t.shares.crowded = true
 		return 0, false
 	}
@@ -128,6 +143,21 @@ func (x *shares) take(owner string, n int) bool {
 	x.owners[owner] = of
 	x.owned.bytes, x.owned.count = x.owned.bytes+n, x.owned.count+1
 	x.crowded = x.crowded || of.crowds(free)
+	return true
+}
+
+// draw counts a string in the reserve, unless that or the owner's ration is used up.
+func (x *shares) draw(owner string, n int) bool {
+	of := x.drawn[owner]
+	of.bytes, of.count = of.bytes+n, of.count+1
+	if of.bytes > x.ration.bytes || of.count > x.ration.count || n > x.reserve.bytes || x.reserve.count == 0 {
+		return false
+	}
+	if x.drawn == nil {
+		x.drawn = map[string]amount{}
+	}
+	x.drawn[owner] = of
+	x.reserve.bytes, x.reserve.count = x.reserve.bytes-n, x.reserve.count-1
 	return true
 }
 

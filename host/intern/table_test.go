@@ -175,3 +175,22 @@ func TestTableShares(t *testing.T) {
 		t.Error("want a string that is there found, whoever brought it")
 	}
 }
+
+func TestReserve(t *testing.T) {
+	for name, table := range map[string]*intern.Table{"bytes": intern.New(8<<12, 1<<20), "strings": intern.New(1<<20, 1<<12)} {
+		for owner := range intern.Rations + 1 {
+			want, got := 8, 0
+			if owner == intern.Rations {
+				want = 0
+			}
+			for i := range 20 {
+				if _, ok := table.FromReserve(fmt.Sprint(owner), fmt.Sprintf("%4d%4d", owner, i)); ok {
+					got++
+				}
+			}
+			if got != want {
+				t.Errorf("few %s, owner %d: want %d strings, got %d", name, owner, want, got)
+			}
+		}
+	}
+}

@@ -20,6 +20,8 @@ const (
 	// epochBurst is how many new tables a namespace gets at once for its own cycles. After
 	// them it gets one per epochEvery.
 	epochBurst = 16
+	// blamedParts: a namespace with less than one part in so many of a table lacks room because of others.
+	blamedParts = 64
 )
 
 // epochs say when a version begins a new table of strings. All known answers go with the old one,
@@ -55,7 +57,7 @@ func (s *session) renew(namespace string) error {
 	s.epochs.last, s.epochs.by = now, ""
 	if table.CrowdedFor(namespace) {
 		s.epochs.by = namespace
-		if s.epochs.shares.Took(namespace, epochEvery); again {
+		if s.epochs.shares.Took(namespace, epochEvery); again && table.Floods(namespace, blamedParts, 0, 0) {
 			s.endedBy(namespace)
 		}
 	}

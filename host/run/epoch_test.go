@@ -56,6 +56,29 @@ func TestEpochs(t *testing.T) {
 	}
 }
 
+// A namespace that lacks room because of many others isn't isolated for it.
+func TestCrowdedByOthers(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true, fields: "limits: {memory: 32Mi}"})
+	v, pod, long := x.versions[0], hosttest.ClusterPod("a", "a"), strings.Repeat("x", 1000)
+	other := hosttest.ClusterPod("a", "other")
+	other.Namespace = "other"
+	for range 3 {
+		x.mustSchedule(other, 1, 1)
+		table := v.views.table()
+		for i := range 12 {
+			for room := true; room; {
+				_, room = table.IDOf(fmt.Sprint("evil-", i), fmt.Sprint(table.Len(), long))
+			}
+		}
+		for range minEpoch + 1 {
+			x.mustSchedule(pod, 1, 1)
+		}
+	}
+	if v.isolation.has(pod.Namespace, x.host.world.Clock()) {
+		t.Error("want the namespace not isolated")
+	}
+}
+
 // A cycle that begins a new table has its row from the old one. An audit of that pod's record with
 // the new strings would take the policy for impure.
 func TestAuditOverEpoch(t *testing.T) {

@@ -43,6 +43,7 @@ type Encoder struct {
 	last  []byte // see NodeAgain
 	owner string // namespace whose share of the strings is used; "" for the cluster's own
 	full  bool   // a string didn't fit
+	whole bool   // the record is of no use without all of its strings
 
 	trying     bool // see Trial
 	tried      map[listOf][]byte
@@ -94,8 +95,8 @@ func (e *Encoder) Pod(dst []byte, pod *v1.Pod, counts ...PodCount) ([]byte, erro
 	if pod == nil {
 		return dst, errors.New("view of a pod: want a pod, got none")
 	}
-	e.owner, e.counts = pod.Namespace, counts
-	defer func() { e.counts = nil }()
+	e.owner, e.counts, e.whole = pod.Namespace, counts, true
+	defer func() { e.counts, e.whole = nil, false }()
 	return e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.podSections(pod, false) })
 }
 
@@ -210,6 +211,9 @@ func emptied[T any](scratch []T) []T {
 // id interns s. Where the table is full it notes that, and the record fails.
 func (e *Encoder) id(s string) uint32 {
 	id, ok := e.strings.IDOf(e.owner, s)
+	if !ok && e.whole {
+		id, ok = e.strings.FromReserve(e.owner, s)
+	}
 	if !ok {
 		e.full = true
 	}

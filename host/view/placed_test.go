@@ -63,3 +63,24 @@ func TestPlacedKeepsNoPod(t *testing.T) {
 		t.Error("want the pod collected, got it kept")
 	}
 }
+
+// Placed pods of many namespaces use up all shares of the strings. A pending pod can still be shown.
+func TestPendingAmongManyNamespaces(t *testing.T) {
+	e := NewEncoder(intern.New(1<<20, 1<<12), []string{"node.pods", "pod.labels"})
+	pod := func(namespace, name, labels int) *v1.Pod {
+		p := &v1.Pod{}
+		p.Namespace, p.Labels = fmt.Sprint("namespace-", namespace), map[string]string{}
+		for i := range labels {
+			p.Labels[fmt.Sprint(namespace, name, i)] = ""
+		}
+		return p
+	}
+	for i := range 2 * intern.Rations * 50 {
+		if _, err := e.Node(nil, nodeOf(pod(i/50, i, abi.MaxPodLabels))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := e.Pod(nil, pod(0, -1, 4)); err != nil {
+		t.Error(err)
+	}
+}

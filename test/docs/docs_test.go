@@ -185,7 +185,7 @@ var own = map[string]bool{
 	"berth.dev/v1alpha1": true, "schedulerpolicies.berth.dev": true,
 	"resource.customizations.health.berth.dev": true, // a key of Argo CD's settings
 
-	"berth.dev/policy": true, "berth.dev/suspend": true, "berth.dev/module": true, "berth.dev/scheduler-name": true,
+	"berth.dev/policy": true, "berth.dev/suspend": true, "berth.dev/module": true, "berth.dev/scheduler-name": true, "berth.dev/limit-pods": true,
 	"berth.dev/fallback-failure-policy": true, "berth.dev/fallback-pod-selector": true,
 
 	"berth.dev/state": true, "berth.dev/name": true, "berth.dev/owner": true, "berth.dev/owner-hash": true,
