@@ -44,7 +44,7 @@ spec:
   validations:
   - expression: oldObject != null || variables.containers <= 64
     messageExpression: >-
-      "want at most 64 containers, got " + string(variables.containers) + "; use fewer, or ask an administrator for a higher limit"
+      "want at most 64 containers and init containers, got " + string(variables.containers) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null && variables.labels <= size(oldObject.metadata.?labels.orValue({})) || variables.labels <= 64
     messageExpression: >-
       "want at most 64 labels, got " + string(variables.labels) + "; use fewer, or ask an administrator for a higher limit"

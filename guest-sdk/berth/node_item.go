@@ -121,7 +121,7 @@ func (p NodePod) Guaranteed() bool {
 }
 
 // Incomplete says that the pod has more labels, annotations, resources or affinity terms than a
-// policy is shown of another pod. Those lists are empty then, except for its requests of resources
+// policy is shown of another pod. Each list that is too long is empty, except for its requests of resources
 // that the node has. It is also true if the owner's name is too long, which is left out.
 func (p NodePod) Incomplete() bool {
 	return item(p).u32(abi.NodePodFlags)&abi.NodePodIncomplete != 0

@@ -5,6 +5,7 @@ package world
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -13,6 +14,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/component-base/metrics/legacyregistry"
@@ -202,6 +206,14 @@ func TestPatch(t *testing.T) {
 	}
 	if err := m.Send(context.Background(), client, hosttest.Pod("gone")); err == nil || !strings.Contains(err.Error(), "patch pod") {
 		t.Errorf("want the API server's error, got %v", err)
+	}
+	for said, advice := range map[string]bool{`User "berth" cannot patch resource "pods"`: true, "a webhook denied the request": false} {
+		client.PrependReactor("patch", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return true, nil, apierrors.NewForbidden(schema.GroupResource{Resource: "pods"}, "p", errors.New(said))
+		})
+		if err := m.Send(t.Context(), client, hosttest.Pod("p")); strings.Contains(err.Error(), "patch-pods.yaml") != advice {
+			t.Errorf("want advice %t, got %v", advice, err)
+		}
 	}
 }
 

@@ -114,6 +114,8 @@ func (m *Patch) Send(ctx context.Context, client kubernetes.Interface, pod *v1.P
 	_, err = client.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.MergePatchType, body, metav1.PatchOptions{})
 	if cause, ok := apierrors.StatusCause(err, metav1.CauseTypeForbidden); ok && cause.Field == "spec" && strings.Contains(cause.Message, "NodeName") {
 		err = ErrBound // in place of a page about its spec
+	} else if apierrors.IsForbidden(err) && strings.Contains(err.Error(), "cannot patch") { // by RBAC, not by admission
+		err = fmt.Errorf("%w; apply config/patch-pods.yaml, or set rbac.patchPods in the chart", err)
 	}
 	if err != nil {
 		return fmt.Errorf("patch pod: %w", err)

@@ -19,7 +19,7 @@ var podLimits = map[string]struct {
 	add         func(p *corev1.Pod, name string)
 }{
 	"labels": {most: 64, add: func(p *corev1.Pod, name string) { metav1.SetMetaDataLabel(&p.ObjectMeta, name, "") }},
-	"containers": {most: 64, first: 1, add: func(p *corev1.Pod, name string) {
+	"containers and init containers": {most: 64, first: 1, add: func(p *corev1.Pod, name string) {
 		p.Spec.InitContainers = append(p.Spec.InitContainers, corev1.Container{Name: name, Image: "x"})
 	}},
 	"resource requests": {most: 256, add: func(p *corev1.Pod, name string) { // the API server makes requests of limits

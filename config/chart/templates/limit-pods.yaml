@@ -39,7 +39,7 @@ spec:
         size(a.?requiredDuringSchedulingIgnoredDuringExecution.orValue([])) +
         size(a.?preferredDuringSchedulingIgnoredDuringExecution.orValue([]))).sum()
   validations:
-  {{- $words := dict "resources" "resource requests" "terms" "pod affinity terms and spread constraints" }}
+  {{- $words := dict "containers" "containers and init containers" "resources" "resource requests" "terms" "pod affinity terms and spread constraints" }}
   {{- range $name, $most := omit .Values.limitPods "enabled" }}
   {{- if eq $name "labels" }}
   - expression: oldObject != null && variables.labels <= size(oldObject.metadata.?labels.orValue({})) || variables.labels <= {{ int $most }}
