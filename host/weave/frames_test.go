@@ -150,6 +150,34 @@ func TestMergesCost(t *testing.T) {
 	}
 }
 
+// The same holds for values that blocks and calls hand on, which take room in the frame, too.
+func TestValuesCost(t *testing.T) {
+	const values, times = 16, 100
+	list := "\x10" + strings.Repeat("\x7e", values)
+	for name, c := range map[string]struct {
+		code   string
+		copies int64
+	}{
+		"single values": {strings.Repeat("\x02\x7e", values) + "\x42\x00" + strings.Repeat("\x0b", values), 1},
+		"block":         {"\x02\x00\x0b", 1},
+		"if":            {"\x20\x00\x04\x00\x0b", 1},
+		"loop":          {"\x03\x00\x0b", 2},
+		"call":          {"\x10\x01", 2},
+	} {
+		code := "\x20\x00\x04\x40\x20\x00\x41\x01\x6b\x10\x00\x1a\x0b" + // if n != 0 { f(n-1) }
+			strings.Repeat("\x42\x00", values) + strings.Repeat(c.code, times) + "\x20\x00\x0f"
+		i, meter := instanceOf(t, recursion("", "").with(secType, vec("\x60"+list+list, "\x60\x01\x7f\x01\x7f")).
+			with(secFunction, vec("\x01", "\x00")).with(secCode, vec(fn("", code), fn("", strings.Repeat("\x20\x00", values)))))
+		run, _ := i.Func("run")
+		if err := run.Call([]uint64{0}); err != nil || meter.Spent() < c.copies*values*times {
+			t.Errorf("%s: want at least %d units, got %d, %v", name, c.copies*values*times, meter.Spent(), err)
+		}
+		if err := run.Call([]uint64{2 * StackBytes / (8 * values * times)}); err == nil || !meter.StackExhausted() {
+			t.Errorf("%s: want the counted stack exhausted, got %v", name, err)
+		}
+	}
+}
+
 // The fuel is looked at while a recursion returns.
 func TestFuelOnTheWayBack(t *testing.T) {
 	code := "\x20\x00\x04\x7f\x20\x00\x41\x01\x6b\x10\x00\x05\x41\x00\x0b" + strings.Repeat("\x28\x02\x00", 400) // f(n-1), then loads

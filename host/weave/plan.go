@@ -46,11 +46,12 @@ type ahead struct {
 }
 
 type frame struct {
-	op    byte  // opBlock (also for the function), opLoop, opIf or opElse
-	enter int64 // units not yet looked at where the arms of an if begin
-	label int64 // the most such units with which a branch reaches the frame's end
-	level int   // loops around it, itself included
-	ahead ahead
+	op      byte  // opBlock (also for the function), opLoop, opIf or opElse
+	enter   int64 // units not yet looked at where the arms of an if begin
+	label   int64 // the most such units with which a branch reaches the frame's end
+	level   int   // loops around it, itself included
+	ahead   ahead
+	results int64
 
 	// Of a loop:
 	charge int      // index of its head's charge
@@ -150,9 +151,11 @@ func (p *planner) instructions() {
 			r.err = fmt.Errorf("byte %d: %w", in.start, r.err)
 			return
 		}
-		if p.indices(&in); r.err == nil {
-			p.plan.wide += p.m.wide(&in)
+		if p.indices(&in); r.err != nil {
+			r.err = fmt.Errorf("byte %d: %w", in.start, r.err)
+			return
 		}
+		p.plan.wide += p.m.wide(&in)
 		if p.seg.units > maxPending {
 			p.cut(in.start, false)
 		}
@@ -178,8 +181,9 @@ func (p *planner) instruction(in *instruction) {
 		if in.op != opBlock {
 			p.cut(in.end, in.op == opLoop)
 		}
+		t := p.m.signature(in)
 		if in.op == opLoop {
-			p.copied += p.merge
+			p.copied += p.merge + int64(len(t.params))*mergeBytes
 			p.loops = append(p.loops, len(p.frames))
 			p.plan.loops++
 			p.loopNesting = max(p.loopNesting, len(p.loops))
@@ -190,6 +194,7 @@ func (p *planner) instruction(in *instruction) {
 		level := len(p.ahead) - 1
 		p.frames = append(p.frames, frame{
 			op: in.op, enter: p.pending, level: level, ahead: ahead{enter: p.ahead[level].now}, charge: len(p.plan.charges),
+			results: int64(len(t.results)),
 		})
 		p.blocks++
 		p.nesting = max(p.nesting, len(p.frames)-1)
@@ -219,7 +224,7 @@ func (p *planner) instruction(in *instruction) {
 			p.pending = max(p.pending, f.enter)
 			h.now = max(h.now, f.ahead.enter)
 		}
-		if f.op == opLoop {
+		if p.copied += f.results * mergeBytes; f.op == opLoop {
 			p.endLoop(f)
 		} else {
 			p.copied += p.merge
@@ -237,6 +242,7 @@ func (p *planner) instruction(in *instruction) {
 		}
 	case opCall, opCallInd:
 		p.plan.calls = true
+		p.seg.units += max(0, int64(len(p.m.signature(in).results))-1) // the next call can take them for free
 		if n := len(p.loops); n > 0 {
 			p.frames[p.loops[n-1]].calls = true
 		}
@@ -251,15 +257,31 @@ func (p *planner) instruction(in *instruction) {
 	}
 }
 
+// signature is the type of a call or a block. An engine may copy all its values.
+func (m *module) signature(in *instruction) funcType {
+	switch {
+	case in.op == opCall:
+		return m.types[m.typeOf(in.index)]
+	case in.op == opCallInd:
+		return m.types[in.index]
+	case in.block >= 0:
+		return m.types[in.block]
+	case byte(in.block&0x7f) != blockEmpty:
+		return funcType{results: []byte{byte(in.block & 0x7f)}}
+	}
+	return funcType{}
+}
+
 // wide returns how many bytes an instruction, whose indices are in range, may
 // push beyond the eight that its length stands for.
 func (m *module) wide(in *instruction) int64 {
 	var types []byte
 	switch in.op {
-	case opCall:
-		types = m.types[m.typeOf(in.index)].results
-	case opCallInd:
-		types = m.types[in.index].results
+	case opCall, opCallInd:
+		types = m.signature(in).results
+	case opBlock, opLoop, opIf:
+		t := m.signature(in)
+		return slotBytes(t.params) + slotBytes(t.results)
 	case opGlobalGet:
 		types = m.globalTypes[in.index : in.index+1]
 	case opVector:
