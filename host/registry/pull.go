@@ -14,7 +14,8 @@ import (
 )
 
 // maxManifest bounds a manifest, in bytes. Those of modules have about 500.
-const maxManifest = 1 << 20
+// Parsing can take 200 times as much memory.
+const maxManifest = 1 << 17
 
 // Media types of manifests that list manifests, and of those that list layers.
 var (

@@ -295,7 +295,7 @@ func TestLies(t *testing.T) {
 			w.Header().Set("Docker-Content-Digest", r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:])
 			w.Header().Set("Content-Type", ocispec.MediaTypeImageManifest)
 			w.Header().Set("Content-Length", fmt.Sprint(maxManifest+1))
-		}, true, "want a manifest of at most 1048576 bytes, got 1048577"},
+		}, true, "want a manifest of at most 131072 bytes, got 131073"},
 		{"a long header", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Docker-Content-Digest", strings.Repeat("x", 1<<20))
 			_, _ = w.Write(module)
