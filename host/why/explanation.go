@@ -86,8 +86,10 @@ type Attempt struct {
 // A pod gets a reason for each resource that its owner makes up, and reasons may quote a megabyte of its spec.
 // They are repeated for each node or attempt, and the scheduler makes the page in its own memory.
 const (
-	shownReasons = 8    // against one node
-	shownBytes   = 2048 // of these together, and of a message
+	shownReasons = 8       // against one node
+	shownBytes   = 2048    // of these together, and of a message
+	allBytes     = 2 << 20 // of the reasons against all nodes
+	leastBytes   = 100     // of one reason, even so
 	keptAttempts = 200
 )
 
@@ -101,13 +103,13 @@ func past(a *record.Attempt) Attempt {
 	return Attempt{a.Time, a.Number, a.Woken, d}
 }
 
-func shown(reasons []record.Reason) []record.Reason {
+func shown(reasons []record.Reason, bytes int) []record.Reason {
 	if more := len(reasons) - shownReasons; more > 1 {
 		reasons = append(reasons[:shownReasons:shownReasons], record.Reason{Plugin: reasons[shownReasons].Plugin, Reason: fmt.Sprintf("%d more reasons", more)})
 	}
 	reasons = slices.Clone(reasons)
 	for i, r := range reasons {
-		reasons[i].Reason = clip.Dotted(r.Reason, shownBytes/len(reasons))
+		reasons[i].Reason = clip.Dotted(r.Reason, max(bytes/len(reasons), leastBytes))
 	}
 	return reasons
 }
@@ -115,7 +117,7 @@ func shown(reasons []record.Reason) []record.Reason {
 // addRejected gives a decision the nodes that were rejected in its attempt.
 func addRejected(d *simulator.Decision, a *record.Attempt) {
 	for _, r := range a.Rejected {
-		r.Reasons = shown(r.Reasons)
+		r.Reasons = shown(r.Reasons, min(shownBytes, allBytes/max(a.Nodes, 1)))
 		for node := range r.Nodes.All() {
 			d.Rejected = append(d.Rejected, simulator.Rejection{Node: node, Reasons: r.Reasons, Final: r.Final})
 		}

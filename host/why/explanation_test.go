@@ -52,3 +52,17 @@ func TestPageBounded(t *testing.T) {
 		})
 	}
 }
+
+func TestLongReasonsOfManyNodes(t *testing.T) {
+	names, got := make([]string, 5000), 0
+	for i := range names {
+		names[i] = fmt.Sprint("node-", i)
+	}
+	rejection := record.Rejection{Nodes: record.SetOf(names...), Reasons: []record.Reason{{Reason: strings.Repeat("&", 1024)}}}
+	for _, r := range OfRecord(time.Time{}, []*record.Attempt{{Nodes: len(names), Rejected: []record.Rejection{rejection}}}).Decision.Rejected {
+		got += strings.Count(r.Reasons[0].Reason, "&")
+	}
+	if got > allBytes || got < allBytes/2 {
+		t.Errorf("want nearly %d bytes of reasons, got %d", allBytes, got)
+	}
+}
