@@ -5,7 +5,7 @@ package main
 import "errors"
 
 func init() {
-	const what = "longest time that a call can take for its instructions, divided by the time of a plain loop"
+	const what = "longest time that calls to the scheduler can take for their instructions, divided by the time of a plain loop"
 	register(
 		Row{
 			ID: "fuel_worst_ratio", Unit: "ratio", Target: AtMost(2), What: what,
