@@ -80,7 +80,7 @@ func (e *Encoder) nodeSection(index uint32, ni fwk.NodeInfo, listed []fwk.PodInf
 	case abi.NodeResources:
 		e.nodeResources(ni)
 	case abi.NodePorts:
-		e.nodePorts(ni.GetPods())
+		e.nodePorts(ni)
 	case abi.NodeImages:
 		e.nodeImages(ni.GetImageStates())
 	case abi.NodePods:
@@ -173,28 +173,45 @@ func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
 	return ids
 }
 
-func (e *Encoder) nodePorts(pods []fwk.PodInfo) {
-	e.ports = e.ports[:0]
+// usedPorts is false if they are too many. Only a Sketch takes them from its pods: if two pods
+// have the same port, the scheduler frees it when the first one leaves.
+func usedPorts(ni fwk.NodeInfo) (fwk.HostPortInfo, bool) {
 	left := maxHarmless / abi.PortSize
-	for _, pi := range pods {
-		list := placedPorts(pi.GetPod())
-		if left -= len(list); left < 0 {
-			e.full = true
-			return
+	if used := ni.GetUsedPorts(); used != nil {
+		return used, len(used) <= left && used.Len() <= left
+	}
+	used := fwk.HostPortInfo{}
+	for _, pi := range ni.GetPods() {
+		ports := placedPorts(pi.GetPod())
+		if left -= len(ports); left < 0 {
+			return nil, false
 		}
-		for _, p := range list {
-			if len(p.HostIP) > maxAddress {
-				e.lacks(abi.NodePorts)
-				continue
-			}
-			e.ports = append(e.ports, hostPort{ip: cmp.Or(p.HostIP, fwk.DefaultBindAllHostIP), protocol: string(cmp.Or(p.Protocol, v1.ProtocolTCP)), port: p.HostPort})
+		for _, p := range ports {
+			used.Add(p.HostIP[:min(len(p.HostIP), maxAddress+1)], string(p.Protocol), p.HostPort)
 		}
 	}
-	slices.SortFunc(e.ports, func(a, b hostPort) int {
+	return used, true
+}
+
+func (e *Encoder) nodePorts(ni fwk.NodeInfo) {
+	used, fit := usedPorts(ni)
+	if e.full = !fit; e.full {
+		return
+	}
+	ports := e.ports[:0]
+	for ip, list := range used {
+		if len(ip) > maxAddress {
+			e.lacks(abi.NodePorts)
+			continue
+		}
+		for p := range list {
+			ports = append(ports, hostPort{ip: ip, protocol: p.Protocol, port: p.Port})
+		}
+	}
+	e.ports = ports
+	slices.SortFunc(ports, func(a, b hostPort) int {
 		return cmp.Or(cmp.Compare(a.port, b.port), cmp.Compare(a.protocol, b.protocol), cmp.Compare(a.ip, b.ip))
 	})
-	e.ports = slices.Compact(e.ports)
-	ports := e.ports
 	var unusual map[string]uint32
 	for i := range ports {
 		p := &ports[i]
@@ -202,7 +219,7 @@ func (e *Encoder) nodePorts(pods []fwk.PodInfo) {
 			p.ipID = e.id(p.ip)
 		} else {
 			if unusual == nil {
-				unusual = e.addresses(pods)
+				unusual = e.addresses(ni.GetPods())
 			}
 			p.ipID = unusual[p.ip]
 		}

@@ -68,7 +68,7 @@ func (p *placed) CalculateResource() fwk.PodResource { return p.total }
 func Sketch(node *v1.Node, images map[string]*fwk.ImageStateSummary, pods []fwk.PodInfo) *framework.NodeInfo {
 	ni := framework.NewNodeInfo()
 	ni.SetNode(node)
-	ni.ImageStates, ni.Pods = images, pods
+	ni.ImageStates, ni.Pods, ni.UsedPorts = images, pods, nil // see usedPorts
 	for _, p := range pods {
 		total := p.CalculateResource()
 		ni.NonZeroRequested.MilliCPU += total.Non0CPU
