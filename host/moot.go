@@ -91,6 +91,10 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 		if _, inCycle := pace.LaneOf(ctx); !inCycle { // this lane can be long, so nothing else uses it
 			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
-		return preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
+		// A victim that isn't bound can give its node back while its deletion waits. No later event would wake the preemptor.
+		known, _ := q.pods.Pods(victim.Namespace).Get(victim.Name)
+		unbound := known != nil && known.UID == victim.UID && known.Spec.NodeName == ""
+		wake, err := preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
+		return wake || unbound, err
 	}
 }

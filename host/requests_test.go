@@ -278,6 +278,23 @@ func TestEvictionsOfDefaultPreemption(t *testing.T) {
 	}
 }
 
+func TestUnboundVictimWakesPreemptor(t *testing.T) {
+	for node, want := range map[string]bool{"": true, "n": false} {
+		inBubble(t, "bound to "+node, func(t *testing.T) {
+			l := newStreet(t, "ab")
+			l.pods[0].Spec.NodeName = node
+			l.must(l.store.Update(l.pods[0]))
+			e := &preemption.Executor{PreemptPod: func(context.Context, preemption.Candidate, preemption.ExecutorPreemptor, *v1.Pod, string) (bool, error) {
+				return false, nil
+			}}
+			l.jam().preemptInTurn(e)
+			if got, err := e.PreemptPod(t.Context(), nil, preemptor{pod: l.pods[1]}, l.pods[0], ""); got != want || err != nil {
+				t.Errorf("want the preemptor woken %t, got %t, %v", want, got, err)
+			}
+		})
+	}
+}
+
 // Many evictions for one namespace delay neither those for another, nor the requests of the victim itself.
 func TestLanesOfDefaultPreemption(t *testing.T) {
 	inBubble(t, "beside 60 evictions", func(t *testing.T) {
