@@ -360,10 +360,12 @@ func (h *Host) Observing(pod *v1.Pod) []string {
 	return h.shadow.Watching(pod.Spec.SchedulerName, pod)
 }
 
-// Decided waits until the policies of the sources' first lists are decided on,
+// Decided waits until the policies of the sources' first lists are decided on, also in mode Shadow,
 // or the start deadline is over, and returns why those that failed did, by name.
 // The error is ctx's. It is called after the first plugin is made.
 func (h *Host) Decided(ctx context.Context) (failed map[string]string, err error) {
+	limited, cancel := context.WithTimeout(ctx, h.args.StartDeadline())
+	defer cancel()
 	select {
 	case <-h.gate.opened():
 	case <-ctx.Done():
@@ -372,5 +374,6 @@ func (h *Host) Decided(ctx context.Context) (failed map[string]string, err error
 	h.mu.Lock()
 	m := h.manager
 	h.mu.Unlock()
-	return m.Failed(), nil
+	_ = m.AwaitAll(limited) // those that are still loading count as failed
+	return m.Failed(), ctx.Err()
 }

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
@@ -23,7 +24,7 @@ const (
 	catchUpPoll = 10 * time.Millisecond
 )
 
-// CatchUp brings the policies up to what their sources have now. It returns when each is
+// CatchUp brings the policies up to what their sources have now. It returns when each that decides is
 // Active or Failed, or when ctx ends: then those known so far decide, as they do before the
 // start gate is open.
 func (m *Manager) CatchUp(ctx context.Context) {
@@ -49,7 +50,7 @@ func (m *Manager) catchUp(ctx context.Context) error {
 		}
 	}
 	err := m.followCopies(ctx)
-	return errors.Join(err, m.awaitLoads(ctx))
+	return errors.Join(err, m.awaitLoads(ctx, decides))
 }
 
 // followCopies is for policies whose policy.yaml can't be read. This process may have missed one before it that
@@ -98,29 +99,41 @@ func (p *policies) restarted(v *run.Version) effects {
 	return e
 }
 
-func (m *Manager) awaitLoads(ctx context.Context) error {
+// AwaitAll waits until each policy that isn't off is Active or Failed, also in mode Shadow.
+func (m *Manager) AwaitAll(ctx context.Context) error { return m.awaitLoads(ctx, runs) }
+
+func (m *Manager) awaitLoads(ctx context.Context, wanted func(*source.Document) bool) error {
 	if err := wait.PollUntilContextCancel(ctx, catchUpPoll, true, func(context.Context) (bool, error) {
-		return m.undecided() == 0, nil
+		return m.undecided(wanted) == 0, nil
 	}); err != nil {
-		return fmt.Errorf("%d policies are still loading: %w", m.undecided(), err)
+		return fmt.Errorf("%d policies are still loading: %w", m.undecided(wanted), err)
 	}
 	return nil
 }
 
-func (m *Manager) undecided() int {
+func (m *Manager) undecided(wanted func(*source.Document) bool) int {
 	defer m.policies.RUnlock()
-	return m.policies.RLock().undecided()
+	return m.policies.RLock().undecided(wanted)
 }
 
-// undecided is how many policies their sources told of that aren't Active or Failed yet. Nobody waits for one that is off.
-func (p *policies) undecided() (n int) {
+// undecided is how many wanted policies their sources told of that aren't Active or Failed yet.
+func (p *policies) undecided(wanted func(*source.Document) bool) (n int) {
 	for key := range p.unsettled {
-		d := cmp.Or(p.pending[key], p.loading[key])
-		if off := p.off || d != nil && (d.Suspend || d.Policy != nil && d.Policy.Suspend); !off {
+		if !p.off && wanted(cmp.Or(p.pending[key], p.loading[key])) {
 			n++
 		}
 	}
 	return n
+}
+
+// runs says whether a policy isn't off. Nil is the news that it is gone.
+func runs(d *source.Document) bool {
+	return d == nil || !d.Suspend && (d.Policy == nil || !d.Policy.Suspend)
+}
+
+// decides says whether pods have to wait for a policy.
+func decides(d *source.Document) bool {
+	return runs(d) && (d == nil || d.Policy == nil || d.Policy.Mode != policy.Shadow)
 }
 
 // Failed are the policies that couldn't be loaded, by name, and why.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"time"
 
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
@@ -23,7 +24,7 @@ func (m *Manager) load() {
 		if closed {
 			return
 		}
-		if m.fetch(key) {
+		if m.postpone(key) || m.fetch(key) {
 			continue
 		}
 		m.turns <- struct{}{}
@@ -33,6 +34,19 @@ func (m *Manager) load() {
 			m.done(key)
 		})
 	}
+}
+
+const postponeFor = 100 * time.Millisecond
+
+// postpone puts a policy back that decides nothing, while pods wait for those that do. It would take their loaders.
+func (m *Manager) postpone(key string) bool {
+	defer m.policies.RUnlock()
+	if p := m.policies.RLock(); !m.Scheduler.Waits() || decides(p.pending[key]) {
+		return false
+	}
+	m.queue.Done(key)
+	time.AfterFunc(postponeFor, func() { m.queue.Add(key) })
+	return true
 }
 
 // provide gets a version what it reads. That may take long, and tenants decide how long: other

@@ -198,13 +198,13 @@ func (m *Manager) synced() {
 	m.tryGate()
 }
 
-// tryGate opens the start gate when every policy of the first lists is decided on, or off.
+// tryGate opens the start gate when every policy of the first lists is decided on, or decides nothing.
 func (m *Manager) tryGate() {
 	if !m.Scheduler.Waits() {
 		return
 	}
 	p := m.policies.RLock()
-	ready := p.unsynced <= 0 && p.undecided() == 0
+	ready := p.unsynced <= 0 && p.undecided(decides) == 0
 	m.policies.RUnlock()
 	if ready {
 		m.Scheduler.Ready("policies are decided on")

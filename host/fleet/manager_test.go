@@ -45,11 +45,11 @@ func TestOffHoldsNoPods(t *testing.T) {
 	m, scheduler := testManager(t, klog.Logger{})
 	scheduler.waits = true
 	d := source.Document{Key: "configmap/ns/p", Name: "p", Policy: hosttest.Policy(t, "p", "")}
-	if m.Set(d); !scheduler.waits || m.undecided() != 1 {
+	if m.Set(d); !scheduler.waits || m.undecided(runs) != 1 {
 		t.Fatal("want pods to wait for a policy that is loading")
 	}
 	d.Suspend = true
-	if m.Set(d); scheduler.waits || m.undecided() != 0 || len(m.Failed()) != 0 {
+	if m.Set(d); scheduler.waits || m.undecided(runs) != 0 || len(m.Failed()) != 0 {
 		t.Errorf("want no wait and no failure, got a wait %t and %v", scheduler.waits, m.Failed())
 	}
 }
