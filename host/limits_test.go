@@ -80,7 +80,7 @@ var callLimits = []limit{
 	{"time to start new instances after failures, at once", run.RestartBurst, "", fuelFault, "started within 3s", "host/run/restarts_test.go TestRestarts"},
 	{"work of one whole `post_filter`, except for reading large nodes, in multiples of `limits.fuel.base`", run.StepFuel, "spec.limits.fuel.base", fuelFault, "in all steps", "test/conformance/postfilter.go testPostFilterFaults"},
 	{"work of the start function", weave.DefaultLimits().StartFuel, "", refusedLoad, "unreachable", "test/conformance/hostile.go testLoad"},
-	{"work of `_initialize`, `describe`, `configure` and `gc`", module.LifeFuel, "", refusedLoad, "fuel", "test/conformance/hostile.go testLoad"},
+	{"work of `_initialize`, `abi_version`, and `describe` or `configure` together, and of each `gc`", module.LifeFuel, "", refusedLoad, "fuel", "test/conformance/hostile.go testLoad"},
 	{"work of `alloc`, in addition to one instruction per byte", guest.AllocFuel, "", fuelFault, "units", "host/guest/heap_test.go TestAllocFuel"},
 	{"instructions after which Go's garbage collector can run", weave.SliceUnits, "", "", "the collector waited", "host/weave/run_test.go TestCollectorGetsIn"},
 	{"memory of one instance, bytes", int64(policy.DefaultMemory), "spec.limits.memory", trapFault, "out of memory", "test/conformance/faults.go testLeak"},

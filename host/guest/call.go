@@ -29,7 +29,6 @@ type Call struct {
 	Arg    []byte
 	Scores []int64 // normalize_score has them in place of Arg, and changes them
 	Owner  string  // the namespace whose share has the strings that the guest interns
-	budget uint64  // 0: by the point
 }
 
 // Verdict is a status code with its reasons, which are shared and must not be
@@ -94,12 +93,12 @@ func (in *Instance) Call(c *Call, out *Result) error {
 	if err := in.clearResult(c.Point, itemSize, len(c.Nodes)); err != nil {
 		return err
 	}
-	budget := c.budget
-	if budget == 0 {
+	in.calling = c.Point != abi.Describe && c.Point != abi.Configure
+	budget := restOfStart
+	if in.calling {
 		budget = in.opts.Budgets.Call + in.opts.Budgets.PerNode*uint64(c.parts()) + in.ReadingFuel(c)
 	}
 	in.stack[0] = uint64(in.frame.ptr)
-	in.calling = c.Point != abi.Describe && c.Point != abi.Configure
 	in.owner = c.Owner
 	err := in.run(f, in.stack[:], budget, c.Point)
 	in.calling, in.owner, in.lastRead = false, "", reading{}
@@ -441,7 +440,7 @@ func (in *Instance) readList(out *Result, ptr, n uint32) error {
 // Describe asks the guest for its document: the raw bytes and what they say.
 func (in *Instance) Describe() ([]byte, *abi.Description, error) {
 	var out Result
-	c := &Call{Point: abi.Describe, NoPod: true, budget: in.opts.Budgets.Life}
+	c := &Call{Point: abi.Describe, NoPod: true}
 	if err := in.Call(c, &out); err != nil {
 		return nil, nil, err
 	}
@@ -466,7 +465,7 @@ func (in *Instance) Configure(config []byte) error {
 	var out Result
 	saved := in.reasons.prefix
 	in.reasons.prefix = ""
-	err := in.Call(&Call{Point: abi.Configure, NoPod: true, Arg: config, budget: in.opts.Budgets.Life}, &out)
+	err := in.Call(&Call{Point: abi.Configure, NoPod: true, Arg: config}, &out)
 	in.reasons, in.started = reasonCache{prefix: saved}, in.MemoryBytes()
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ type fakeGuest struct {
 	answer  func(g *fakeGuest, frame []byte) uint32 // of every point; nil does nothing
 	trap    error                                   // ends the call after the answer
 	version uint32
+	burn    uint64 // fuel that abi_version uses
 	cells   map[string]*cell
 	data    any
 	closed  int
@@ -88,6 +89,7 @@ func (g *fakeGuest) Func(name string) (engine.Func, bool) {
 	case "abi_version":
 		return fakeFunc(func(stack []uint64) error {
 			stack[0] = uint64(g.version)
+			*g.cells[weave.FuelExport] -= cell(g.burn)
 			return nil
 		}), true
 	}

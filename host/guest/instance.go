@@ -25,11 +25,14 @@ type Strings interface {
 
 // Budgets are fuel, in units of about one WebAssembly instruction.
 type Budgets struct {
-	Life    uint64 // each of _initialize, describe, configure
+	Life    uint64 // a whole start: _initialize, abi_version, and describe or configure
 	GC      uint64 // one gc call
 	Call    uint64 // one call of a point ...
 	PerNode uint64 // ... and for each node of its frame
 }
+
+// restOfStart stands for what is left of Budgets.Life. The calls of a start share it, because a pod may wait for them all.
+const restOfStart = ^uint64(0)
 
 // AllocFuel is the budget of an alloc, beside a unit for each byte that it is asked
 // for: the host may need many in one cycle. A Go guest takes 300,000 units for the
@@ -163,7 +166,7 @@ func New(ctx context.Context, m engine.Module, opts Options) (_ *Instance, err e
 	}
 	in.heap.alloc = in.guestAlloc
 	if start, ok := in.inst.Func("_initialize"); ok {
-		if err := in.run(start, nil, opts.Budgets.Life, abi.Describe); err != nil {
+		if err := in.run(start, nil, restOfStart, abi.Describe); err != nil {
 			return nil, err
 		}
 	}
@@ -172,7 +175,7 @@ func New(ctx context.Context, m engine.Module, opts Options) (_ *Instance, err e
 		return nil, errors.New(`export "abi_version": want a function, got none`)
 	}
 	var stack [1]uint64
-	if err := in.run(version, stack[:], opts.Budgets.Life, abi.Describe); err != nil {
+	if err := in.run(version, stack[:], restOfStart, abi.Describe); err != nil {
 		return nil, err
 	}
 	if err := abi.CheckVersion(uint32(stack[0])); err != nil {
@@ -284,6 +287,9 @@ func (in *Instance) run(f engine.Func, stack []uint64, budget uint64, p abi.Poin
 	}
 	in.logged, in.cut, in.panicLine = 0, false, ""
 	in.budget, in.lastFuel = budget, 0
+	if life := in.opts.Budgets.Life; budget == restOfStart {
+		in.budget, budget = life, life-min(in.spent, life)
+	}
 	in.meter.Grant(int64(min(budget, weave.MaxBudget)))
 	memory := in.MemoryBytes()
 	err := f.Call(stack)
@@ -296,7 +302,7 @@ func (in *Instance) run(f engine.Func, stack []uint64, budget uint64, p abi.Poin
 	in.failed = in.fault(p, err)
 	switch {
 	case in.meter.OutOfFuel() && in.panicLine == "": // else it used them up by saying why
-		in.failed.Cause, in.failed.Err = Fuel, in.usedUp(budget, in.MemoryBytes()-memory, err)
+		in.failed.Cause, in.failed.Err = Fuel, in.usedUp(in.budget, in.MemoryBytes()-memory, err)
 	case in.meter.StackExhausted():
 		in.failed.Err = fmt.Errorf("want at most %d bytes of call stack, used them up", cmp.Or(in.opts.Stack, weave.StackBytes))
 	}

@@ -69,15 +69,16 @@ func (in *Instance) syncStrings(p abi.Point) error {
 	if have == n {
 		return nil
 	}
+	block := uint32(16 << 10) // grows, because each alloc has its own budget
 	for id := have; id < n; id++ {
 		s := in.opts.Strings.Text(id)
 		if in.text.cap-in.textLen < uint32(len(s)) {
 			// The old block stays: its texts are in use for the instance's life.
-			r, err := in.heap.get(max(16<<10, uint32(len(s))))
+			r, err := in.heap.get(max(block, uint32(len(s))))
 			if err != nil {
 				return in.memoryFault(p, err)
 			}
-			in.text, in.textLen = r, 0
+			in.text, in.textLen, block = r, 0, min(2*block, blockBytes)
 		}
 		ptr := in.text.ptr + in.textLen
 		if len(s) > 0 {

@@ -18,10 +18,8 @@ import (
 	"github.com/berth-scheduler/berth/host/weave"
 )
 
-// LifeFuel is the budget, in units of about one instruction, of each call that
-// isn't a point's: _initialize, describe, configure, gc. A Go guest starts with
-// some 300,000 units; a hundred million take 0.2 s in a loop, and 2.5 s in one
-// that misses the cache with every load.
+// LifeFuel is the budget, in units of about one instruction, of an instance's whole start, and of each gc. A Go guest
+// starts with some 300,000 units. A hundred million take 10 ms in a loop, and 4 s in one that misses the caches.
 const LifeFuel uint64 = 100_000_000
 
 // Options say how a module is loaded.

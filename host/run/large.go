@@ -39,14 +39,15 @@ var (
 // and by failing in chunks a module gets a call for each node. The namespace has no share: all pods may be so slow.
 func (cp *CyclePolicy) tooSlow() bool { return time.Duration(cp.slow.Load()) > LargeTime }
 
-// countChores adds what the instance did between calls, which may be for each node, too.
+// countChores adds what happened between calls, which may be for each node, too. That includes new instances.
 func (t *Talk) countChores() {
-	if t.inst == nil {
-		return
+	if t.inst != nil {
+		t.chores += t.inst.Chores()
 	}
-	if took := t.inst.Chores(); took > ordinaryView {
-		t.Cp.slow.Add(int64(took))
+	if t.chores > ordinaryView {
+		t.Cp.slow.Add(int64(t.chores))
 	}
+	t.chores = 0
 }
 
 // delay is how long pods that are being bound have had the instance during an attempt in their own namespace.

@@ -142,8 +142,16 @@ func TestSlowAttempt(t *testing.T) {
 	if talk.end(); err != nil || cs.Policies[0].slow.Swap(0) == 0 {
 		t.Fatalf("want the time between calls counted, got %v", err)
 	}
-	if s := cs.Filter(x.nodes[0]); s != nil || cs.Policies[0].slow.Load() == 0 {
+	if s := cs.Filter(x.nodes[0]); s != nil || cs.Policies[0].slow.Swap(0) == 0 {
 		t.Fatalf("want the time for megabytes of garbage counted, got %v", s)
+	}
+	talk = cs.Part(0).talk(abi.Filter)
+	if err := talk.newInstance(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	talk.inst.Chores() // its allocs
+	if talk.end(); cs.Policies[0].slow.Load() == 0 {
+		t.Fatal("want the start of an instance counted")
 	}
 	cs.Policies[0].slow.Add(int64(LargeTime))
 	if s := cs.Filter(x.nodes[1]); !strings.Contains(s.Message(), "too much time") {

@@ -43,6 +43,7 @@ type session struct {
 	users      users     // of inst
 	culprit    string    // the namespace whose pod ended the last instance
 	closed     bool
+	chores     time.Duration // of starts and of instances that are gone; see countChores
 	restarts   restarts
 	large      largePods
 	epochs     epochs
@@ -106,18 +107,20 @@ func (s *session) newInstance(ctx context.Context) error {
 		table = s.shown.begin(s.Desc.Reads)
 	}
 	if s.inst != nil {
+		s.chores += s.inst.Chores()
 		_ = s.inst.Close()
 		s.inst = nil
 	}
 	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, newUsers()
 	s.gen++
+	begun := time.Now()
 	inst, err := s.startInstance(ctx, guest.Options{
 		Strings: table,
 		Log:     s.logFor(&s.restarts.served),
 		Dropped: s.dropped,
 		Read:    s.reading.Read,
 	})
-	if err != nil {
+	if s.chores += time.Since(begun); err != nil {
 		return err
 	}
 	if s.inst = inst; s == &s.own {

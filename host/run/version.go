@@ -247,6 +247,7 @@ func (v *Version) First(ctx context.Context) (*guest.Instance, []byte, error) {
 	if err := s.newInstance(ctx); err != nil {
 		return nil, nil, err
 	}
+	s.chores = 0 // no attempt has waited for it
 	pod := &v1.Pod{}
 	s.reading.Begin(world.Reading{World: v.World, Client: &v.Client, Pod: pod, Inst: s.inst})
 	record, err := v.views.otherPod(pod)
