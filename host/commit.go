@@ -80,6 +80,9 @@ func (c *commit) before(state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) fwk.
 		}
 		pods = append(pods, p)
 	}
+	if len(pods) == len(ni.GetPods()) {
+		return ni
+	}
 	return view.Sketch(ni.Node(), ni.GetImageStates(), pods)
 }
 

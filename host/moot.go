@@ -60,9 +60,14 @@ func (q *requests) whileExists(ctx context.Context, gone error, pods ...*v1.Pod)
 	})
 }
 
-func (q *requests) exists(pod *v1.Pod) bool {
-	now, err := q.pods.Pods(pod.Namespace).Get(pod.Name)
-	return err == nil && now.UID == pod.UID
+func (q *requests) exists(pod *v1.Pod) bool { return q.current(pod) != nil }
+
+// current is the newest version of a pod, nil if it is gone.
+func (q *requests) current(pod *v1.Pod) *v1.Pod {
+	if now, err := q.pods.Pods(pod.Namespace).Get(pod.Name); err == nil && now.UID == pod.UID {
+		return now
+	}
+	return nil
 }
 
 // RunPreBindPlugins ends the requests for a pod's volumes and claims with the pod.
@@ -92,8 +97,8 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
 		// A victim that isn't bound can give its node back while its deletion waits. No later event would wake the preemptor.
-		known, _ := q.pods.Pods(victim.Namespace).Get(victim.Name)
-		unbound := known != nil && known.UID == victim.UID && known.Spec.NodeName == ""
+		known := q.current(victim)
+		unbound := known != nil && known.Spec.NodeName == ""
 		wake, err := preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
 		return wake || unbound, err
 	}

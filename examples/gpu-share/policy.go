@@ -136,9 +136,8 @@ const fine = 1_000_000
 // as GPUs without CPU are of no use.
 func (p *gpuShare) Score(_ *berth.Cycle, pod berth.Pod, node berth.Node) (int64, *berth.Status) {
 	p.look(node)
-	cpu, idle := node.Resource(berth.CPU).Free(), p.free.sum()
-	before := p.waste(cpu)
-	_, after := p.choose(pod.Resource(p.resource).Request(), cpu-pod.Resource(berth.CPU).Request())
+	before, idle := p.waste(node.Resource(berth.CPU).Free()), p.free.sum()
+	_, after := p.choose(pod.Resource(p.resource).Request(), cpuLeft(pod, node))
 	if p.packing == bestFit {
 		return max(0, 100*fine-after), nil
 	}

@@ -146,24 +146,8 @@ func (p *planner) instructions() {
 	p.seg = charge{offset: r.off, check: true}
 	var in instruction
 	for len(p.frames) > 0 && r.err == nil {
-		r.next(&in)
-		if r.err != nil {
+		if p.step(&in); r.err != nil {
 			r.err = fmt.Errorf("byte %d: %w", in.start, r.err)
-			return
-		}
-		if p.indices(&in); r.err != nil {
-			r.err = fmt.Errorf("byte %d: %w", in.start, r.err)
-			return
-		}
-		p.plan.wide += p.m.wide(&in)
-		if p.seg.units > maxPending {
-			p.cut(in.start, false)
-		}
-		p.seg.units += in.cost()
-		p.instruction(&in)
-		if r.err != nil {
-			r.err = fmt.Errorf("byte %d: %w", in.start, r.err)
-			return
 		}
 	}
 	if r.err == nil && p.ahead[0].most > 0 {
@@ -172,6 +156,22 @@ func (p *planner) instructions() {
 	if r.err == nil && r.more() {
 		r.fail("%d bytes after the end", r.left())
 	}
+}
+
+// step reads the next instruction, checks it and counts it.
+func (p *planner) step(in *instruction) {
+	if p.r.next(in); p.r.err != nil {
+		return
+	}
+	if p.indices(in); p.r.err != nil {
+		return
+	}
+	p.plan.wide += p.m.wide(in)
+	if p.seg.units > maxPending {
+		p.cut(in.start, false)
+	}
+	p.seg.units += in.cost()
+	p.instruction(in)
 }
 
 // instruction keeps track of control flow.
