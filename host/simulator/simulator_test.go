@@ -25,7 +25,9 @@ import (
 
 	"github.com/berth-scheduler/berth/host"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/record"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 const stock = `{"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}`
@@ -278,5 +280,27 @@ func TestClock(t *testing.T) {
 	got, _ := replayed(t, configuration, &p.Record)
 	if want := "clock: at 2026-12-22T09:00:01Z"; len(got) != 1 || !strings.Contains(got[0].Message, want) {
 		t.Errorf("replay: want %q, got %v", want, got)
+	}
+}
+
+// Once a pod is placed, policies see what was written in the end, not what reserve had promised.
+func TestPromiseEnds(t *testing.T) {
+	const spec = "spec: {config: {reserve: patch, preBind: patch}, permissions: [{action: patch}, {action: bind}, {action: event}]}"
+	a := node("a", "1").Obj()
+	s := of(t, withSpec(t, "../../test/conformance/guests/binder", "", spec), a)
+	placed, err := s.Place(t.Context(), pod("p", "1").Obj())
+	if placed == nil || placed.Annotations["node"] != "a" {
+		t.Fatalf("want the pod placed with the annotation of pre_bind, got %v and %v", placed, err)
+	}
+	encoder := view.NewEncoder(intern.New(intern.MaxBytes, intern.MaxCount), []string{"node.pods/node"})
+	shown := func(p *v1.Pod) []byte {
+		record, err := encoder.Node(nil, view.Sketch(a, nil, []fwk.PodInfo{view.Placed(p)}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return record
+	}
+	if diff := cmp.Diff(shown(placed.DeepCopy()), shown(placed)); diff != "" {
+		t.Errorf("the node's data (-want +got):\n%s", diff)
 	}
 }
