@@ -22,6 +22,8 @@ import (
 type trial struct {
 	node   fwk.NodeInfo
 	remove []world.PlacedPod
+	places []int // of these pods in the question
+	fewest bool  // put back as many of them as possible
 }
 
 // dryRuns answers whether the pod would fit nodes without some pods. Questions
@@ -48,7 +50,7 @@ func (q *postFilter) dryRuns(list abi.Value, until time.Time) ([]any, error) {
 			d = new(draft)
 			defer d.end()
 		}
-		answers[i] = world.StatusTree(q.dryRun(ctx, d, trials[i]))
+		answers[i] = q.outcome(ctx, d, trials[i])
 	}, Name)
 	if q.ctx.Err() == nil && ctx.Err() != nil {
 		return nil, run.ErrSlow
@@ -56,14 +58,63 @@ func (q *postFilter) dryRuns(list abi.Value, until time.Time) ([]any, error) {
 	return answers, nil
 }
 
+// outcome is the answer to one question.
+func (q *postFilter) outcome(ctx context.Context, d *draft, t trial) map[string]any {
+	status := q.dryRun(ctx, d, t)
+	answer := world.StatusTree(status)
+	if !t.fewest || !status.IsSuccess() {
+		return answer
+	}
+	fits := func(without []int) bool {
+		fewer := trial{node: t.node, remove: make([]world.PlacedPod, len(without))}
+		for i, at := range without {
+			fewer.remove[i] = t.remove[at]
+		}
+		return q.dryRun(ctx, d, fewer).IsSuccess()
+	}
+	victims := []any{}
+	for _, at := range reprieve(ctx, len(t.remove), fits) {
+		victims = append(victims, t.places[at])
+	}
+	answer["victims"] = victims
+	return answer
+}
+
+// reprieve puts n pods back, the first one first, and returns those that have to go. If a run
+// of pods can be put back, so can each in turn: therefore the next victim is found by
+// bisection. Victims are mostly neighbours, so behind one the runs begin short. Whatever the
+// filters do, a trial has shown that the pod fits without the victims and pods[next:].
+func reprieve(ctx context.Context, n int, fits func(without []int) bool) []int {
+	pods, victims := make([]int, n), make([]int, 0, n) // with room for each trial's list
+	for i := range pods {
+		pods[i] = i
+	}
+	next, span := 0, n
+	tooFar := n + 1 // pods[next:tooFar] can't all be put back
+	for next < n && ctx.Err() == nil {
+		end := min(next+span, (next+tooFar)/2)
+		switch {
+		case end == next:
+			victims = append(victims, next)
+			next, span, tooFar = next+1, 1, n+1
+		case fits(append(victims, pods[end:]...)):
+			next, span = end, 2*span
+		default:
+			tooFar = end
+		}
+	}
+	return append(victims, pods[next:]...)
+}
+
 // trialOf reads a question.
 func trialOf(placed *world.PodFinder, v abi.Value) (trial, error) {
-	err := abi.CheckKeys(v, []abi.KeyInfo{{Key: "node", Type: "string", Required: true}, {Key: "remove", Type: "list of maps"}})
+	err := abi.CheckKeys(v, []abi.KeyInfo{{Key: "node", Type: "string", Required: true}, {Key: "remove", Type: "list of maps"}, {Key: "fewest", Type: "bool"}})
 	if err != nil {
 		return trial{}, err
 	}
 	name, _ := v.Get("node")
-	t := trial{}
+	fewest, _ := v.Get("fewest")
+	t := trial{fewest: fewest.Bool()}
 	if t.node, err = placed.Nodes.Get(name.Text()); err != nil {
 		return trial{}, fmt.Errorf("node: want one of the snapshot, got %q", name.Text())
 	}
@@ -76,7 +127,7 @@ func trialOf(placed *world.PodFinder, v abi.Value) (trial, error) {
 		}
 		if uid := p.Pod.GetPod().UID; !seen[uid] {
 			seen[uid] = true
-			t.remove = append(t.remove, p)
+			t.remove, t.places = append(t.remove, p), append(t.places, i)
 		}
 	}
 	return t, nil
@@ -91,7 +142,7 @@ func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status 
 		return s.Clone()
 	}
 	return q.host.try(q.cs, func() *fwk.Status {
-		t.remove = slices.DeleteFunc(t.remove, func(p world.PlacedPod) bool { return q.spares(p.Pod.GetPod()) })
+		t.remove = slices.DeleteFunc(slices.Clone(t.remove), func(p world.PlacedPod) bool { return q.spares(p.Pod.GetPod()) })
 		add, remove := except(d.without, t.remove), except(t.remove, d.without)
 		if !d.serves(t, len(add)+len(remove)) || !q.cs.PutsBack() {
 			d.begin(q.state, t.node)

@@ -267,3 +267,49 @@ func TestDraftWearsOut(t *testing.T) {
 		}
 	}
 }
+
+// Bisection finds the victims that putting back each pod in turn finds.
+func TestReprieve(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 1000 {
+		room, sizes, want, all := r.IntN(200), make([]int, r.IntN(30)), []int{}, 0
+		left := room
+		for i := range sizes {
+			sizes[i] = 1 + r.IntN(30)
+			if all += sizes[i]; sizes[i] > left {
+				want = append(want, i)
+			} else {
+				left -= sizes[i]
+			}
+		}
+		got := reprieve(t.Context(), len(sizes), func(without []int) bool {
+			used := all
+			for _, i := range without {
+				used -= sizes[i]
+			}
+			return used <= room
+		})
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Fatalf("%v in %d: want (-), got (+):\n%s", sizes, room, diff)
+		}
+	}
+}
+
+// Victims are named by their places in the question, even if it repeats a pod.
+func TestPlacesOfVictims(t *testing.T) {
+	schedulermetrics.Register()
+	handle, statuses := fullNodes(1, 2)
+	node, _ := handle.Snapshot.Get("n0")
+	q := &postFilter{
+		room:  room{Berth: &Berth{handle: onePod{handle}}, ctx: t.Context(), cs: &run.CycleState{Cycle: &run.Cycle{Scene: world.Scene{Statuses: statuses}}}},
+		state: framework.NewCycleState(), nodes: handle.Snapshot,
+	}
+	var remove []any
+	for _, i := range []int{0, 0, 1} {
+		remove = append(remove, map[string]any{"node": "n0", "uid": string(node.GetPods()[i].GetPod().UID)})
+	}
+	got, err := q.dryRuns(dryRunOf(t, map[string]any{"node": "n0", "remove": remove, "fewest": true}), time.Now().Add(time.Minute))
+	if want := []any{map[string]any{"code": 0, "reasons": []string{}, "victims": []any{0, 2}}}; err != nil || !cmp.Equal(want, got) {
+		t.Errorf("want %v, got %v and %v", want, got, err)
+	}
+}

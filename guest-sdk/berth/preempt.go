@@ -27,8 +27,7 @@ func (c *PostFilterCycle) MayPreempt() *Status {
 // doesn't fit all the same. It reads NodePods, and asks: the node is gone
 // afterwards.
 //
-// Its work is bounded. Of several hundred pods only the least important are looked at. If
-// far more than 100 must go, it may not try to put back the last ones.
+// Its work is bounded. Of several hundred pods only the least important are looked at.
 //
 // Disruption budgets aren't looked at: SelectVictimsWithin does that. The host keeps
 // them, or not, by Nomination.ViolatePDBs.
@@ -94,11 +93,11 @@ func byImportance(among []Victim) []int32 {
 const (
 	stepFuel   = 3_500_000   // for the pods that one trial names
 	searchFuel = 200_000_000 // from here on no other node is begun
-	totalFuel  = 400_000_000 // from here on no other pod is put back
+	totalFuel  = 300_000_000 // and none that the policy names itself
 	trialFuel  = 200_000     // more than it takes, which bounds the number of steps
 
 	// searchSteps leaves steps for the last node, and some for the policy.
-	searchSteps = abi.MaxSteps - (totalFuel-searchFuel)/trialFuel - 600
+	searchSteps = abi.MaxSteps - 600
 )
 
 // namingFuel is what it takes to name a pod in a trial, the host's prices included.
@@ -114,59 +113,40 @@ func (c *PostFilterCycle) nextStep() {
 	c.talk.ask("nodes", func(w *abi.ValueWriter, cell int) { w.List(cell, 0) })
 }
 
-// try asks whether the pod would fit a node without some pods.
-func (c *PostFilterCycle) try(node string, without []Victim) *Status {
-	c.spent += trialFuel
-	for i := range without {
-		c.spent += namingFuel(&without[i])
-	}
-	return c.talk.dryRun([]Trial{{node, without}})[0]
-}
-
 // fewest takes all pods away, and puts back as many as it can, the first one first.
 func (c *PostFilterCycle) fewest(node string, pods []Victim) ([]Victim, *Status) {
 	if len(pods) == 0 {
 		return nil, noVictims
 	}
-	if c.spent > (searchFuel+totalFuel)/2 { // not by Candidates; too few pods could be put back
+	if c.spent > totalFuel {
 		return nil, searchOver
 	}
-	for i, fuel := len(pods)-1, 0; i >= 0; i-- {
+	fuel := 0
+	for i := len(pods) - 1; i >= 0; i-- {
 		if fuel += namingFuel(&pods[i]); fuel > stepFuel {
 			pods = pods[i+1:]
 			break
 		}
 	}
-	if len(pods) > 32 { // finding them has used much of this step
+	if c.spent += trialFuel + fuel; len(pods) > 32 { // finding them has used much of this step
 		c.nextStep()
 	}
-	if s := c.try(node, pods); !s.IsSuccess() {
+	c.talk.ask("dry_run", func(w *abi.ValueWriter, cell int) {
+		o := newObject(w, w.List(cell, 1), 3)
+		w.Bool(o.cell("fewest"), true)
+		o.text("node", node)
+		writeVictims(w, o.cell("remove"), pods)
+	})
+	answers := c.talk.frame.argument().Get("answers")
+	if s := statusOf(answers, 0); s != nil {
 		return nil, s
 	}
-	return c.reprieve(node, pods), nil
-}
-
-// reprieve puts pods back, the first one first, and returns those that have to go. If a run
-// of pods can be put back, so can each in turn: therefore the next victim is found by
-// bisection. Victims are mostly neighbours, so behind one the runs begin short. Whatever the
-// filters do, a trial has shown that the pod fits without the victims and pods[next:].
-func (c *PostFilterCycle) reprieve(node string, pods []Victim) []Victim {
-	victims := make([]Victim, 0, len(pods)) // with room for each trial's list
-	next, run := 0, len(pods)
-	tooFar := len(pods) + 1 // pods[next:tooFar] can't all be put back
-	for next < len(pods) && c.spent < totalFuel {
-		end := min(next+run, (next+tooFar)/2)
-		switch {
-		case end == next:
-			victims = append(victims, pods[next])
-			next, run, tooFar = next+1, 1, len(pods)+1
-		case c.try(node, append(victims, pods[end:]...)).IsSuccess():
-			next, run = end, 2*run
-		default:
-			tooFar = end
-		}
+	places := answers.At(0).Get("victims")
+	victims := make([]Victim, places.Len())
+	for i := range victims {
+		victims[i] = pods[places.At(i).Int()]
 	}
-	return append(victims, pods[next:]...)
+	return victims, nil
 }
 
 // moreImportant says whether a is to be spared before b: for its priority, or

@@ -17,7 +17,7 @@ import (
 	"github.com/berth-scheduler/berth/guest-sdk/berthtest"
 )
 
-// Bisection finds the victims that putting back each pod in turn finds.
+// Pods are put back in turn, the most important first.
 func TestVictimsAsInTurn(t *testing.T) {
 	h, r := berthtest.New(t, &evictorPolicy, &evictor{}, nil), rand.New(rand.NewPCG(1, 2))
 	for range 100 {
@@ -127,5 +127,30 @@ func TestSlowBudgets(t *testing.T) {
 	defer c.End()
 	if c.PostFilter(berthtest.Fits(pod), nodes...); seen != len(nodes) {
 		t.Errorf("want all %d nodes tried, got %d", len(nodes), seen)
+	}
+}
+
+// Nodes on which very many pods would have to go don't end the search. A budget may protect them all.
+func TestManyVictims(t *testing.T) {
+	seen := 0
+	h := berthtest.New(t, &evictorPolicy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+		for node := range c.Candidates() {
+			victims, _ := c.SelectVictims(node, nil)
+			seen += len(victims)
+		}
+		return nil, berth.Unschedulable("no")
+	}}, nil)
+	nodes := make([]*berthtest.NodeBuilder, 100)
+	for i := range nodes {
+		nodes[i] = berthtest.Node(strconv.Itoa(i)).Allocatable("cpu", 100)
+		for j := range 100 {
+			nodes[i].Pod(berthtest.Pod("evil", fmt.Sprint(i, "-", j)).Request("cpu", 1))
+		}
+	}
+	pod := berthtest.Pod("ns", "new").Priority(10).Request("cpu", 100)
+	c := h.Cycle(pod)
+	defer c.End()
+	if c.PostFilter(berthtest.Fits(pod), nodes...); seen != 100*100 {
+		t.Errorf("want the victims of 100 nodes, got %d", seen)
 	}
 }

@@ -45,7 +45,7 @@ func (c *Cycle) PostFilter(fits func(node *NodeBuilder) Verdict, candidates ...*
 			views = c.h.named(nodes, v)
 		case "dry_run":
 			for i := range v.Len() {
-				answers = append(answers, statusTree(c.trial(nodes, v.At(i), fits)))
+				answers = append(answers, c.outcome(nodes, v.At(i), fits))
 			}
 		}
 		r = c.call(abi.PostFilter, abi.Step, views, map[string]any{"answers": answers})
@@ -70,21 +70,42 @@ func (h *Host) named(nodes []*NodeBuilder, names abi.Value) (list []*NodeBuilder
 	return list
 }
 
-// trial is the answer to a question of a dry run.
-func (c *Cycle) trial(nodes []*NodeBuilder, question abi.Value, fits func(*NodeBuilder) Verdict) Verdict {
+// outcome is the answer to a question of a dry run.
+func (c *Cycle) outcome(nodes []*NodeBuilder, question abi.Value, fits func(*NodeBuilder) Verdict) map[string]any {
 	c.h.t.Helper()
 	name, _ := question.Get("node")
 	remove, _ := question.Get("remove")
-	node := (&world{nodes: nodes}).node(name.Text())
+	node, uids := (&world{nodes: nodes}).node(name.Text()), make([]string, remove.Len())
+	for i := range uids {
+		uid, _ := remove.At(i).Get("uid")
+		uids[i] = uid.Text()
+	}
+	verdict := c.trial(node, uids, fits)
+	answer := statusTree(verdict)
+	if fewest, _ := question.Get("fewest"); !fewest.Bool() || verdict.Code != Success {
+		return answer
+	}
+	gone, victims := []string{}, []any{}
+	for i, uid := range uids {
+		if c.trial(node, slices.Concat(gone, uids[i+1:]), fits).Code != Success {
+			gone, victims = append(gone, uid), append(victims, i)
+		}
+	}
+	answer["victims"] = victims
+	return answer
+}
+
+// trial says whether the pod fits a node without some pods.
+func (c *Cycle) trial(node *NodeBuilder, uids []string, fits func(*NodeBuilder) Verdict) Verdict {
+	c.h.t.Helper()
 	if node == nil {
 		return Verdict{UnschedulableAndUnresolvable, "there is no such node"}
 	}
 	left := *node
 	left.pods = slices.Clone(node.pods)
 	clone := c.Clone()
-	for i := range remove.Len() {
-		uid, _ := remove.At(i).Get("uid")
-		at := slices.IndexFunc(left.pods, func(p *PodBuilder) bool { return p.uid == uid.Text() })
+	for _, uid := range uids {
+		at := slices.IndexFunc(left.pods, func(p *PodBuilder) bool { return p.uid == uid })
 		if at < 0 {
 			return Verdict{UnschedulableAndUnresolvable, "there is no such pod on the node"}
 		}

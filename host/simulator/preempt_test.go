@@ -64,6 +64,7 @@ func TestPreemptionWithinLimits(t *testing.T) {
 		{"too-many-pods", 1, 700, 0, 0, 0, 3},
 		{"whole-node", 1, 250, 0, 0, 0, 250},
 		{"many-nodes", 100, 30, 0, 0, 0, 30},
+		{"many-full-nodes", 120, 110, 0, 0, 0, 110},
 		{"long-budget", 1, 6, 64, 1, 300, 1},
 		{"many-budgets", 1, 250, 64, 10, 10, 1},
 		{"many-terms", 1, 250, 0, 1, 50, 1},
