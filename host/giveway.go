@@ -59,8 +59,7 @@ type attemptTimes struct {
 	pods   []*v1.Pod     // of the attempt that is under way
 	delay  time.Duration // that it has caused until since
 	since  time.Time
-	paused bool          // the scheduler writes statuses, which take turns with other requests
-	counts time.Duration // so much of that pause, all the same
+	paused bool // the scheduler writes statuses, which take turns with other requests
 }
 
 func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.Desk) *way {
@@ -138,7 +137,7 @@ func (w *way) begin(pods []*v1.Pod) bool {
 		t.cohorts.Any() && len(pods) > 0 && w.yields(&t.cohorts, pods, cohortOf(pods[0].Namespace, nil), cohortOf) {
 		return false
 	}
-	t.pods, t.delay, t.since, t.paused, t.counts = pods, -ordinaryAttempt, time.Now(), false, 0
+	t.pods, t.delay, t.since, t.paused = pods, -ordinaryAttempt, time.Now(), false
 	return true
 }
 
@@ -146,18 +145,19 @@ func (w *way) begin(pods []*v1.Pod) bool {
 func (w *way) failed(uid types.UID, recurs bool) {
 	t := w.times.Lock()
 	defer w.times.Unlock()
-	if !t.paused && slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
-		t.pause()
-		if recurs {
-			t.counts = time.Duration(len(t.pods)) * ordinaryAttempt
-		}
+	if !slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
+		return
+	}
+	if t.pause(); recurs {
+		t.delay = max(t.delay, 0)
+		t.resume()
 	}
 }
 
 // recurs says whether a pod fails again, and a policy may be why it fails or comes first. The write
-// of its status then counts, or such writes could follow each other without end.
+// of its status then counts, or such writes could follow each other without end. They may all fail, and leave no condition.
 func (w *way) recurs(p *framework.QueuedPodInfo) bool {
-	again := slices.ContainsFunc(p.Pod.Status.Conditions, func(c v1.PodCondition) bool {
+	again := p.Attempts > 1 || slices.ContainsFunc(p.Pod.Status.Conditions, func(c v1.PodCondition) bool {
 		return c.Type == v1.PodScheduled && c.Reason != v1.PodReasonSchedulingGated
 	})
 	by := p.UnschedulablePlugins // none after an error, and if the pod's group fails
@@ -165,15 +165,20 @@ func (w *way) recurs(p *framework.QueuedPodInfo) bool {
 }
 
 func (t *attemptTimes) pause() {
-	now := time.Now()
-	t.delay, t.since, t.paused = t.delay+now.Sub(t.since), now, true
+	if !t.paused {
+		t.delay, t.paused = t.delay+time.Since(t.since), true
+	}
+}
+
+func (t *attemptTimes) resume() {
+	if t.paused {
+		t.since, t.paused = time.Now(), false
+	}
 }
 
 // RunReservePluginsReserve has the time count again: a group's pods fail or get their nodes one after the other.
 func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
-	if t := f.way.times.Lock(); t.paused {
-		t.since, t.paused = time.Now(), false
-	}
+	f.way.times.Lock().resume()
 	f.way.times.Unlock()
 	return f.Framework.RunReservePluginsReserve(ctx, state, pod, node)
 }
@@ -218,11 +223,8 @@ func (w *way) end(t *attemptTimes) {
 	if t.pods = nil; len(pods) == 0 {
 		return
 	}
-	if !t.paused {
-		t.pause()
-	}
-	if delay := max(t.delay, 0) + min(time.Since(t.since), t.counts); delay > 0 {
-		w.charge(t, (*pace.Slow).Took, delay, pods...)
+	if t.pause(); t.delay > 0 {
+		w.charge(t, (*pace.Slow).Took, t.delay, pods...)
 	}
 }
 

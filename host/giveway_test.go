@@ -211,6 +211,21 @@ func TestRepeatedFailures(t *testing.T) {
 	}
 }
 
+// A pod at the API server's size limit never gets a condition, and each write takes long to fail.
+func TestFailingWrites(t *testing.T) {
+	inBubble(t, "they count in full", func(t *testing.T) {
+		l, begun := newStreet(t, strings.Repeat("a", 40)+"b"), time.Now()
+		for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
+			p.Attempts, p.UnschedulablePlugins = 2, sets.New(Name)
+			l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+			time.Sleep(400 * time.Millisecond)
+		}
+		if took := time.Since(begun); took > slowAttempts+time.Second {
+			t.Errorf("want the other namespace after about %s, got %s", slowAttempts, took)
+		}
+	})
+}
+
 func TestOneWritePerPod(t *testing.T) {
 	for _, namespace := range []string{"a", "u"} {
 		inBubble(t, namespace, func(t *testing.T) {
