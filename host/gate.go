@@ -17,7 +17,7 @@ import (
 // gateReason is why a pod waits before the first policies are decided on.
 const gateReason = "waiting for the first list of policies"
 
-// gate holds the pods of Berth's profiles at PreEnqueue until every policy of
+// gate holds the pods of Berth's profiles at PreEnqueue until every deciding policy of
 // the first list is Active or Failed, or a deadline is over. Scheduling starts
 // when upstream's informers are synced, which says nothing about ours.
 type gate struct {

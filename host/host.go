@@ -110,9 +110,10 @@ type Host struct {
 
 	mu       sync.Mutex // start: guards what follows
 	args     args.Args
-	plugins  []*Berth // one a profile
-	first    *Berth   // whose handle activates pods; nil before start
-	profiles []string // all of the scheduler's; nil before SetProfiles
+	deadline time.Time // for the first policies
+	plugins  []*Berth  // one a profile
+	first    *Berth    // whose handle activates pods; nil before start
+	profiles []string  // all of the scheduler's; nil before SetProfiles
 	scales   map[string]run.Scales
 	manager  *fleet.Manager
 	leading  bool
@@ -206,6 +207,7 @@ func (h *Host) newPlugin(ctx context.Context, obj runtime.Object, handle fwk.Han
 	go h.awake.Run(ctx, &h.cycles.Running)
 	go h.ended.run(ctx)
 	go h.forgetDeleted(ctx)
+	h.deadline = time.Now().Add(h.args.StartDeadline())
 	go h.gateDeadline(ctx, h.args.StartDeadline())
 	return b, nil
 }
@@ -364,8 +366,6 @@ func (h *Host) Observing(pod *v1.Pod) []string {
 // or the start deadline is over, and returns why those that failed did, by name.
 // The error is ctx's. It is called after the first plugin is made.
 func (h *Host) Decided(ctx context.Context) (failed map[string]string, err error) {
-	limited, cancel := context.WithTimeout(ctx, h.args.StartDeadline())
-	defer cancel()
 	select {
 	case <-h.gate.opened():
 	case <-ctx.Done():
@@ -373,7 +373,9 @@ func (h *Host) Decided(ctx context.Context) (failed map[string]string, err error
 	}
 	h.mu.Lock()
 	m := h.manager
+	limited, cancel := context.WithDeadline(ctx, h.deadline)
 	h.mu.Unlock()
+	defer cancel()
 	_ = m.AwaitAll(limited) // those that are still loading count as failed
 	return m.Failed(), ctx.Err()
 }

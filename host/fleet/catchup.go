@@ -102,7 +102,7 @@ func (p *policies) restarted(v *run.Version) effects {
 // AwaitAll waits until each policy that isn't off is Active or Failed, also in mode Shadow.
 func (m *Manager) AwaitAll(ctx context.Context) error { return m.awaitLoads(ctx, runs) }
 
-func (m *Manager) awaitLoads(ctx context.Context, wanted func(*source.Document) bool) error {
+func (m *Manager) awaitLoads(ctx context.Context, wanted choice) error {
 	if err := wait.PollUntilContextCancel(ctx, catchUpPoll, true, func(context.Context) (bool, error) {
 		return m.undecided(wanted) == 0, nil
 	}); err != nil {
@@ -111,29 +111,43 @@ func (m *Manager) awaitLoads(ctx context.Context, wanted func(*source.Document) 
 	return nil
 }
 
-func (m *Manager) undecided(wanted func(*source.Document) bool) int {
+func (m *Manager) undecided(wanted choice) int {
 	defer m.policies.RUnlock()
 	return m.policies.RLock().undecided(wanted)
 }
 
 // undecided is how many wanted policies their sources told of that aren't Active or Failed yet.
-func (p *policies) undecided(wanted func(*source.Document) bool) (n int) {
+func (p *policies) undecided(wanted choice) (n int) {
 	for key := range p.unsettled {
-		if !p.off && wanted(cmp.Or(p.pending[key], p.loading[key])) {
+		if !p.off && wanted(p, cmp.Or(p.pending[key], p.loading[key])) {
 			n++
 		}
 	}
 	return n
 }
 
-// runs says whether a policy isn't off. Nil is the news that it is gone.
-func runs(d *source.Document) bool {
+// choice selects policies by their newest documents. Nil is the news that one is gone.
+type choice func(*policies, *source.Document) bool
+
+// runs says whether a policy isn't off.
+func runs(_ *policies, d *source.Document) bool {
 	return d == nil || !d.Suspend && (d.Policy == nil || !d.Policy.Suspend)
 }
 
-// decides says whether pods have to wait for a policy.
-func decides(d *source.Document) bool {
-	return runs(d) && (d == nil || d.Policy == nil || d.Policy.Mode != policy.Shadow)
+// decides says whether pods have to wait for a policy. In mode Shadow it can still have the name that another one needs.
+func decides(p *policies, d *source.Document) bool {
+	if !runs(p, d) {
+		return false
+	}
+	if d == nil || d.Policy == nil || d.Policy.Mode != policy.Shadow {
+		return true
+	}
+	for key, s := range p.known {
+		if key != d.Key && s.doc.Name == d.Name {
+			return true
+		}
+	}
+	return false
 }
 
 // Failed are the policies that couldn't be loaded, by name, and why.

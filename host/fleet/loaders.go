@@ -41,7 +41,7 @@ const postponeFor = 100 * time.Millisecond
 // postpone puts a policy back that decides nothing, while pods wait for those that do. It would take their loaders.
 func (m *Manager) postpone(key string) bool {
 	defer m.policies.RUnlock()
-	if p := m.policies.RLock(); !m.Scheduler.Waits() || decides(p.pending[key]) {
+	if p := m.policies.RLock(); !m.Scheduler.Waits() || decides(p, p.pending[key]) {
 		return false
 	}
 	m.queue.Done(key)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
@@ -41,34 +42,39 @@ func TestSlowListTakesNoTurn(t *testing.T) {
 	}
 }
 
+func brokenIn(t *testing.T, mode, name string) source.Document {
+	return source.Document{Key: mode, Name: name, Policy: hosttest.Policy(t, name, "mode: "+mode), Err: errors.New("broken")}
+}
+
 // Pods don't wait for a policy in mode Shadow, and it takes no loader while they wait for others.
 func TestShadowLoadsLast(t *testing.T) {
 	metrics.Register()
-	m, scheduler := testManager(t, klog.Logger{})
-	defer m.queue.ShutDown()
-	scheduler.waits, m.peek().unsynced = true, 1
-	for _, mode := range []string{"Shadow", "Enforce"} {
-		m.Set(source.Document{Key: mode, Name: mode, Policy: hosttest.Policy(t, "p", "mode: "+mode), Err: errors.New("broken")})
-	}
-	m.synced()
-	loadNext := func() string {
-		for {
-			if key, _ := m.queue.Get(); !m.postpone(key) {
-				m.process(key)
-				m.done(key)
-				return key
-			}
+	synctest.Test(t, func(t *testing.T) {
+		m, scheduler := testManager(t, klog.Logger{})
+		defer m.queue.ShutDown()
+		scheduler.waits, m.peek().unsynced = true, 1
+		m.Set(brokenIn(t, "Shadow", "a"))
+		m.Set(brokenIn(t, "Enforce", "b"))
+		m.synced()
+		go m.load()
+		if synctest.Wait(); scheduler.waits || m.undecided(runs) != 1 {
+			t.Fatalf("want pods let go with one policy left, got waiting %t and %d", scheduler.waits, m.undecided(runs))
 		}
-	}
-	if key := loadNext(); key != "Enforce" || scheduler.waits {
-		t.Fatalf("want pods let go after Enforce, got %s loaded and waiting=%v", key, scheduler.waits)
-	}
-	over, cancel := context.WithCancel(t.Context())
-	cancel()
-	if leader, tool := m.catchUp(over), m.AwaitAll(over); leader != nil || tool == nil {
-		t.Errorf("want only AwaitAll to wait for Shadow, got %v and %v", leader, tool)
-	}
-	if key := loadNext(); key != "Shadow" || m.AwaitAll(over) != nil {
-		t.Errorf("want Shadow loaded at last, got %s", key)
+		if err := m.catchUp(t.Context()); err != nil || m.undecided(runs) != 1 {
+			t.Errorf("want no leader to wait for it, got %v", err)
+		}
+		if err := m.AwaitAll(t.Context()); err != nil || m.undecided(runs) != 0 {
+			t.Errorf("want it loaded at last, got %v", err)
+		}
+	})
+}
+
+// Whether the other policy gets the name is known only when both are loaded.
+func TestShadowWithNamesake(t *testing.T) {
+	m, scheduler := testManager(t, klog.Logger{})
+	scheduler.waits, m.peek().unsynced = true, 1
+	m.Set(brokenIn(t, "Shadow", "a"))
+	if m.Set(brokenIn(t, "Enforce", "a")); m.undecided(decides) != 2 {
+		t.Errorf("want pods to wait for both, got %d", m.undecided(decides))
 	}
 }

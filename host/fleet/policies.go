@@ -42,7 +42,7 @@ func newPolicies(off bool) policies {
 }
 
 // told takes a document from a source, or with nil the news that it is gone. What it takes back
-// ends at once. Pods that wait for the first policies wait for this one, too.
+// ends at once. Pods that wait for the first policies wait for this one, too, if it decides.
 func (p *policies) told(key string, d *source.Document, waits bool) effects {
 	if d != nil && len(p.pending) >= loaders && d.Again != nil {
 		d.Module = nil // it has to wait, and there may be hundreds
