@@ -79,9 +79,9 @@ func Records() []PointKeys {
 	ask := []KeyInfo{
 		{"candidates", "int", "the next nodes, from this place among those that preemption may help on: they are the next frame's nodes", false},
 		{"nodes", "list of strings", "the next frame's nodes, in order, without unknown names; ask again for those after its last", false},
-		{"dry_run", "list of maps", "node, and remove, a list of maps of node and uid: would the pod fit the node without those pods? With fewest, a bool: which of them must go?", false},
+		{"dry_run", "list of maps", "node, and remove, a list of maps of node and uid: would the pod fit the node without those pods? If the bool fewest is true, the host also finds the pods that must go.", false},
 	}
-	step := []KeyInfo{{"answers", "list of maps", "to dry_run: code and reasons, in the order of the questions. With fewest and success also victims, a list of places in remove", false}}
+	step := []KeyInfo{{"answers", "list of maps", "to dry_run: code and reasons, in the order of the questions. If fewest is true and the pod fits, victims lists indexes in remove.", false}}
 	return []PointKeys{
 		{QueueingHint, Whole, []KeyInfo{{"event", "string", "name of the event", true}, {"old", "map", "the object before; null where there is none", true}, {"new", "map", "the object after; null where there is none", true}, {"incomplete", "list of strings", "paths of what is left out of old and new since there is too much of it: new.metadata.labels", false}}, nil, nil},
 		{QueueKey, Whole, nil, nil, []KeyInfo{{"key", "int", "pods with a lower one come first", true}}},

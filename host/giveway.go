@@ -59,7 +59,8 @@ type attemptTimes struct {
 	pods   []*v1.Pod     // of the attempt that is under way
 	delay  time.Duration // that it has caused until since
 	since  time.Time
-	paused bool // the scheduler writes statuses, which take turns with other requests
+	free   time.Duration // that was taken off delay in advance
+	paused bool          // the scheduler writes statuses, which take turns with other requests
 }
 
 func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.Desk) *way {
@@ -137,7 +138,7 @@ func (w *way) begin(pods []*v1.Pod) bool {
 		t.cohorts.Any() && len(pods) > 0 && w.yields(&t.cohorts, pods, cohortOf(pods[0].Namespace, nil), cohortOf) {
 		return false
 	}
-	t.pods, t.delay, t.since, t.paused = pods, -ordinaryAttempt, time.Now(), false
+	t.pods, t.delay, t.free, t.since, t.paused = pods, -ordinaryAttempt, ordinaryAttempt, time.Now(), false
 	return true
 }
 
@@ -149,19 +150,19 @@ func (w *way) failed(uid types.UID, recurs bool) {
 		return
 	}
 	if t.pause(); recurs {
-		t.delay = max(t.delay, 0)
+		t.delay, t.free = t.delay+t.free, 0
 		t.resume()
 	}
 }
 
-// recurs says whether a pod fails again, and a policy may be why it fails or comes first. The write
-// of its status then counts, or such writes could follow each other without end. They may all fail, and leave no condition.
+// recurs says whether a policy may be why a pod comes first, or fails again. Such attempts could follow each other without
+// end, so all their time counts, with the write of the status. These writes may all fail, and leave no condition.
 func (w *way) recurs(p *framework.QueuedPodInfo) bool {
 	again := p.Attempts > 1 || slices.ContainsFunc(p.Pod.Status.Conditions, func(c v1.PodCondition) bool {
 		return c.Type == v1.PodScheduled && c.Reason != v1.PodReasonSchedulingGated
 	})
 	by := p.UnschedulablePlugins // none after an error, and if the pod's group fails
-	return again && (len(by) == 0 || by.Has(Name) || w.cycles.Active.Load().KeyGiver() != nil)
+	return again && (len(by) == 0 || by.Has(Name)) || w.cycles.Active.Load().KeyGiver() != nil
 }
 
 func (t *attemptTimes) pause() {

@@ -186,7 +186,8 @@ func TestRepeatedFailures(t *testing.T) {
 		again, behind bool
 	}{
 		"a policy orders the queue": {"NodePorts", abi.QueueKey, ordinaryAttempt, true, true},
-		"first failures":            {"NodePorts", abi.QueueKey, ordinaryAttempt, false, false},
+		"first failures":            {Name, abi.Filter, ordinaryAttempt, false, false},
+		"new pods may come first":   {"NodePorts", abi.QueueKey, ordinaryAttempt, false, true},
 		"the status stays":          {"NodePorts", abi.QueueKey, 0, true, false},
 		"the queue's own order":     {"NodePorts", abi.Filter, ordinaryAttempt, true, false},
 		"no plugin is named":        {"", abi.Filter, ordinaryAttempt, true, true},
@@ -212,18 +213,25 @@ func TestRepeatedFailures(t *testing.T) {
 }
 
 // A pod at the API server's size limit never gets a condition, and each write takes long to fail.
-func TestFailingWrites(t *testing.T) {
-	inBubble(t, "they count in full", func(t *testing.T) {
-		l, begun := newStreet(t, strings.Repeat("a", 40)+"b"), time.Now()
-		for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
-			p.Attempts, p.UnschedulablePlugins = 2, sets.New(Name)
-			l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
-			time.Sleep(400 * time.Millisecond)
-		}
-		if took := time.Since(begun); took > slowAttempts+time.Second {
-			t.Errorf("want the other namespace after about %s, got %s", slowAttempts, took)
-		}
-	})
+// A pod whose status stays needs no write.
+func TestFailuresCountInFull(t *testing.T) {
+	for name, c := range map[string]struct{ attempt, write time.Duration }{
+		"slow writes":    {write: 400 * time.Millisecond},
+		"quick attempts": {attempt: ordinaryAttempt / 2},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, begun := newStreet(t, strings.Repeat("a", 1000)+"b"), time.Now()
+			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
+				time.Sleep(c.attempt)
+				p.Attempts, p.UnschedulablePlugins = 2, sets.New(Name)
+				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+				time.Sleep(c.write)
+			}
+			if took := time.Since(begun); took > slowAttempts+time.Second {
+				t.Errorf("want the other namespace after about %s, got %s", slowAttempts, took)
+			}
+		})
+	}
 }
 
 func TestOneWritePerPod(t *testing.T) {

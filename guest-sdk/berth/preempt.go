@@ -92,8 +92,8 @@ func byImportance(among []Victim) []int32 {
 // It keeps within the default limits: 5 million units for a step, 500 million for all.
 const (
 	stepFuel   = 3_500_000   // for the pods that one trial names
-	searchFuel = 200_000_000 // from here on no other node is begun
-	totalFuel  = 300_000_000 // and none that the policy names itself
+	searchFuel = 200_000_000 // from here on Candidates ends
+	lastFuel   = 300_000_000 // from here on no node is searched, wherever the policy has it from
 	trialFuel  = 200_000     // more than it takes, which bounds the number of steps
 
 	// searchSteps leaves steps for the last node, and some for the policy.
@@ -118,7 +118,7 @@ func (c *PostFilterCycle) fewest(node string, pods []Victim) ([]Victim, *Status)
 	if len(pods) == 0 {
 		return nil, noVictims
 	}
-	if c.spent > totalFuel {
+	if c.spent > lastFuel {
 		return nil, searchOver
 	}
 	fuel := 0

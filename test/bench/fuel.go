@@ -12,7 +12,7 @@ func init() {
 			Gotest: &Gotest{Package: "./host/run", Bench: []string{"Worst"}, More: map[string][]string{weavePackage: {"Crossing"}}, Once: true, Value: loops},
 		},
 		Row{
-			ID: "fuel_worst_ratio_wasmtime", Unit: "ratio", Target: AtMost(2), What: what + ", on wasmtime, for calls that do no work",
+			ID: "fuel_worst_ratio_wasmtime", Unit: "ratio", Target: AtMost(2), What: what + ", on wasmtime. Only the switch between module and scheduler is measured",
 			Gotest: &Gotest{Package: weavePackage, Bench: []string{"Crossing"}, Wasmtime: true, Value: loops},
 		},
 		Row{
