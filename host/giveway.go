@@ -4,14 +4,17 @@ package host
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/cache"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
@@ -51,6 +54,8 @@ type way struct {
 	events pace.Rates // by namespace
 	times  locked.Value[attemptTimes]
 	writes statusWrites
+
+	highest *cache.Expiring // priority of a namespace's slow attempts; see outranks
 }
 
 type attemptTimes struct {
@@ -67,7 +72,7 @@ func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	return &way{
 		queue: q, world: w, cycles: c, desk: d, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
-		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow}),
+		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(),
 	}
 }
 
@@ -115,7 +120,7 @@ func (w *way) yields(r *ranking, pods []*v1.Pod, prefix string, keyOf func(names
 			return true
 		}
 		names := w.policies(pod)
-		return len(names) > 0 && r.Behind(keyOf(pod.Namespace, names))
+		return len(names) > 0 && r.Behind(keyOf(pod.Namespace, names)) && !w.outranks(pod)
 	}
 	switch {
 	case !slices.ContainsFunc(pods, behind):
@@ -128,6 +133,26 @@ func (w *way) yields(r *ranking, pods []*v1.Pod, prefix string, keyOf func(names
 	}
 	r.Level(prefix)
 	return false
+}
+
+// outranks says whether a pod has a higher priority than the recent slow attempts of its namespace. It needn't give way
+// then. Other tenants can cause these attempts, by waking pods that don't fit.
+func (w *way) outranks(pod *v1.Pod) bool {
+	highest, known := w.highest.Get(pod.Namespace)
+	return known && corev1.PodPriority(pod) > highest.(int32)
+}
+
+// priorityKept is how long a slow attempt is recent.
+const priorityKept = time.Minute
+
+func (w *way) notePriorities(pods []*v1.Pod) {
+	priority := int32(math.MinInt32)
+	for _, pod := range pods {
+		priority = max(priority, corev1.PodPriority(pod))
+	}
+	if highest, known := w.highest.Get(pods[0].Namespace); !known || priority >= highest.(int32) {
+		w.highest.Set(pods[0].Namespace, priority, priorityKept)
+	}
 }
 
 // begin begins an attempt, unless others go first.
@@ -234,6 +259,7 @@ func (w *way) charge(t *attemptTimes, note func(*pace.Slow, string, time.Duratio
 	if len(names) == 0 {
 		return
 	}
+	w.notePriorities(pods)
 	if cohort := note(&t.cohorts.Slow, cohortOf(namespace, names), delay); note(&t.namespaces.Slow, namespace, delay) || cohort {
 		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", namespace, "policies", names)
 		for _, name := range names {

@@ -234,6 +234,27 @@ func TestFailuresCountInFull(t *testing.T) {
 	}
 }
 
+func TestHigherPriorityKeepsWay(t *testing.T) {
+	inBubble(t, "until it is slow itself", func(t *testing.T) {
+		l := newStreet(t, "aab")
+		l.Done(l.next().Pod.UID)
+		time.Sleep(2 * slowAttempts)
+		for _, name := range []string{"high", "high-too"} {
+			pod := hosttest.Pod(name)
+			pod.Namespace, pod.Labels, pod.Spec.Priority = "a", l.pods[0].Labels, new(int32(1))
+			l.must(l.store.Add(pod))
+			l.Add(t.Context(), pod)
+			time.Sleep(time.Millisecond)
+		}
+		for _, want := range []string{"high", l.pods[2].Name} {
+			if got := l.next().Pod.Name; got != want {
+				t.Fatalf("want %s, got %s", want, got)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
 func TestOneWritePerPod(t *testing.T) {
 	for _, namespace := range []string{"a", "u"} {
 		inBubble(t, namespace, func(t *testing.T) {
