@@ -102,6 +102,9 @@ func schedule(t *testing.T, wasm []byte, specs map[string]string) (map[string]st
 	if err := s.WaitForHandlersSync(ctx); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := h.Decided(ctx); err != nil { // pods don't wait for policies in mode Shadow
+		t.Fatal(err)
+	}
 	done := make(chan struct{})
 	go func() { s.Run(ctx); close(done) }()
 	defer func() {
