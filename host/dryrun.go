@@ -65,16 +65,24 @@ func (q *postFilter) outcome(ctx context.Context, d *draft, t trial) map[string]
 	if !t.fewest || !status.IsSuccess() {
 		return answer
 	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	fits := func(without []int) bool {
 		fewer := trial{node: t.node, remove: make([]world.PlacedPod, len(without))}
 		for i, at := range without {
 			fewer.remove[i] = t.remove[at]
 		}
-		return q.dryRun(ctx, d, fewer).IsSuccess()
+		if status = q.dryRun(ctx, d, fewer); status.Code() == fwk.Error {
+			stop()
+		}
+		return status.IsSuccess()
 	}
 	victims := []any{}
 	for _, at := range reprieve(ctx, len(t.remove), fits) {
 		victims = append(victims, t.places[at])
+	}
+	if status.Code() == fwk.Error { // or all remaining pods would be evicted
+		return world.StatusTree(status)
 	}
 	answer["victims"] = victims
 	return answer

@@ -295,21 +295,41 @@ func TestReprieve(t *testing.T) {
 	}
 }
 
-// Victims are named by their places in the question, even if it repeats a pod.
+// crowding is a handle whose filter has one answer for a node with pods.
+type crowding struct {
+	onePod
+	code fwk.Code
+}
+
+func (h crowding) RunFilterPluginsWithNominatedPods(_ context.Context, _ fwk.CycleState, _ *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	if len(ni.GetPods()) == 0 {
+		return nil
+	}
+	return fwk.NewStatus(h.code)
+}
+
+// Victims are named by their places in the question, even if it repeats a pod. An error makes no pod a victim.
 func TestPlacesOfVictims(t *testing.T) {
 	schedulermetrics.Register()
 	handle, statuses := fullNodes(1, 2)
 	node, _ := handle.Snapshot.Get("n0")
 	q := &postFilter{
-		room:  room{Berth: &Berth{handle: onePod{handle}}, ctx: t.Context(), cs: &run.CycleState{Cycle: &run.Cycle{Scene: world.Scene{Statuses: statuses}}}},
+		room:  room{Berth: &Berth{}, ctx: t.Context(), cs: &run.CycleState{Cycle: &run.Cycle{Scene: world.Scene{Statuses: statuses}}}},
 		state: framework.NewCycleState(), nodes: handle.Snapshot,
 	}
 	var remove []any
 	for _, i := range []int{0, 0, 1} {
 		remove = append(remove, map[string]any{"node": "n0", "uid": string(node.GetPods()[i].GetPod().UID)})
 	}
-	got, err := q.dryRuns(dryRunOf(t, map[string]any{"node": "n0", "remove": remove, "fewest": true}), time.Now().Add(time.Minute))
-	if want := []any{map[string]any{"code": 0, "reasons": []string{}, "victims": []any{0, 2}}}; err != nil || !cmp.Equal(want, got) {
-		t.Errorf("want %v, got %v and %v", want, got, err)
+	for code, want := range map[fwk.Code]map[string]any{
+		fwk.Unschedulable: {"code": 0, "reasons": []string{}, "victims": []any{0, 2}},
+		fwk.Success:       {"code": 0, "reasons": []string{}, "victims": []any{}},
+		fwk.Error:         {"code": 1, "reasons": []string{}},
+	} {
+		q.handle = crowding{onePod{handle}, code}
+		got, err := q.dryRuns(dryRunOf(t, map[string]any{"node": "n0", "remove": remove, "fewest": true}), time.Now().Add(time.Minute))
+		if err != nil || !cmp.Equal([]any{want}, got) {
+			t.Errorf("%v: want %v, got %v and %v", code, want, got, err)
+		}
 	}
 }
