@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
 
@@ -311,7 +310,7 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	e.w.text(off+abi.NodePodName, pod.Name)
 	e.w.text(off+abi.NodePodUID, string(pod.UID))
 	e.w.i32(off+abi.NodePodPriority, priority(pod))
-	switch owner := metav1.GetControllerOfNoCopy(pod); {
+	switch owner := placedOwner(pod); {
 	case owner == nil:
 	case max(len(owner.Kind), len(owner.Name), len(owner.UID)) > abi.MaxNameBytes: // the API server takes any length
 		flags |= abi.NodePodIncomplete

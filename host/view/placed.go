@@ -9,6 +9,7 @@ import (
 	"weak"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
@@ -21,6 +22,7 @@ var (
 	placedTotal  = oncePerPod(totalOf)
 	placedLimits = oncePerPod(podLimits)
 	placedPorts  = oncePerPod(util.GetHostPorts)
+	placedOwner  = oncePerPod(func(pod *v1.Pod) *metav1.OwnerReference { return metav1.GetControllerOfNoCopy(pod) })
 	placedClaims = oncePerPod(func(pod *v1.Pod) []string {
 		impossible := func(name string) bool { return len(name) > abi.MaxNamePartBytes }
 		return slices.DeleteFunc(slices.Collect(framework.PodPVCKeys(pod)), impossible)
@@ -45,11 +47,12 @@ func oncePerPod[T any](read func(*v1.Pod) T) func(*v1.Pod) T {
 	}
 }
 
-// small says whether a pod's containers and volumes are read in microseconds.
+// small says whether a pod's containers, volumes and owners are read in microseconds.
 func small(pod *v1.Pod) bool {
 	const manyContainers, manyEntries = 4, 64
 	spec := &pod.Spec
-	return len(spec.Containers)+len(spec.InitContainers) < manyContainers && containerEntries(spec)+len(spec.Volumes) < manyEntries &&
+	return len(spec.Containers)+len(spec.InitContainers) < manyContainers &&
+		containerEntries(spec)+len(spec.Volumes)+len(pod.OwnerReferences) < manyEntries &&
 		!slices.ContainsFunc(spec.Volumes, func(v v1.Volume) bool { return v.PersistentVolumeClaim.Size() > abi.MaxNamePartBytes })
 }
 

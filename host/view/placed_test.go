@@ -3,6 +3,7 @@
 package view
 
 import (
+	"bytes"
 	"fmt"
 	"runtime"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -55,9 +57,23 @@ func TestSketchOfLargePods(t *testing.T) {
 	}
 }
 
+// The API server takes tens of thousands of owners. The change stands for a second look at them.
+func TestOwnersReadOnce(t *testing.T) {
+	pod := &v1.Pod{}
+	pod.OwnerReferences = make([]metav1.OwnerReference, 30_000)
+	e := NewEncoder(intern.New(intern.MaxBytes, intern.MaxCount), []string{"node.pods"})
+	for range 2 {
+		if record, err := e.Node(nil, nodeOf(pod)); err != nil || bytes.Contains(record, []byte("read again")) {
+			t.Fatalf("want the owners read once, got them read again or %v", err)
+		}
+		pod.OwnerReferences[0] = metav1.OwnerReference{Name: "read again", Controller: new(true)}
+	}
+}
+
 func TestPlacedKeepsNoPod(t *testing.T) {
 	pod := bulky("a", 100)
-	_, _, _, _ = placedTotal(pod), placedLimits(pod), placedPorts(pod), placedClaims(pod)
+	pod.OwnerReferences = []metav1.OwnerReference{{Controller: new(true)}}
+	_, _, _, _, _ = placedTotal(pod), placedLimits(pod), placedPorts(pod), placedClaims(pod), placedOwner(pod)
 	known := weak.Make(pod)
 	if runtime.GC(); known.Value() != nil {
 		t.Error("want the pod collected, got it kept")
