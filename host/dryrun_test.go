@@ -25,6 +25,7 @@ import (
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
@@ -183,6 +184,27 @@ func TestSlowVictims(t *testing.T) {
 				t.Error("want a deleted pod forgotten")
 			}
 		})
+	}
+}
+
+// If another policy has no time for dry runs, the pod's reason says so.
+func TestSearchOutOfTime(t *testing.T) {
+	schedulermetrics.Register()
+	x := newCluster(t, settings{
+		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+		fields: "permissions: [{action: evict}]\n", policies: 2,
+	})
+	x.versions[1].Points[abi.PostFilter] = false
+	handle, statuses := fullNodes(1, 1)
+	list, _ := handle.Snapshot.List()
+	pod, state := hosttest.Pod("x"), framework.NewCycleState()
+	x.plugin.handle, pod.Spec.Priority = onePod{handle}, new(int32(100))
+	cs := x.host.cycles.Begin(state, "berth", pod, list)
+	defer cs.End()
+	_ = cs.Part(1).Blame(abi.Filter, &guest.Fault{Cause: guest.Fuel, Long: true, Strict: true, Err: run.ErrSlow})
+	const want = "pools-0: the search for victims ended early: pools-1: "
+	if _, s := x.plugin.PostFilter(t.Context(), state, pod, statuses); !s.IsRejected() || !strings.HasPrefix(s.Message(), want) {
+		t.Errorf("want a rejection with %q, got %v", want, s)
 	}
 }
 
