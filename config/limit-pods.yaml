@@ -41,6 +41,16 @@ spec:
       [variables.spec.?affinity.podAffinity, variables.spec.?affinity.podAntiAffinity].map(a,
         size(a.?requiredDuringSchedulingIgnoredDuringExecution.orValue([])) +
         size(a.?preferredDuringSchedulingIgnoredDuringExecution.orValue([]))).sum()
+  - name: nodeTerms
+    expression: >-
+      variables.spec.?affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms.orValue([]) +
+      variables.spec.?affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution.orValue([]).map(p, p.preference)
+  - name: nodeSelection
+    expression: >-
+      size(variables.spec.?nodeSelector.orValue({})) + variables.nodeTerms.map(t,
+        1 + (t.?matchExpressions.orValue([]) + t.?matchFields.orValue([])).map(e, 1 + size(e.?values.orValue([]))).sum()).sum()
+  - name: tolerations
+    expression: size(variables.spec.?tolerations.orValue([]))
   validations:
   - expression: oldObject != null || variables.containers <= 64
     messageExpression: >-
@@ -48,6 +58,9 @@ spec:
   - expression: oldObject != null && variables.labels <= size(oldObject.metadata.?labels.orValue({})) || variables.labels <= 64
     messageExpression: >-
       "want at most 64 labels, got " + string(variables.labels) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null && object.spec.?nodeSelector == oldObject.spec.?nodeSelector && object.spec.?affinity == oldObject.spec.?affinity || variables.nodeSelection <= 1024
+    messageExpression: >-
+      "want at most 1024 entries in nodeSelector and node affinity, got " + string(variables.nodeSelection) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null || variables.ports <= 256
     messageExpression: >-
       "want at most 256 ports, got " + string(variables.ports) + "; use fewer, or ask an administrator for a higher limit"
@@ -57,6 +70,9 @@ spec:
   - expression: oldObject != null || variables.terms <= 32
     messageExpression: >-
       "want at most 32 pod affinity terms and spread constraints, got " + string(variables.terms) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null && variables.tolerations <= size(oldObject.spec.?tolerations.orValue([])) || variables.tolerations <= 128
+    messageExpression: >-
+      "want at most 128 tolerations, got " + string(variables.tolerations) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null || variables.volumes <= 128
     messageExpression: >-
       "want at most 128 volumes, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"

@@ -88,6 +88,10 @@ limitPods:
   volumes: 128
   # The most pod affinity terms, pod anti-affinity terms and spread constraints of a pod.
   terms: 32
+  # The most entries in a pod's nodeSelector and node affinity. Each label, term, expression and value is one entry.
+  nodeSelection: 1024
+  # The most tolerations of a pod.
+  tolerations: 128
 
 # The pods' priority class.
 priorityClassName: system-cluster-critical

@@ -13,9 +13,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
+const nodeEntries = "entries in nodeSelector and node affinity"
+
 // podLimits are those of the chart. add gives a pod one more entry.
 var podLimits = map[string]struct {
-	most, first int // first are those of a bare pod
+	most, first int // first are those that a pod has in addition
 	add         func(p *corev1.Pod, name string)
 }{
 	"labels": {most: 64, add: func(p *corev1.Pod, name string) { metav1.SetMetaDataLabel(&p.ObjectMeta, name, "") }},
@@ -30,6 +32,21 @@ var podLimits = map[string]struct {
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: int32(len(c.Ports) + 1)})
 	}},
 	"volumes": {most: 128, add: func(p *corev1.Pod, name string) { p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name}) }},
+	"tolerations": {most: 128, add: func(p *corev1.Pod, _ string) { // of all taints, so that the API server adds none
+		p.Spec.Tolerations = append(p.Spec.Tolerations, corev1.Toleration{Operator: corev1.TolerationOpExists})
+	}},
+	nodeEntries: {most: 1024, first: 7, add: func(p *corev1.Pod, name string) {
+		if p.Spec.Affinity == nil {
+			byName := corev1.NodeSelectorTerm{MatchFields: []corev1.NodeSelectorRequirement{{Key: "metadata.name", Operator: corev1.NodeSelectorOpIn, Values: []string{"n"}}}}
+			byLabel := corev1.NodeSelectorTerm{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "k", Operator: corev1.NodeSelectorOpIn}}}
+			p.Spec.NodeSelector, p.Spec.Affinity = map[string]string{"k": ""}, &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
+				RequiredDuringSchedulingIgnoredDuringExecution:  &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{byName, {}}},
+				PreferredDuringSchedulingIgnoredDuringExecution: []corev1.PreferredSchedulingTerm{{Weight: 1, Preference: byLabel}},
+			}}
+		}
+		in := &p.Spec.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution[0].Preference.MatchExpressions[0]
+		in.Values = append(in.Values, name)
+	}},
 	"pod affinity terms and spread constraints": {most: 32, add: func(p *corev1.Pod, name string) {
 		term := corev1.PodAffinityTerm{TopologyKey: name}
 		switch a := p.Spec.Affinity; {
@@ -50,7 +67,7 @@ func TestLimitPods(t *testing.T) {
 	pods := cluster.Client.CoreV1().Pods(w.name)
 	create := func(name, kind string, over int, dryRun ...string) error {
 		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{
-			SchedulerName: w.name, AutomountServiceAccountToken: new(false),
+			SchedulerName: w.name, AutomountServiceAccountToken: new(false), SchedulingGates: []corev1.PodSchedulingGate{{Name: "changeable"}},
 			Containers: []corev1.Container{{Name: "main", Image: "x", Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{}}}},
 		}}
 		for limit, i := podLimits[kind], 0; limit.first+i < limit.most+over; i++ {
@@ -59,16 +76,16 @@ func TestLimitPods(t *testing.T) {
 		_, err := pods.Create(w.ctx, p, metav1.CreateOptions{DryRun: dryRun})
 		return err
 	}
-	labelled := func(key, value string) []byte {
-		return fmt.Appendf(nil, `{"metadata":{"labels":{%q:%q}}}`, key, value)
-	}
 	limited := func(is bool) {
-		_, err := cluster.Client.CoreV1().Namespaces().Patch(w.ctx, w.name, types.MergePatchType, labelled("berth.dev/limit-pods", fmt.Sprint(is)), metav1.PatchOptions{})
+		patch := fmt.Appendf(nil, `{"metadata":{"labels":{"berth.dev/limit-pods":"%t"}}}`, is)
+		_, err := cluster.Client.CoreV1().Namespaces().Patch(w.ctx, w.name, types.MergePatchType, patch, metav1.PatchOptions{})
 		w.check(err)
 		w.until("the label to count", func() bool { return (create("new", "labels", 1, metav1.DryRunAll) != nil) == is })
 	}
 	w.check(create("labels", "labels", 1))
 	w.check(create("volumes", "volumes", 1))
+	w.check(create("tolerations", "tolerations", 1))
+	w.check(create("nodes", nodeEntries, 1))
 	limited(true)
 	for kind, limit := range podLimits {
 		w.check(create("new", kind, 0, metav1.DryRunAll))
@@ -78,11 +95,21 @@ func TestLimitPods(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		pod, label string
-		allowed    bool
-	}{{"labels", "x0", true}, {"labels", "another", false}, {"volumes", "another", true}} {
-		if _, err := pods.Patch(w.ctx, c.pod, types.MergePatchType, labelled(c.label, "new"), metav1.PatchOptions{}); (err == nil) != c.allowed {
-			t.Errorf("label %s of the pod with many %s: want it allowed %t, got %v", c.label, c.pod, c.allowed, err)
+		pod, path, value string
+		allowed          bool
+	}{
+		{"labels", "/metadata/labels/x0", `"new"`, true},
+		{"labels", "/metadata/labels/another", `""`, false},
+		{"volumes", "/metadata/labels", `{"a":""}`, true},
+		{"tolerations", "/metadata/labels", `{"a":""}`, true},
+		{"tolerations", "/spec/tolerations/-", `{"key":"a"}`, false},
+		{"nodes", "/metadata/labels", `{"a":""}`, true},
+		{"nodes", "/spec/nodeSelector/another", `""`, false},
+		{"nodes", "/spec/affinity/nodeAffinity/preferredDuringSchedulingIgnoredDuringExecution/-", `{"weight":1}`, false},
+	} {
+		_, err := pods.Patch(w.ctx, c.pod, types.JSONPatchType, fmt.Appendf(nil, `[{"op":"add","path":%q,"value":%s}]`, c.path, c.value), metav1.PatchOptions{})
+		if (err == nil) != c.allowed || err != nil && !strings.Contains(err.Error(), "want at most") {
+			t.Errorf("%s of the pod with many %s: want it allowed %t, got %v", c.path, c.pod, c.allowed, err)
 		}
 	}
 	limited(false)

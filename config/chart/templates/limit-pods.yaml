@@ -38,14 +38,29 @@ spec:
       [variables.spec.?affinity.podAffinity, variables.spec.?affinity.podAntiAffinity].map(a,
         size(a.?requiredDuringSchedulingIgnoredDuringExecution.orValue([])) +
         size(a.?preferredDuringSchedulingIgnoredDuringExecution.orValue([]))).sum()
+  - name: nodeTerms
+    expression: >-
+      variables.spec.?affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms.orValue([]) +
+      variables.spec.?affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution.orValue([]).map(p, p.preference)
+  - name: nodeSelection
+    expression: >-
+      size(variables.spec.?nodeSelector.orValue({})) + variables.nodeTerms.map(t,
+        1 + (t.?matchExpressions.orValue([]) + t.?matchFields.orValue([])).map(e, 1 + size(e.?values.orValue([]))).sum()).sum()
+  - name: tolerations
+    expression: size(variables.spec.?tolerations.orValue([]))
   validations:
-  {{- $words := dict "containers" "containers and init containers" "resources" "resource requests" "terms" "pod affinity terms and spread constraints" }}
+  {{- $words := dict
+    "containers" "containers and init containers"
+    "resources" "resource requests"
+    "terms" "pod affinity terms and spread constraints"
+    "nodeSelection" "entries in nodeSelector and node affinity" }}
+  {{- /* An update can add to these lists. */}}
+  {{- $notGrown := dict
+    "labels" "variables.labels <= size(oldObject.metadata.?labels.orValue({}))"
+    "tolerations" "variables.tolerations <= size(oldObject.spec.?tolerations.orValue([]))"
+    "nodeSelection" "object.spec.?nodeSelector == oldObject.spec.?nodeSelector && object.spec.?affinity == oldObject.spec.?affinity" }}
   {{- range $name, $most := omit .Values.limitPods "enabled" }}
-  {{- if eq $name "labels" }}
-  - expression: oldObject != null && variables.labels <= size(oldObject.metadata.?labels.orValue({})) || variables.labels <= {{ int $most }}
-  {{- else }}
-  - expression: oldObject != null || variables.{{ $name }} <= {{ int $most }}
-  {{- end }}
+  - expression: oldObject != null{{ with get $notGrown $name }} && {{ . }}{{ end }} || variables.{{ $name }} <= {{ int $most }}
     messageExpression: >-
       "want at most {{ int $most }} {{ get $words $name | default $name }}, got " + string(variables.{{ $name }}) + "; use fewer, or ask an administrator for a higher limit"
   {{- end }}
