@@ -36,10 +36,12 @@ func newLines(resources int) lines {
 // line is one team's. Its pods' places are marks on a scale: the sum of all that
 // came. Where the line begins is the sum of all that was bound.
 type line struct {
+	team   berth.ID
 	came   amounts
 	bound  amounts // since the line was made
-	before amounts // what was bound before
+	stored amounts // what was bound in all, at the last look
 	recent amounts // of the places that aren't forgotten
+	places int     // their number; the line goes with the last
 }
 
 // place is a pod's place in line.
@@ -51,18 +53,19 @@ type place struct {
 	older, newer *place
 }
 
-// of is a team's line; bound is what was bound of it in all.
-func (l *lines) of(team berth.ID, bound amounts) *line {
+// of is a team's line; stored is what was bound of it in all.
+func (l *lines) of(team berth.ID, stored amounts) *line {
 	in := l.teams[team]
 	if in == nil {
 		zero := func() amounts { return make(amounts, l.resources) }
-		in = &line{came: zero(), bound: zero(), recent: zero(), before: bound}
+		in = &line{team: team, came: zero(), bound: zero(), recent: zero(), stored: stored}
 		l.teams[team] = in
 	}
-	for i := range bound {
-		in.bound[i] = bound[i] - in.before[i]
-		in.came[i] = max(in.came[i], in.bound[i]) // a group's other pods are bound without a place
+	for i := range stored {
+		in.bound[i] += max(stored[i]-in.stored[i], 0) // less if the sum has expired
+		in.came[i] = max(in.came[i], in.bound[i])     // a group's other pods are bound without a place
 	}
+	in.stored = stored
 	return in
 }
 
@@ -76,15 +79,16 @@ func (l *line) shorten() {
 
 // place is what is in line up to a pod and with it. The pod gets a place if it
 // has none.
-func (l *lines) place(in *line, uid string, cost amounts, now berth.Time) amounts {
+func (l *lines) place(team berth.ID, uid string, cost, stored amounts, now berth.Time) amounts {
 	l.forget(now)
-	p := l.places[uid]
+	in, p := l.of(team, stored), l.places[uid]
 	if p != nil && p.line != in {
 		l.remove(p) // it changed its team
 		p = nil
 	}
 	in.shorten()
 	if p == nil {
+		in.places++
 		in.came.add(cost, 1)
 		in.recent.add(cost, 1)
 		p = &place{uid: uid, line: in, mark: append(amounts(nil), in.came...), cost: cost}
@@ -114,6 +118,9 @@ func (l *lines) remove(p *place) {
 	p.line.recent.add(p.cost, -1)
 	l.unlink(p)
 	delete(l.places, p.uid)
+	if p.line.places--; p.line.places == 0 {
+		delete(l.teams, p.line.team)
+	}
 }
 
 // link makes a place the newest.

@@ -27,7 +27,7 @@ func newQueue() *queue {
 
 // ask is what is in line up to a pod and with it.
 func (q *queue) ask(team berth.ID, uid string, cost float64) float64 {
-	return q.place(q.of(team, append(amounts(nil), q.bound[team]...)), uid, amounts{cost}, q.now)[0]
+	return q.place(team, uid, amounts{cost}, append(amounts(nil), q.bound[team]...), q.now)[0]
 }
 
 func (q *queue) want(t *testing.T, team berth.ID, uid string, cost, want float64) {
@@ -100,4 +100,30 @@ func TestOtherTeam(t *testing.T) {
 	q.ask(red, "a", 1)
 	q.want(t, blue, "a", 1, 2)
 	q.want(t, red, "c", 1, 1) // the old line is empty
+}
+
+func TestEmptyLineEnds(t *testing.T) {
+	q := newQueue()
+	q.ask(red, "a", 1)
+	q.ask(blue, "a", 1)
+	q.ask(blue, "b", 1)
+	if q.teams[red] != nil {
+		t.Error("want no line for a team that its pod has left")
+	}
+	q.now = berth.Time(forgetAfter)
+	if q.ask(red, "c", 1); q.teams[blue] != nil {
+		t.Error("want no line for a team whose pods are gone")
+	}
+}
+
+// Pods keep their places when the stored sum expires.
+func TestBoundExpires(t *testing.T) {
+	q := newQueue()
+	for i := range 10 {
+		q.ask(red, fmt.Sprint(i), 1)
+	}
+	for _, step := range []struct{ stored, want float64 }{{4, 6}, {0, 6}, {1, 5}} {
+		q.bound[red] = amounts{step.stored}
+		q.want(t, red, "9", 1, step.want)
+	}
 }

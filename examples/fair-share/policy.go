@@ -141,9 +141,8 @@ func (p *fairShare) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 		return math.MinInt64
 	}
 	t := p.team(pod)
-	line := p.lines.of(t, p.bound(c, t))
 	// One pod is asked about for all of its group, which gets that pod's place.
-	ahead := p.lines.place(line, string([]byte(pod.UID())), p.cost(pod), c.Now())
+	ahead := p.lines.place(t, string([]byte(pod.UID())), p.cost(pod), p.bound(c, t), c.Now())
 	share := 0.0
 	held, s := c.Aggregate(p.aggregate, t.String())
 	if s != nil {
@@ -175,10 +174,10 @@ func (p *fairShare) PostBind(c *berth.Cycle, pod berth.Pod, _ berth.Node) {
 	for i, r := range p.resources {
 		sums[r.name.String()] = bound[i] + cost[i]
 	}
-	c.Store(boundKey(t), sums, 0)
+	c.Store(boundKey(t), sums, berth.Hour) // or teams that are gone would fill the storage
 }
 
-// bound is what was bound of a team since the policy is there.
+// bound is what was bound of a team since its last idle hour.
 func (p *fairShare) bound(c *berth.Cycle, team berth.ID) amounts {
 	sums := make(amounts, len(p.resources))
 	kept, s := c.Stored(boundKey(team))

@@ -316,3 +316,15 @@ func TestDeletedDecoy(t *testing.T) {
 		t.Errorf("want the teams in turn, got %v", got)
 	}
 }
+
+func TestIdleTeamLeavesStorage(t *testing.T) {
+	h := newHost(t, config())
+	c := h.Cycle(pod("red", "a"))
+	c.PostBind(berthtest.Node("n1"))
+	c.End()
+	before := h.Stored("bound/red")
+	h.SetNow(now.Add(2 * time.Hour))
+	if after := h.Stored("bound/red"); before == nil || after != nil {
+		t.Errorf("want a sum and later none, got %v and %v", before, after)
+	}
+}
