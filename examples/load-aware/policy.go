@@ -127,7 +127,7 @@ func (p *loadAware) measured(node berth.Node, r resource, value int64, at berth.
 	used := value + value*p.margin/100
 	for other := range node.Pods().All() {
 		if started := other.Started(); started == 0 || started.Unix() > at.Unix() {
-			used += other.Requests().Get(r.name)
+			used += int64(min(uint64(other.Requests().Get(r.name)), maxUsed))
 		}
 	}
 	return used

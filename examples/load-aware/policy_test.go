@@ -93,3 +93,14 @@ func TestHugeRequests(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// Requests whose sum overflows don't hide what was measured.
+func TestRequestsCancelOut(t *testing.T) {
+	h := berthtest.New(t, &policy, &loadAware{}, map[string]any{"limit": 50})
+	h.SetNow(now)
+	h.SetDataSet(load, time.Second, map[string]float64{"n/memory": 4000})
+	huge := func(name string) *berthtest.PodBuilder { return running(name, 0).Request("memory", 1<<63-2000) }
+	if got := h.Feasible(pod, node("n", huge("a"), huge("b"))); len(got) != 0 {
+		t.Errorf("want the busy node rejected, got %v", got)
+	}
+}
