@@ -56,6 +56,7 @@ type way struct {
 	writes statusWrites
 
 	highest *cache.Expiring // priority of a namespace's slow attempts; see outranks
+	delays  *cache.Expiring // by class, until they reach slowPriority
 }
 
 type attemptTimes struct {
@@ -72,7 +73,7 @@ func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	return &way{
 		queue: q, world: w, cycles: c, desk: d, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
-		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(),
+		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(),
 	}
 }
 
@@ -142,16 +143,32 @@ func (w *way) outranks(pod *v1.Pod) bool {
 	return known && corev1.PodPriority(pod) > highest.(int32)
 }
 
-// priorityKept is how long a slow attempt is recent.
-const priorityKept = time.Minute
+const (
+	slowPriority = time.Second // of attempts, after which their priority counts as slow
+	priorityKept = time.Minute // how long attempts are recent
+)
 
-func (w *way) notePriorities(pods []*v1.Pod) {
-	priority := int32(math.MinInt32)
+// class is the pods of a namespace that have the same priority.
+type class struct {
+	namespace string
+	priority  int32
+}
+
+func (w *way) notePriorities(delay time.Duration, pods []*v1.Pod) {
+	c := class{pods[0].Namespace, math.MinInt32}
 	for _, pod := range pods {
-		priority = max(priority, corev1.PodPriority(pod))
+		c.priority = max(c.priority, corev1.PodPriority(pod))
 	}
-	if highest, known := w.highest.Get(pods[0].Namespace); !known || priority >= highest.(int32) {
-		w.highest.Set(pods[0].Namespace, priority, priorityKept)
+	if earlier, known := w.delays.Get(c); known {
+		delay += earlier.(time.Duration)
+	}
+	if delay < slowPriority {
+		w.delays.Set(c, delay, priorityKept)
+		return
+	}
+	w.delays.Delete(c)
+	if highest, known := w.highest.Get(c.namespace); !known || c.priority >= highest.(int32) {
+		w.highest.Set(c.namespace, c.priority, priorityKept)
 	}
 }
 
@@ -259,7 +276,7 @@ func (w *way) charge(t *attemptTimes, note func(*pace.Slow, string, time.Duratio
 	if len(names) == 0 {
 		return
 	}
-	w.notePriorities(pods)
+	w.notePriorities(delay, pods)
 	if cohort := note(&t.cohorts.Slow, cohortOf(namespace, names), delay); note(&t.namespaces.Slow, namespace, delay) || cohort {
 		w.world.Logger.Info("Attempts are slow, so other pods go first", "namespace", namespace, "policies", names)
 		for _, name := range names {

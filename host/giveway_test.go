@@ -239,18 +239,18 @@ func TestHigherPriorityKeepsWay(t *testing.T) {
 		l := newStreet(t, "aab")
 		l.Done(l.next().Pod.UID)
 		time.Sleep(2 * slowAttempts)
-		for _, name := range []string{"high", "high-too"} {
+		for _, name := range []string{"high-1", "high-2", "high-3"} {
 			pod := hosttest.Pod(name)
 			pod.Namespace, pod.Labels, pod.Spec.Priority = "a", l.pods[0].Labels, new(int32(1))
 			l.must(l.store.Add(pod))
 			l.Add(t.Context(), pod)
 			time.Sleep(time.Millisecond)
 		}
-		for _, want := range []string{"high", l.pods[2].Name} {
+		for _, want := range []string{"high-1", "high-2", l.pods[2].Name} {
 			if got := l.next().Pod.Name; got != want {
 				t.Fatalf("want %s, got %s", want, got)
 			}
-			time.Sleep(time.Second)
+			time.Sleep(slowPriority * 2 / 3)
 		}
 	})
 }
