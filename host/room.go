@@ -66,8 +66,10 @@ func (r *room) make(t roomTalk) roomEnd {
 		}
 		r.hurried = false
 		plan, verdict, f := r.search(t, i, refusing)
-		if late, _ := r.cs.OutOfTime(); late != nil && r.tried && plan == nil { // the policy takes failed dry runs for a lack of room
-			verdict.Reasons = []string{cp.Name + ": the search for victims ended early: " + late.Message()}
+		if r.tried && plan == nil && f == nil && verdict.Code != abi.Error {
+			if late, _ := r.cs.OutOfTime(); late != nil { // the policy takes failed dry runs for a lack of room
+				verdict.Reasons = []string{cp.Name + ": the search for victims ended early: " + late.Message()}
+			}
 		}
 		switch {
 		case r.ctx.Err() != nil:

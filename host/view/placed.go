@@ -22,12 +22,20 @@ var (
 	placedTotal  = oncePerPod(totalOf)
 	placedLimits = oncePerPod(podLimits)
 	placedPorts  = oncePerPod(util.GetHostPorts)
-	placedOwner  = oncePerPod(func(pod *v1.Pod) *metav1.OwnerReference { return metav1.GetControllerOfNoCopy(pod) })
+	ownerOfMany  = oncePerPod(func(pod *v1.Pod) *metav1.OwnerReference { return metav1.GetControllerOfNoCopy(pod) })
 	placedClaims = oncePerPod(func(pod *v1.Pod) []string {
 		impossible := func(name string) bool { return len(name) > abi.MaxNamePartBytes }
 		return slices.DeleteFunc(slices.Collect(framework.PodPVCKeys(pod)), impossible)
 	})
 )
+
+// placedOwner is a pod's controller. A look at the usual single owner costs less than small.
+func placedOwner(pod *v1.Pod) *metav1.OwnerReference {
+	if len(pod.OwnerReferences) > 1 {
+		return ownerOfMany(pod)
+	}
+	return metav1.GetControllerOfNoCopy(pod)
+}
 
 // oncePerPod keeps the results for pods that aren't small, for as long as the object lives. They must not point to it.
 func oncePerPod[T any](read func(*v1.Pod) T) func(*v1.Pod) T {
