@@ -80,6 +80,28 @@ func TestFetchHoldsUpNobody(t *testing.T) {
 	failed("away", "broken, too")
 }
 
+// A module is also fetched if its document replaces one that waits for a loader.
+func TestFetchAfterWait(t *testing.T) {
+	metrics.Register()
+	synctest.Test(t, func(t *testing.T) {
+		place := stuck{make(chan string, 1)}
+		m, _ := testManager(t, klog.Logger{})
+		defer m.queue.ShutDown()
+		m.Ctx, m.places = t.Context(), &places{configMaps: newPlace(place)}
+		for range cap(m.turns) {
+			m.turns <- struct{}{}
+		}
+		go m.load()
+		m.Set(source.Document{Key: "p", Name: "p", Err: errors.New("broken")})
+		synctest.Wait()
+		m.Set(source.Document{Key: "p", Name: "p", Policy: hosttest.Policy(t, "p", "module: {configMap: {name: module}}")})
+		<-m.turns
+		if synctest.Wait(); len(place.asked) == 0 {
+			t.Errorf("want the module asked for, got %+v", m.peek().known["p"].outcome)
+		}
+	})
+}
+
 // What has a policy loaded again while a newer version of it is being loaded doesn't bring
 // the older one back.
 func TestAgainIsTheNewest(t *testing.T) {

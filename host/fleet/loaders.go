@@ -78,6 +78,10 @@ func (m *Manager) done(key string) {
 // process brings one policy to what its source last said.
 func (m *Manager) process(key string) {
 	p := m.policies.Lock()
+	if d := p.pending[key]; d != nil && d.Away() { // it came while the loader waited, so the queue gives the key again
+		m.policies.Unlock()
+		return
+	}
 	doc, known := p.begin(key)
 	m.policies.Unlock()
 	switch {
