@@ -12,8 +12,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/cache"
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -51,6 +49,7 @@ type way struct {
 	world  *world.World
 	cycles *run.Cycles
 	desk   *queue.Desk
+	places *places
 	events pace.Rates // by namespace
 	times  locked.Value[attemptTimes]
 	writes statusWrites
@@ -69,10 +68,10 @@ type attemptTimes struct {
 	paused bool          // the scheduler writes statuses, which take turns with other requests
 }
 
-func newWay(q upstream.SchedulingQueue, w *world.World, c *run.Cycles, d *queue.Desk) *way {
+func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	return &way{
-		queue: q, world: w, cycles: c, desk: d, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
+		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
 		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(),
 	}
 }
@@ -98,7 +97,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		default:
 			w.tell(pods)
 		}
-		w.backOff(logger, entity)
+		w.handBack(logger, entity)
 	}
 }
 
@@ -306,43 +305,4 @@ func (w *way) tell(pods []*v1.Pod) {
 				"other pods go first, because scheduling attempts in this namespace are slow. Policies for this pod: "+strings.Join(w.policies(pod), ", ")))
 		}
 	}
-}
-
-// backOff hands a pod or a group back as after its first error, which waits for no event. It keeps its nomination and its status.
-func (w *way) backOff(logger klog.Logger, entity framework.QueuedEntityInfo) {
-	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
-		if !w.refresh(p) {
-			w.queue.Done(p.Pod.UID)
-			return true
-		}
-		w.desk.Rejections.BacksOff(p.Pod)
-		untried(&p.QueueingParams)
-		if err := w.queue.AddUnschedulablePodIfNotPresent(logger, p, w.queue.SchedulingCycle()); err != nil {
-			utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
-		}
-		return true
-	})
-	if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
-		untried(&group.QueueingParams)
-		if err := w.queue.AddAttemptedPodGroupIfNeeded(logger, group, w.queue.SchedulingCycle(), fwk.NewStatus(fwk.Error)); err != nil {
-			utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
-		}
-	}
-}
-
-func untried(p *framework.QueueingParams) {
-	p.Attempts, p.ConsecutiveErrorsCount, p.UnschedulablePlugins, p.PendingPlugins = p.Attempts-1, 0, sets.New[string](), sets.New[string]()
-}
-
-// refresh brings a pod up to date, and says whether it is still pending. The queue ignores what happens to a pod that it has handed out.
-func (w *way) refresh(p *framework.QueuedPodInfo) bool {
-	pod, err := w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(p.Pod.Namespace).Get(p.Pod.Name)
-	if err != nil || pod.UID != p.Pod.UID || pod.Spec.NodeName != p.Pod.Spec.NodeName {
-		return false
-	}
-	if pod.ResourceVersion != p.Pod.ResourceVersion {
-		p.PodInfo, _ = framework.NewPodInfo(pod) // the nominator shares the old one; its attempt reports what is wrong
-		p.PodSignature = nil
-	}
-	return true
 }

@@ -11,13 +11,17 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/cache"
+	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/component-base/metrics/testutil"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
@@ -36,25 +40,43 @@ type street struct {
 	handle *hosttest.Handle
 	store  cache.Store
 	pods   []*v1.Pod
+	gates  map[string]fwk.PreEnqueuePlugin
 }
 
+// waking is a handle that reaches the queue.
+type waking struct {
+	fwk.Handle
+	queue upstream.SchedulingQueue
+}
+
+func (w waking) Activate(logger klog.Logger, pods map[string]*v1.Pod) { w.queue.Activate(logger, pods) }
+
 // newStreet queues a pod for each letter, which is its namespace. Those of "h" have a high priority.
-// "H" is such a pod in the namespace "a", with a second policy.
+// "H" is such a pod in the namespace "a", with a second policy. With GenericWorkload, each pod is a group.
 func newStreet(t *testing.T, letters string) *street {
 	schedulermetrics.Register()
-	h, _, handle := testHost(runtest.Entry(runtest.Version(t, "p", "match: {podSelector: {matchLabels: {matched: 'true'}}}", abi.Filter)),
+	h, b, handle := testHost(runtest.Entry(runtest.Version(t, "p", "match: {podSelector: {matchLabels: {matched: 'true'}}}", abi.Filter)),
 		runtest.Entry(runtest.Version(t, "q", "match: {podSelector: {matchLabels: {letter: H}}}", abi.Filter)))
 	handle.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
+	gates := map[string]fwk.PreEnqueuePlugin{Name: b}
 	q := upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
+		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": gates}),
 		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())))
 	q.Run(klog.Background())
 	t.Cleanup(q.Close)
-	l := &street{boundedQueue: boundQueue(h, q), t: t, handle: handle, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
+	h.world.Handle = waking{handle, q}
+	h.gate.release()
+	go h.desk.Waker.Run(t.Context())
+	l := &street{boundedQueue: boundQueue(h, q), t: t, handle: handle, gates: gates, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
 	for i, letter := range letters {
 		pod := hosttest.Pod(fmt.Sprint("p", i))
 		pod.Labels = map[string]string{"matched": fmt.Sprint(letter != 'u'), "letter": string(letter)}
 		if pod.Namespace = strings.ReplaceAll(string(letter), "H", "a"); letter == 'h' || letter == 'H' {
 			pod.Spec.Priority = new(int32(1))
+		}
+		if utilfeature.DefaultFeatureGate.Enabled(features.GenericWorkload) {
+			pod.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: &pod.Name}
+			q.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{ObjectMeta: pod.ObjectMeta})
 		}
 		l.must(l.store.Add(pod))
 		l.pods = append(l.pods, pod)
@@ -122,6 +144,51 @@ func TestGiveWay(t *testing.T) {
 				t.Errorf("want events only about pods that gave way, got %q", events)
 			}
 		})
+	}
+}
+
+// Each pod gets its attempt, although those before it use up the namespace's time in each round.
+func TestGiveWayKeepsPlace(t *testing.T) {
+	for name, c := range map[string]struct {
+		grouped, ungated bool
+		want             string
+	}{
+		"pods":                  {want: "012"},
+		"groups":                {grouped: true, want: "012"},
+		"pods without a gate":   {ungated: true, want: "000"},
+		"groups without a gate": {grouped: true, ungated: true, want: "000"},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, c.grouped)
+			l, got := newStreet(t, "aaa"+strings.Repeat("u", 30)), ""
+			if c.ungated {
+				clear(l.gates)
+			}
+			for len(got) < len(c.want) {
+				entity, err := l.way.next(klog.Background())
+				l.must(err)
+				if time.Sleep(time.Second); entity.GetNamespace() == "a" {
+					got += strings.TrimPrefix(entity.GetName(), "p")
+					time.Sleep(slowAttempts)
+				}
+				l.fail(entity)
+				time.Sleep(time.Millisecond)
+			}
+			if got != c.want {
+				t.Errorf("want attempts for the pods %s, got %s", c.want, got)
+			}
+		})
+	}
+}
+
+// fail ends an attempt with an error.
+func (l *street) fail(entity framework.QueuedEntityInfo) {
+	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+		l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+		return true
+	})
+	if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
+		l.must(l.AddAttemptedPodGroupIfNeeded(klog.Background(), group, l.SchedulingCycle(), fwk.NewStatus(fwk.Error)))
 	}
 }
 

@@ -101,6 +101,7 @@ type Host struct {
 	making     pace.Turns // that all policies took to make room; for the scheduling goroutine
 	searches   sync.Map   // unfinished, by the UID of the pod
 	keys       sortKeys
+	places     places
 	awake      run.Awake
 	shadow     *shadow.Observer
 	ungated    ungated
@@ -135,6 +136,7 @@ func New(options Options) *Host {
 	h.holds.Open(Name, &h.world, &h.cycles, around{h})
 	h.making.Shares = pace.Shares{Most: run.StepTime, Share: run.MakingShare}
 	h.evictor = evictor.New(h.desk.Activate)
+	h.places.resting = utilcache.NewExpiring()
 	h.requests.victims, h.requests.queued = utilcache.NewExpiring(), utilcache.NewExpiring()
 	return h
 }

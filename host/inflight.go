@@ -27,7 +27,7 @@ const keptEvents = 32
 
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 	return &boundedQueue{
-		SchedulingQueue: q, holds: &h.holds, commit: &h.commit, desk: &h.desk, way: newWay(q, &h.world, &h.cycles, &h.desk),
+		SchedulingQueue: q, holds: &h.holds, commit: &h.commit, desk: &h.desk, way: newWay(h, q),
 		events: h.events(), flight: locked.New(flight{ended: sets.New[types.UID]()}),
 	}
 }

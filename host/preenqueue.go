@@ -20,6 +20,9 @@ import (
 // and its swap bring the pod here again. It runs under the queue's lock.
 func (b *Berth) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	h := b.host
+	if rests := h.places.preEnqueue(pod); rests != nil {
+		return rests
+	}
 	if h.gate.stops(pod) {
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, gateReason)
 	}

@@ -70,6 +70,9 @@ func (q *QueueSort) Less(a, b fwk.QueuedEntityInfo) bool {
 // whatever becomes of the policy. It runs under the queue's lock.
 func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	h := q.host
+	if rests := h.places.preEnqueue(pod); rests != nil {
+		return rests
+	}
 	if later := h.desk.PutOff(pod); later != nil {
 		return later
 	}

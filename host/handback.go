@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/cache"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/queue"
+)
+
+// places keeps the place in the queue, which is a timestamp, for what is handed back without an attempt. At the end of
+// the queue it would follow the pods that have just used up the namespace's time, and give way in every round.
+//
+// The queue stamps a pod anew, so the old time is put back in PreEnqueue: there the queue is locked, the back-off is
+// fixed and the pod is in no heap. A group keeps its time only without a back-off, so it is gated instead.
+type places struct {
+	returning atomic.Pointer[place]
+	resting   *cache.Expiring // UIDs of the pods of groups
+}
+
+type place struct {
+	uid   types.UID
+	pod   *framework.QueuedPodInfo
+	since time.Time
+}
+
+// groupRest is as long as the scheduler's default back-off.
+const groupRest = time.Second
+
+// preEnqueue comes first in each plugin's PreEnqueue, since the queue calls these in any order.
+func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
+	if old := p.returning.Load(); old != nil && old.uid == pod.UID {
+		old.pod.Timestamp = old.since
+	}
+	if queue.InGroup(pod) && p.rests(pod) {
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "other pods go first")
+	}
+	return nil
+}
+
+func (p *places) rests(pod *v1.Pod) bool {
+	_, rests := p.resting.Get(pod.UID)
+	return rests
+}
+
+// handBack has a pod or a group return soon, whatever happens. It keeps its place, its nomination and its status.
+func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo) {
+	var pending []*v1.Pod
+	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+		if !w.refresh(p) {
+			w.queue.Done(p.Pod.UID)
+			return true
+		}
+		pending = append(pending, p.Pod)
+		w.desk.Rejections.BacksOff(p.Pod)
+		untried(&p.QueueingParams)
+		w.places.returning.Store(&place{p.Pod.UID, p, p.Timestamp})
+		if err := w.queue.AddUnschedulablePodIfNotPresent(logger, p, w.queue.SchedulingCycle()); err != nil {
+			utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
+		}
+		return true
+	})
+	w.places.returning.Store(nil)
+	if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
+		w.handBackGroup(logger, group, pending)
+	}
+}
+
+func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupInfo, pods []*v1.Pod) {
+	outcome := fwk.Success
+	if slices.ContainsFunc(pods, w.places.rests) { // the profile has no gate of ours
+		outcome, pods = fwk.Error, nil
+	}
+	for _, pod := range pods {
+		w.places.resting.Set(pod.UID, nil, groupRest)
+	}
+	untried(&group.QueueingParams)
+	if err := w.queue.AddAttemptedPodGroupIfNeeded(logger, group, w.queue.SchedulingCycle(), fwk.NewStatus(outcome)); err != nil {
+		utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
+	}
+	for _, pod := range pods {
+		w.desk.WakeAfter(groupRest, pod)
+	}
+}
+
+// untried makes it look like a first error, after which the queue waits for no event.
+func untried(p *framework.QueueingParams) {
+	p.Attempts, p.ConsecutiveErrorsCount, p.UnschedulablePlugins, p.PendingPlugins = p.Attempts-1, 0, sets.New[string](), sets.New[string]()
+}
+
+// refresh brings a pod up to date, and says whether it is still pending. The queue ignores what happens to a pod that it has handed out.
+func (w *way) refresh(p *framework.QueuedPodInfo) bool {
+	pod, err := w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(p.Pod.Namespace).Get(p.Pod.Name)
+	if err != nil || pod.UID != p.Pod.UID || pod.Spec.NodeName != p.Pod.Spec.NodeName {
+		return false
+	}
+	if pod.ResourceVersion != p.Pod.ResourceVersion {
+		p.PodInfo, _ = framework.NewPodInfo(pod) // the nominator shares the old one; its attempt reports what is wrong
+		p.PodSignature = nil
+	}
+	return true
+}
