@@ -80,10 +80,14 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	w.end(w.times.Lock())
 	w.times.Unlock()
+	handedBack := map[string]int{} // pods, by namespace
 	for {
 		entity, err := w.queue.Pop(logger)
 		if entity == nil || err != nil {
 			return entity, err
+		}
+		if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
+			w.places.returned(group)
 		}
 		pods := make([]*v1.Pod, 0, entity.Size())
 		entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
@@ -97,7 +101,9 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		default:
 			w.tell(pods)
 		}
-		w.handBack(logger, entity)
+		namespace := entity.GetNamespace()
+		w.handBack(logger, entity, handedBack[namespace] < keptPlaces)
+		handedBack[namespace] += len(pods)
 	}
 }
 
@@ -158,11 +164,13 @@ func (w *way) notePriorities(delay time.Duration, pods []*v1.Pod) {
 	for _, pod := range pods {
 		c.priority = max(c.priority, corev1.PodPriority(pod))
 	}
-	if earlier, known := w.delays.Get(c); known {
-		delay += earlier.(time.Duration)
+	kept, known := w.delays.Get(c)
+	if !known {
+		kept = new(time.Duration)
+		w.delays.Set(c, kept, priorityKept)
 	}
-	if delay < slowPriority {
-		w.delays.Set(c, delay, priorityKept)
+	sum := kept.(*time.Duration)
+	if *sum += delay; *sum < slowPriority {
 		return
 	}
 	w.delays.Delete(c)

@@ -66,7 +66,6 @@ func newStreet(t *testing.T, letters string) *street {
 	t.Cleanup(q.Close)
 	h.world.Handle = waking{handle, q}
 	h.gate.release()
-	go h.desk.Waker.Run(t.Context())
 	l := &street{boundedQueue: boundQueue(h, q), t: t, handle: handle, gates: gates, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
 	for i, letter := range letters {
 		pod := hosttest.Pod(fmt.Sprint("p", i))
@@ -179,6 +178,48 @@ func TestGiveWayKeepsPlace(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestKeptPlacesBounded(t *testing.T) {
+	inBubble(t, "for each namespace", func(t *testing.T) {
+		l := newStreet(t, "ab"+strings.Repeat("a", keptPlaces+10)+"buu")
+		for range 3 { // a, b and u
+			l.Done(l.next().Pod.UID)
+			time.Sleep(2 * slowAttempts)
+		}
+		before := map[string]int{}
+		for p := l.next(); p.Pod.Namespace != "u"; p = l.next() {
+			before[p.Pod.Namespace]++
+		}
+		if before["a"] != keptPlaces || before["b"] != 1 {
+			t.Errorf("want %d pods of a and one of b in their places, got %v", keptPlaces, before)
+		}
+	})
+}
+
+// Events don't move a resting group. It returns with its back-off, even if all its pods are replaced.
+func TestRestingGroup(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "returns", func(t *testing.T) {
+		l, begun := newStreet(t, "a"), time.Now()
+		b, old, heir := l.gates[Name].(*Berth), l.pods[0], l.pods[0].DeepCopy()
+		entity, err := l.way.next(klog.Background())
+		l.must(err)
+		entity.(*framework.QueuedPodGroupInfo).UnschedulableCount = 3
+		l.way.handBack(klog.Background(), entity, true)
+		if got, _ := b.hint(eventTable[0])(klog.Logger{}, old, nil, nil); got != fwk.QueueSkip {
+			t.Errorf("want events skipped, got %s", got)
+		}
+		heir.Name, heir.UID = "heir", "heir"
+		l.Add(t.Context(), heir)
+		l.Delete(klog.Background(), old)
+		b.host.forgetPod(old.UID)
+		entity, err = l.way.next(klog.Background())
+		l.must(err)
+		if n, took := entity.GetUnschedulableCount(), time.Since(begun); n != 3 || took > 2*groupRest {
+			t.Errorf("want it back after %s with 3 failures, got %s and %d", groupRest, took, n)
+		}
+	})
 }
 
 // fail ends an attempt with an error.

@@ -27,6 +27,7 @@ import (
 type places struct {
 	returning atomic.Pointer[place]
 	resting   *cache.Expiring // UIDs of the pods of groups
+	failures  *cache.Expiring // by group: what its back-off grows with, which the queue resets then
 }
 
 type place struct {
@@ -35,27 +36,47 @@ type place struct {
 	since time.Time
 }
 
-// groupRest is as long as the scheduler's default back-off.
-const groupRest = time.Second
+const (
+	groupRest    = time.Second // as the scheduler's default back-off
+	failuresKept = 5 * time.Minute
+)
+
+// keptPlaces is how many pods of a namespace in a row keep their places. They are handed back each second, while others wait.
+const keptPlaces = 1024
 
 // preEnqueue comes first in each plugin's PreEnqueue, since the queue calls these in any order.
 func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
 	if old := p.returning.Load(); old != nil && old.uid == pod.UID {
 		old.pod.Timestamp = old.since
 	}
-	if queue.InGroup(pod) && p.rests(pod) {
+	if p.rests(pod) {
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "other pods go first")
 	}
 	return nil
 }
 
 func (p *places) rests(pod *v1.Pod) bool {
+	if !queue.InGroup(pod) {
+		return false
+	}
 	_, rests := p.resting.Get(pod.UID)
 	return rests
 }
 
-// handBack has a pod or a group return soon, whatever happens. It keeps its place, its nomination and its status.
-func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo) {
+// returned gives a group that has rested its failures back.
+func (p *places) returned(group *framework.QueuedPodGroupInfo) {
+	if n, known := p.failures.Get(keyOfGroup(group)); known {
+		group.UnschedulableCount = n.(int)
+		p.failures.Delete(keyOfGroup(group))
+	}
+}
+
+func keyOfGroup(group *framework.QueuedPodGroupInfo) fwk.EntityKey {
+	return fwk.EntityKey{Type: group.Type(), Namespace: group.Namespace, Name: group.Name}
+}
+
+// handBack has a pod or a group return soon, without any event. It keeps its nomination and its status.
+func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, keepPlace bool) {
 	var pending []*v1.Pod
 	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
 		if !w.refresh(p) {
@@ -65,7 +86,9 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo) {
 		pending = append(pending, p.Pod)
 		w.desk.Rejections.BacksOff(p.Pod)
 		untried(&p.QueueingParams)
-		w.places.returning.Store(&place{p.Pod.UID, p, p.Timestamp})
+		if keepPlace {
+			w.places.returning.Store(&place{p.Pod.UID, p, p.Timestamp})
+		}
 		if err := w.queue.AddUnschedulablePodIfNotPresent(logger, p, w.queue.SchedulingCycle()); err != nil {
 			utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
 		}
@@ -73,24 +96,24 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo) {
 	})
 	w.places.returning.Store(nil)
 	if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
-		w.handBackGroup(logger, group, pending)
+		w.handBackGroup(logger, group, pending, keepPlace)
 	}
 }
 
-func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupInfo, pods []*v1.Pod) {
-	outcome := fwk.Success
-	if slices.ContainsFunc(pods, w.places.rests) { // the profile has no gate of ours
-		outcome, pods = fwk.Error, nil
-	}
-	for _, pod := range pods {
-		w.places.resting.Set(pod.UID, nil, groupRest)
+func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupInfo, pods []*v1.Pod, keepPlace bool) {
+	outcome := fwk.Error
+	ungated := slices.ContainsFunc(pods, w.places.rests) // its profile has none of our plugins in PreEnqueue
+	if keepPlace && len(pods) > 0 && !ungated {
+		outcome = fwk.Success
+		for _, pod := range pods {
+			w.places.resting.Set(pod.UID, nil, groupRest)
+		}
+		w.places.failures.Set(keyOfGroup(group), group.UnschedulableCount, failuresKept)
+		defer time.AfterFunc(groupRest, func() { w.desk.LineUp(pods[0]) }) // which also finds the group if this pod is deleted
 	}
 	untried(&group.QueueingParams)
 	if err := w.queue.AddAttemptedPodGroupIfNeeded(logger, group, w.queue.SchedulingCycle(), fwk.NewStatus(outcome)); err != nil {
 		utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
-	}
-	for _, pod := range pods {
-		w.desk.WakeAfter(groupRest, pod)
 	}
 }
 

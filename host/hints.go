@@ -94,6 +94,9 @@ func (b *Berth) hint(row eventRow) fwk.QueueingHintFn {
 	interests := row.interests
 	return func(_ klog.Logger, pod *v1.Pod, before, after any) (fwk.QueueingHint, error) {
 		by := b.host.desk.Rejections.By(pod.UID)
+		if len(by) == 0 && b.host.places.rests(pod) {
+			return fwk.QueueSkip, nil
+		}
 		if len(by) == 0 && b.host.desk.Rejections.GatesGroupOf(pod) {
 			return fwk.QueueSkip, nil // the pods that are gated answer for the group
 		}

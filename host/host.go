@@ -136,7 +136,7 @@ func New(options Options) *Host {
 	h.holds.Open(Name, &h.world, &h.cycles, around{h})
 	h.making.Shares = pace.Shares{Most: run.StepTime, Share: run.MakingShare}
 	h.evictor = evictor.New(h.desk.Activate)
-	h.places.resting = utilcache.NewExpiring()
+	h.places.resting, h.places.failures = utilcache.NewExpiring(), utilcache.NewExpiring()
 	h.requests.victims, h.requests.queued = utilcache.NewExpiring(), utilcache.NewExpiring()
 	return h
 }

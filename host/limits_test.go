@@ -115,6 +115,7 @@ var callLimits = []limit{
 	{"time of an attempt that doesn't count as slow, with [exceptions](failures.md#slow-attempts)", ordinaryAttempt, "", "", "ordinaryAttempt", "host/giveway_test.go TestGiveWay"},
 	{"additional time that doesn't count as slow, for each pod that gets a node and keeps it", ordinaryPlacing, "", "", "ordinaryPlacing", "host/giveway_test.go TestAttemptTime"},
 	{"time of slow attempts in one namespace, after which [other pods go first](failures.md#slow-attempts)", slowAttempts, "", noFault + `{limit="attempts"}`, "other pods go first", "host/giveway_test.go TestGiveWay"},
+	{"pods of such a namespace in a row that keep their places in the queue", keptPlaces, "", "", "keptPlaces", "host/giveway_test.go TestKeptPlacesBounded"},
 	{"share of the time for which slow attempts of a namespace are forgiven", slowShare, "", "", "Share", "host/pace/slow_test.go TestSlowForgives"},
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},
 	{"comparisons in one check of PodDisruptionBudgets. Half is divided among the namespaces, and half among the pods to evict.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},

@@ -67,12 +67,24 @@ func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
 		}
 		b.highest = priority
 	}
+	d.lineUp(pod)
+	return putOff
+}
+
+// LineUp brings a pod or its group back to the queue, in turn with those that were put off.
+func (d *Desk) LineUp(pod *v1.Pod) {
+	d.backlog.mu.Lock()
+	defer d.backlog.mu.Unlock()
+	d.lineUp(pod)
+}
+
+func (d *Desk) lineUp(pod *v1.Pod) {
+	b := &d.backlog
 	b.pods = append(b.pods, pod)
 	if !b.worked && !d.world.Closed.Load() {
 		b.worked = true
 		d.world.Closing.Go(d.workOff)
 	}
-	return putOff
 }
 
 var putOff = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, run.NotAskedYet)
