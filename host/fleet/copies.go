@@ -101,6 +101,7 @@ func (m *Manager) dropCopy(key string, retire bool) {
 
 // saveCopy keeps the version that decides as the last good one.
 func (m *Manager) saveCopy(s *standing) {
+	s.retired = false
 	if d := s.doc; m.store != nil && d.Ref != nil {
 		light := *d
 		light.Module = nil

@@ -30,6 +30,7 @@ type effects struct {
 	replaced  *run.Version  // decides no longer
 	forbidden bool          // replaced has no right to go on, nor to come back
 	grace     *run.Version  // has none either, but goes on for a while
+	confirmed bool          // the document is that of the version that decides
 	removed   string        // key whose source is gone
 	report    bool          // the policy's status
 }
@@ -108,10 +109,13 @@ func (m *Manager) note(e *effects) {
 		metrics.Swaps.WithLabelValues(s.name, "active").Inc()
 		m.Logger.Info("Policy active", "policy", s.name, "source", s.key, "digest", e.next.Module.Digest, "version", e.next.Desc.Version, "policyHash", e.next.Policy.Hash())
 		m.saveCopy(s)
+	case e.confirmed && s.retired: // an update was taken back
+		m.saveCopy(s)
 	case e.removed != "" && s != nil:
 		m.Logger.Info("Policy removed", "policy", s.name, "source", s.key)
 	}
-	if e.forbidden {
+	if e.forbidden || e.grace != nil { // the process may end before the grace does
+		s.retired = true
 		m.dropCopy(s.key, true)
 	}
 	if e.removed != "" {

@@ -227,6 +227,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	if next != nil && s.forbids(next) != nil { // by what came while it was loaded
 		e.grace = next
 	}
+	e.confirmed = next == nil && err == nil && old != nil && s.forbids(old) == nil
 	told, outcome := !s.doc.Seen.Equal(d.Seen), s.outcome
 	s.take(d, p.namesake(d.Name, s.key))
 	s.outcome, s.config = s.outcomeOf(err, p.off), errors.As(err, new(module.ConfigError))

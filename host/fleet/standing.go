@@ -34,6 +34,7 @@ type standing struct {
 	tries       int            // to read what may be readable later
 	quarantined string         // why current is in quarantine; empty when it isn't
 	lost        bool           // current has no code any more
+	retired     bool           // nor a copy that a restart would use
 	changes     uint64         // of what there is to report
 	shown       store.Status   // what was reported last, as far as the document matters
 

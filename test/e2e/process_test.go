@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -100,6 +102,25 @@ func TestStandbyMissesRevocation(t *testing.T) {
 		t.Errorf("want the policy to stay failed, got %q", why)
 	}
 	w.stored("")
+}
+
+// While the next module doesn't come, a restart finds no copy of the excluded one, until the update is taken back.
+func TestRevocationStoredAtOnce(t *testing.T) {
+	w := newWorld(t)
+	registry, err := net.Listen("tcp", "127.0.0.1:0") // which never answers
+	w.check(err)
+	defer registry.Close()
+	w.start(lab.SchedulerOptions{Name: w.name, ConfigYAML: w.config()})
+	w.put("team-pools", poolsYAML(ruleOne), modules[v1])
+	w.stored(source.Digest(modules[v1]))
+	w.active("team-pools", v1)
+	module := fmt.Sprintf("spec:\n  module: {image: '%s/a/b@%s', digest: '%[2]s'}\n", registry.Addr(), source.Digest(nil))
+	w.put("team-pools", strings.Replace(poolsYAML(ruleOne), "spec:\n", module, 1), nil)
+	w.stored("")
+	w.createPods("meanwhile", 1, "team-a")
+	w.bound("meanwhile-000")
+	w.put("team-pools", poolsYAML(ruleOne), modules[v1])
+	w.stored(source.Digest(modules[v1]))
 }
 
 // stored waits until the last working copy has a digest, or with "" until there is none.
