@@ -118,7 +118,7 @@ func TestRevocationStoredAtOnce(t *testing.T) {
 	w.put("team-pools", strings.Replace(poolsYAML(ruleOne), "spec:\n", module, 1), nil)
 	w.stored("")
 	w.createPods("meanwhile", 1, "team-a")
-	w.bound("meanwhile-000")
+	w.running("meanwhile", 1) // so the old module has not stopped yet
 	w.put("team-pools", poolsYAML(ruleOne), modules[v1])
 	w.stored(source.Digest(modules[v1]))
 }
