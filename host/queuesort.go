@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
@@ -178,10 +179,11 @@ type podKey struct {
 type groupName struct{ namespace, name string }
 
 type sortGroup struct {
-	key     int64
-	owner   types.UID // the pod that was asked about
-	asked   time.Time
-	members map[types.UID]struct{}
+	key      int64
+	owner    types.UID // the pod that was asked about
+	priority int32     // of that pod
+	asked    time.Time
+	members  map[types.UID]struct{}
 }
 
 type gonePod struct {
@@ -201,6 +203,7 @@ func groupOf(pod *v1.Pod) (groupName, bool) {
 
 // groupHasKey says whether the pod's group has a recent key from another pod. That one may have left the
 // queue for good without being gone, as with a finalizer, and an old key would put the group before all others.
+// So would the key of a pod with a higher priority, which need only exist for a moment.
 func (k *sortKeys) groupHasKey(pod *v1.Pod, now time.Time) (has bool) {
 	name, ok := groupOf(pod)
 	if !ok || k.count.Load() == 0 {
@@ -208,7 +211,7 @@ func (k *sortKeys) groupHasKey(pod *v1.Pod, now time.Time) (has bool) {
 	}
 	k.change(func(b *keyBook) {
 		delete(b.lowests, b.roots[name])
-		if g := b.groups[name]; g != nil && g.owner != pod.UID && now.Sub(g.asked) < keyLinger {
+		if g := b.groups[name]; g != nil && g.owner != pod.UID && now.Sub(g.asked) < keyLinger && g.priority <= corev1.PodPriority(pod) {
 			g.members[pod.UID] = struct{}{}
 			b.pods[pod.UID] = podKey{g.key, name}
 			has = true
@@ -232,7 +235,7 @@ func (k *sortKeys) set(pod *v1.Pod, key int64, now time.Time) {
 				b.groups[name] = g
 			}
 			delete(b.lowests, b.roots[name])
-			g.key, g.owner, g.asked = key, pod.UID, now
+			g.key, g.owner, g.priority, g.asked = key, pod.UID, corev1.PodPriority(pod), now
 			g.members[pod.UID] = struct{}{}
 		}
 		b.pods[pod.UID] = podKey{key, name}

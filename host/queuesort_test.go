@@ -193,3 +193,16 @@ func TestKeyOfManyGroups(t *testing.T) {
 		}
 	})
 }
+
+func TestKeyOfLowestPriority(t *testing.T) {
+	var k sortKeys
+	high, low, now := hosttest.Pod("high"), hosttest.Pod("low"), time.Now()
+	high.Spec.Priority, high.Spec.SchedulingGroup = new(int32(1)), &v1.PodSchedulingGroup{PodGroupName: new("g")}
+	low.Spec.SchedulingGroup = high.Spec.SchedulingGroup
+	if k.set(high, 1, now); k.groupHasKey(low, now) {
+		t.Error("want the policy asked about the pod with the lower priority")
+	}
+	if k.set(low, 2, now); !k.groupHasKey(high, now) {
+		t.Error("want the key of that pod to stand for the group")
+	}
+}
