@@ -115,6 +115,9 @@ func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptio
 	if err != nil {
 		return fmt.Errorf("%s: %w", object, err)
 	}
+	if rights := regained(back.Policy, now.Policy); len(rights) > 0 {
+		fmt.Fprintf(io.err, "warning: this version has rights that the current one doesn't have: %s\n", printable(strings.Join(rights, ", ")))
+	}
 	if o.dryRun {
 		same := ""
 		if back.ModuleDigest == now.ModuleDigest {
@@ -134,6 +137,24 @@ func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptio
 	}
 	_, err = fmt.Fprintf(io.out, "%s is back at %s; see berth status %s --wait\n", object, back, name)
 	return err
+}
+
+// regained are the rights that a rollback gives back. now is nil if its policy.yaml can't be read.
+func regained(back, now *policy.Policy) (rights []string) {
+	if now == nil {
+		return nil
+	}
+	for _, p := range back.Permissions {
+		if !now.Allows(p) {
+			rights = append(rights, cmp.Or(p.Action, "read "+p.Resource))
+		}
+	}
+	for _, d := range back.DataSets {
+		if !now.Gives(d) {
+			rights = append(rights, "data set "+d.Name)
+		}
+	}
+	return rights
 }
 
 // policyObject is the object that holds a policy.

@@ -25,8 +25,8 @@ type rolled struct {
 	modules [][]byte
 }
 
-// newRolled makes n versions, of which the scheduler has kept those up to good.
-func newRolled(t *testing.T, n, good int) *rolled {
+// newRolled makes n versions, of which the scheduler has kept those up to good. These may have a spec.
+func newRolled(t *testing.T, n, good int, spec ...string) *rolled {
 	t.Helper()
 	wasm, problem := labels()
 	if problem != "" {
@@ -48,7 +48,7 @@ func newRolled(t *testing.T, n, good int) *rolled {
 	defer func() { cancel(); <-done }()
 	kept.SetLeading(true)
 	for _, module := range r.modules[:good] {
-		kept.Save(store.Copy{Key: r.sourceOf("p"), UID: "u", Name: "p", PolicyYAML: []byte(policyHead), Module: module, ModuleDigest: source.Digest(module)})
+		kept.Save(store.Copy{Key: r.sourceOf("p"), UID: "u", Name: "p", PolicyYAML: []byte(policyHead + strings.Join(spec, "\n")), Module: module, ModuleDigest: source.Digest(module)})
 		if err := <-saved; err != nil {
 			t.Fatal(err)
 		}
@@ -124,6 +124,21 @@ func TestRollback(t *testing.T) {
 	}
 	if err := r.apply(r.modules[2]); err != nil {
 		t.Errorf("want the next apply to meet no conflict, got %v", err)
+	}
+}
+
+func TestRollbackNamesRights(t *testing.T) {
+	r := newRolled(t, 1, 1, "spec:", "  permissions: [{action: evict}, {resource: v1/pods}]", "  dataSets: [{name: load, nodeMetrics: {}}]")
+	if err := r.apply(r.modules[0]); err != nil {
+		t.Fatal(err)
+	}
+	for _, dryRun := range []bool{true, false} {
+		_, said := r.back("p", rollbackOptions{dryRun: dryRun})
+		for _, want := range []string{"warning: ", "evict", "read v1/pods", "data set load"} {
+			if !strings.Contains(said, want) {
+				t.Errorf("want %q, got %q", want, said)
+			}
+		}
 	}
 }
 
