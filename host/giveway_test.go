@@ -222,6 +222,21 @@ func TestRestingGroup(t *testing.T) {
 	})
 }
 
+// A group's attempt may end before a pod is tried. An answer about that pod doesn't end the group's back-off.
+func TestUntriedMemberBacksOff(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "with a queue key", func(t *testing.T) {
+		l := newStreet(t, "a")
+		l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{runtest.Entry(runtest.Version(t, "p", "", abi.QueueKey))}))
+		entity, err := l.way.next(klog.Background())
+		l.must(err)
+		l.fail(entity)
+		if l.desk.TryAgain("p", l.pods); len(l.PodsInActiveQ()) > 0 {
+			t.Error("want the group to back off, got it back at once")
+		}
+	})
+}
+
 // fail ends an attempt with an error.
 func (l *street) fail(entity framework.QueuedEntityInfo) {
 	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {

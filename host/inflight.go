@@ -105,6 +105,9 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 // rejected is tried again anyway. For the pods of a group it never looks.
 func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
 	q.way.failed(pod.Pod.UID, q.way.recurs(pod))
+	if queue.InGroup(pod.Pod) {
+		q.desk.FailedInGroup(pod.Pod, pod.Attempts)
+	}
 	if len(pod.UnschedulablePlugins)+len(pod.PendingPlugins) == 0 {
 		q.desk.Rejections.Erred(pod.Pod.UID)
 	}

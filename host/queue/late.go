@@ -216,6 +216,14 @@ func (d *Desk) BeginAttempt(pod *v1.Pod) {
 	}
 }
 
+// FailedInGroup begins the back-off of a pod whose group has had some attempts. The pod itself may not
+// have been tried, and a late answer about it would bring the whole group back at once.
+func (d *Desk) FailedInGroup(pod *v1.Pod, attempts int) {
+	if d.cycles.Active.Load().Asides > 0 {
+		d.Rejections.failed(pod, attempts)
+	}
+}
+
 // EarlySecond is how many pods a second come back for a policy's sake before their
 // back-off is over, EarlyBurst how many at once: in a scheduler that has nothing else
 // to do they needn't wait, and an event storm can't have all pods tried at once.

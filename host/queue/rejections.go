@@ -107,6 +107,13 @@ func (r *rejections) remember(pod *v1.Pod) {
 	x.of(pod)
 }
 
+func (r *rejections) failed(pod *v1.Pod, attempts int) {
+	defer r.records.Unlock()
+	if rec := r.records.Lock().of(pod); rec != nil {
+		rec.tries, rec.tried = attempts, time.Now()
+	}
+}
+
 // of is the pod's record, which is made at its first attempt; nil if the pod is deleted.
 func (x *records) of(pod *v1.Pod) *rejection {
 	if rec := x.pods[pod.UID]; rec != nil {
