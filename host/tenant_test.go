@@ -186,6 +186,38 @@ func testGatedGroup(t *testing.T, enabled, composite bool) {
 	}
 }
 
+// The queue may hear of deleted pods long after the host. Their group doesn't go round meanwhile, and returns afterwards.
+func TestDeletedMembersRest(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	kmetrics.Register()
+	x := newCluster(t, settings{wasm: queueingGuest})
+	q := &realQueue{berth: x.plugin}
+	q.queue = kq.NewTestQueue(t.Context(), (&queuesort.PrioritySort{}).Less, kq.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {Name: q}}))
+	x.host.world.Handle = q
+	x.host.gate.release()
+	group, pods := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}}, make([]*v1.Pod, 1000)
+	q.queue.AddPodGroup(klog.Logger{}, group)
+	for i := range pods {
+		pods[i] = hosttest.Pod(fmt.Sprint("p", i))
+		if pods[i].Spec.SchedulingGroup = (&v1.PodSchedulingGroup{PodGroupName: &group.Name}); i > 0 {
+			x.host.desk.Gone(pods[i])
+		}
+		q.queue.Add(t.Context(), pods[i])
+	}
+	x.host.desk.Activate(pods)
+	if x.host.world.Closing.Wait(); q.calls.Load() > int64(10*len(pods)) {
+		t.Fatalf("want a few calls for each pod, got %d", q.calls.Load())
+	}
+	for _, pod := range pods[1:] {
+		q.queue.Delete(klog.Logger{}, pod)
+	}
+	go x.host.desk.Waker.Run(t.Context())
+	defer time.AfterFunc(time.Minute, q.queue.Close).Stop()
+	if entity, _ := q.queue.Pop(klog.Logger{}); entity == nil {
+		t.Error("want the remaining pod tried")
+	}
+}
+
 // A pod that has passed the gate doesn't move its group with each event while another one is gated.
 func TestHintOfGroupMember(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)

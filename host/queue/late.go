@@ -81,6 +81,11 @@ type lateAnswer struct {
 // AskQueued asks a version for the queue, whose lock is held. It is false if the
 // answer comes late, as it does for all who come while others of their namespace wait for theirs.
 func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool) {
+	if InGroup(pod) && d.Rejections.Gone(pod.UID) {
+		// The queue hasn't heard of it yet. No answer would be kept, so the group would go round and keep the queue from hearing.
+		d.Waker.wakePods(time.Until(time.Now().Truncate(time.Second).Add(time.Second)), pod) // all such pods together
+		return Answer{}, false
+	}
 	a, standing := d.Questions.find(v, p, pod)
 	switch standing {
 	case isKnown:
@@ -161,7 +166,10 @@ func (d *Desk) answerLate(of asker) {
 	defer s.leave()
 	unpark := func(last bool) {
 		s.leave() // many groups take long
-		d.bringBack(of.v.Name, d.Questions.unpark(of, last))
+		// Not from here: each return may start several further goroutines like this one, which all take the queue's lock.
+		for _, pod := range d.onePerGroup(d.Questions.unpark(of, last)) {
+			d.LineUp(pod)
+		}
 	}
 	n, unparked := 1, time.Now()
 	for list := d.Questions.next(of, n); len(list) > 0; list = d.Questions.next(of, n) {
