@@ -124,19 +124,22 @@ func (m *Manager) fetch(key string) bool {
 		case <-ctx.Done():
 		}
 		fetched := at.get(ctx, d, m.Scheduler.Waits())
+		select { // before the look at what is newest, which may take rights back meanwhile
+		case m.turns <- struct{}{}:
+			defer func() { <-m.turns }()
+		case <-ctx.Done():
+		}
 		p := m.policies.Lock()
 		delete(p.fetching, key)
-		newest := p.pending[key] == d
+		newest := p.pending[key] == d && ctx.Err() == nil
 		if newest {
 			p.begin(key)
 			p.loading[key] = &fetched
 		}
 		m.policies.Unlock()
 		if newest { // else the queue gives the key again
-			m.turns <- struct{}{}
 			leave() // the load may wait for a list
 			m.apply(&fetched)
-			<-m.turns
 		}
 	})
 	return true

@@ -87,10 +87,8 @@ func TestFetchAfterWait(t *testing.T) {
 		place := stuck{make(chan string, 1)}
 		m, _ := testManager(t, klog.Logger{})
 		defer m.queue.ShutDown()
-		m.Ctx, m.places = t.Context(), &places{configMaps: newPlace(place)}
-		for range cap(m.turns) {
-			m.turns <- struct{}{}
-		}
+		m.places = &places{configMaps: newPlace(place)}
+		m.turns <- struct{}{}
 		go m.load()
 		m.Set(source.Document{Key: "p", Name: "p", Err: errors.New("broken")})
 		synctest.Wait()
@@ -98,6 +96,31 @@ func TestFetchAfterWait(t *testing.T) {
 		<-m.turns
 		if synctest.Wait(); len(place.asked) == 0 {
 			t.Errorf("want the module asked for, got %+v", m.peek().known["p"].outcome)
+		}
+	})
+}
+
+type ready struct{}
+
+func (ready) Fetch(context.Context, *policy.Policy) ([]byte, error) {
+	return []byte("\x00asm\x01\x00\x00\x00"), nil
+}
+
+// A module that waits for a loader isn't loaded if policy.yaml changes meanwhile: that may take rights back.
+func TestFetchedIsOvertaken(t *testing.T) {
+	metrics.Register()
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := testManager(t, klog.Logger{}) // which can't build
+		defer m.queue.ShutDown()
+		m.places = &places{configMaps: newPlace(ready{})}
+		m.turns <- struct{}{}
+		go m.load()
+		m.Set(source.Document{Key: "p", Name: "p", Policy: hosttest.Policy(t, "p", "module: {configMap: {name: module}}")})
+		synctest.Wait()
+		m.Set(source.Document{Key: "p", Name: "p", Err: errors.New("broken")})
+		<-m.turns
+		if synctest.Wait(); m.peek().known["p"].rules != nil {
+			t.Error("want the first policy.yaml dropped, got its rights")
 		}
 	})
 }

@@ -106,7 +106,8 @@ func (m *Manager) apply(d *source.Document) {
 	if build {
 		var wasm []byte
 		if wasm, err = d.ReadModule(m.Ctx); errors.Is(err, source.ErrChanged) {
-			return // the newer document is on its way
+			m.putBack(d)
+			return
 		}
 		if err == nil {
 			next, err = m.build(m.Ctx, d.Key, wasm, d.ModuleDigest, d.Policy)
@@ -130,4 +131,15 @@ func (m *Manager) apply(d *source.Document) {
 		return
 	}
 	goOn()
+}
+
+// putBack is for a document whose module has changed. Usually a newer one is on its way, but a source
+// says nothing if the module comes back before it has looked.
+func (m *Manager) putBack(d *source.Document) {
+	p := m.policies.Lock()
+	defer m.policies.Unlock()
+	if _, newer := p.pending[d.Key]; !newer {
+		p.pending[d.Key] = d
+		time.AfterFunc(firstReload, func() { m.queue.Add(d.Key) })
+	}
 }

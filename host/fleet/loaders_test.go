@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
@@ -77,4 +78,24 @@ func TestShadowWithNamesake(t *testing.T) {
 	if m.Set(brokenIn(t, "Enforce", "a")); m.undecided(decides) != 2 {
 		t.Errorf("want pods to wait for both, got %d", m.undecided(decides))
 	}
+}
+
+// A module that is away when its loader comes is looked for again, although the source says nothing.
+func TestModuleAwayForAMoment(t *testing.T) {
+	metrics.Register()
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := testManager(t, klog.Logger{})
+		defer m.queue.ShutDown()
+		go m.load()
+		looks := 0
+		m.Set(source.Document{Key: "p", Name: "p", Policy: hosttest.Policy(t, "p", ""), ModuleDigest: source.Digest(nil),
+			Again: func(context.Context) (source.Document, error) {
+				looks++
+				return source.Document{}, nil
+			}})
+		time.Sleep(firstReload)
+		if synctest.Wait(); looks != 2 {
+			t.Errorf("want 2 looks, got %d", looks)
+		}
+	})
 }
