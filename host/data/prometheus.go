@@ -3,6 +3,7 @@
 package data
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -112,18 +113,22 @@ func (p Prometheus) read(body []byte) (map[string]float64, error) {
 	default:
 		return nil, fmt.Errorf("query: want a vector or a scalar, got %s", quotedWord(answer.Data.ResultType))
 	}
-	var vector []struct {
-		Metric map[string]string `json:"metric"`
-		Value  sample            `json:"value"`
+	vector := json.NewDecoder(bytes.NewReader(answer.Data.Result)) // as a whole, millions of empty samples would fill the memory
+	if first, _ := vector.Token(); first != json.Delim('[') && string(answer.Data.Result) != "null" {
+		return nil, errors.New("query: want a list of samples, got something else")
 	}
-	if err := json.Unmarshal(answer.Data.Result, &vector); err != nil {
-		return nil, err
-	}
-	if len(vector) > maxValues {
-		return nil, fmt.Errorf("query: want at most %d samples, got %d", maxValues, len(vector))
-	}
-	seen := make(map[string]bool, len(vector))
-	for _, v := range vector {
+	seen := map[string]bool{}
+	for vector.More() {
+		if len(seen) == maxValues {
+			return nil, fmt.Errorf("query: want at most %d samples, got more", maxValues)
+		}
+		var v struct {
+			Metric map[string]string `json:"metric"`
+			Value  sample            `json:"value"`
+		}
+		if err := vector.Decode(&v); err != nil {
+			return nil, err
+		}
 		key, ok := v.Metric[p.Label]
 		if !ok || key == "" {
 			return nil, fmt.Errorf("query: want the label %s on each sample, got one without it", p.Label)

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package data
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// Reading ends at the first sample that is wrong or too many. The one after it would be another error.
+func TestSamplesOneByOne(t *testing.T) {
+	var many strings.Builder
+	for i := range maxValues {
+		fmt.Fprintf(&many, `{"metric":{"n":"%d"}},`, i)
+	}
+	for want, result := range map[string]string{"want the label n": `[{},0]`, "samples, got more": "[" + many.String() + "0]", "want a list": `{}`} {
+		_, err := Prometheus{Label: "n"}.read([]byte(`{"status":"success","data":{"resultType":"vector","result":` + result + `}}`))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want an error with %q, got %v", want, err)
+		}
+	}
+}
