@@ -83,6 +83,9 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 	preempt := e.PreemptPod
 	var evicting sync.Map // UIDs of victims
 	e.PreemptPod = func(ctx context.Context, c preemption.Candidate, by preemption.ExecutorPreemptor, victim *v1.Pod, plugin string) (bool, error) {
+		if len(by.Pods()) == 0 { // kube-scheduler would panic
+			return false, errors.New("the pod group has no pending pods any more")
+		}
 		if !q.shared() {
 			return preempt(ctx, c, by, victim, plugin)
 		}

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -355,17 +356,14 @@ func (b *keyBook) leaves(list []*sortGroup, root rootGroup, g *framework.PodGrou
 	return list
 }
 
-// lowest is the lowest key of groups. One that wasn't asked about with the others has no pod in the queue.
+// lowest is the lowest key of the groups with the lowest priority. One that wasn't asked about with the others has no pod in the queue.
 func lowest(groups []*sortGroup) int64 {
 	if len(groups) == 0 {
 		return 0
 	}
 	last := slices.MaxFunc(groups, func(a, b *sortGroup) int { return a.asked.Compare(b.asked) })
-	key := last.key
-	for _, g := range groups {
-		if last.asked.Sub(g.asked) <= keyLinger {
-			key = min(key, g.key)
-		}
-	}
-	return key
+	groups = slices.DeleteFunc(groups, func(g *sortGroup) bool { return last.asked.Sub(g.asked) > keyLinger })
+	return slices.MinFunc(groups, func(a, b *sortGroup) int {
+		return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(a.key, b.key))
+	}).key
 }

@@ -205,4 +205,7 @@ func TestKeyOfLowestPriority(t *testing.T) {
 	if k.set(low, 2, now); !k.groupHasKey(high, now) {
 		t.Error("want the key of that pod to stand for the group")
 	}
+	if got := lowest([]*sortGroup{{key: 1, priority: 1}, {key: 3}, {key: 2}}); got != 2 {
+		t.Errorf("want the key 2 for a composite group, got %d", got)
+	}
 }

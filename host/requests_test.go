@@ -295,6 +295,18 @@ func TestUnboundVictimWakesPreemptor(t *testing.T) {
 	}
 }
 
+type emptyGroup struct{ preemptor }
+
+func (emptyGroup) Pods() map[string]*v1.Pod { return nil }
+
+func TestPreemptorWithoutPods(t *testing.T) {
+	e := &preemption.Executor{} // which panics, as kube-scheduler's would
+	new(requests).preemptInTurn(e)
+	if _, err := e.PreemptPod(t.Context(), nil, emptyGroup{}, &v1.Pod{}, ""); err == nil {
+		t.Error("want an error, got none")
+	}
+}
+
 // Many evictions for one namespace delay neither those for another, nor the requests of the victim itself.
 func TestLanesOfDefaultPreemption(t *testing.T) {
 	inBubble(t, "beside 60 evictions", func(t *testing.T) {
