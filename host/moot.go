@@ -83,7 +83,8 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 	preempt := e.PreemptPod
 	var evicting sync.Map // UIDs of victims
 	e.PreemptPod = func(ctx context.Context, c preemption.Candidate, by preemption.ExecutorPreemptor, victim *v1.Pod, plugin string) (bool, error) {
-		if len(by.Pods()) == 0 { // kube-scheduler would panic
+		pods := by.Pods()
+		if len(pods) == 0 { // kube-scheduler would panic
 			return false, errors.New("the pod group has no pending pods any more")
 		}
 		if !q.shared() {
@@ -92,7 +93,7 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 		q.hurry(victim, by.GetNamespace())
 		gone := podNotFound(victim.Name) // any other error would stop the other victims half way
 		if _, further := evicting.LoadOrStore(victim.UID, nil); further {
-			ctx = q.whileExists(ctx, gone, slices.Collect(maps.Values(by.Pods()))...)
+			ctx = q.whileExists(ctx, gone, slices.Collect(maps.Values(pods))...)
 		} else {
 			defer evicting.Delete(victim.UID)
 		}

@@ -312,7 +312,7 @@ func (k *sortKeys) of(one, other fwk.QueuedEntityInfo) (int64, int64) {
 	return b.key(one), b.key(other)
 }
 
-// key is that of an entity. A composite group has the lowest of its groups'.
+// key is that of an entity.
 func (b *keyBook) key(e fwk.QueuedEntityInfo) int64 {
 	switch e := e.(type) {
 	case *framework.QueuedPodInfo:

@@ -5,6 +5,7 @@ package fleet
 import (
 	"context"
 	"errors"
+	"fmt"
 	"runtime/debug"
 	"time"
 
@@ -106,8 +107,10 @@ func (m *Manager) apply(d *source.Document) {
 	if build {
 		var wasm []byte
 		if wasm, err = d.ReadModule(m.Ctx); errors.Is(err, source.ErrChanged) {
-			m.putBack(d)
-			return
+			if m.putBack(d) {
+				return
+			}
+			err = fmt.Errorf("%w: want digest %s, got another module or none", source.ErrUnread, d.ModuleDigest)
 		}
 		if err == nil {
 			next, err = m.build(m.Ctx, d.Key, wasm, d.ModuleDigest, d.Policy)
@@ -134,12 +137,18 @@ func (m *Manager) apply(d *source.Document) {
 }
 
 // putBack is for a document whose module has changed. Usually a newer one is on its way, but a source
-// says nothing if the module comes back before it has looked.
-func (m *Manager) putBack(d *source.Document) {
+// says nothing if the module comes back before it has looked. It is false the second time.
+func (m *Manager) putBack(d *source.Document) bool {
 	p := m.policies.Lock()
 	defer m.policies.Unlock()
-	if _, newer := p.pending[d.Key]; !newer {
-		p.pending[d.Key] = d
-		time.AfterFunc(firstReload, func() { m.queue.Add(d.Key) })
+	if _, newer := p.pending[d.Key]; newer {
+		return true
 	}
+	s := p.known[d.Key]
+	if s.putBack.Equal(d.Seen) {
+		return false
+	}
+	p.pending[d.Key], s.putBack = d, d.Seen
+	time.AfterFunc(firstReload, func() { m.queue.Add(d.Key) })
+	return true
 }

@@ -88,14 +88,14 @@ func TestModuleAwayForAMoment(t *testing.T) {
 		defer m.queue.ShutDown()
 		go m.load()
 		looks := 0
-		m.Set(source.Document{Key: "p", Name: "p", Policy: hosttest.Policy(t, "p", ""), ModuleDigest: source.Digest(nil),
+		m.Set(source.Document{Key: "p", Name: "p", Policy: hosttest.Policy(t, "p", ""), ModuleDigest: source.Digest(nil), Seen: time.Now(),
 			Again: func(context.Context) (source.Document, error) {
 				looks++
 				return source.Document{}, nil
 			}})
 		time.Sleep(firstReload)
-		if synctest.Wait(); looks != 2 {
-			t.Errorf("want 2 looks, got %d", looks)
+		if synctest.Wait(); looks != 2 || m.peek().known["p"].tries != 1 || m.undecided(runs) != 0 {
+			t.Errorf("want 2 looks, then a failure that is tried again, got %d and %+v", looks, m.peek().known["p"].outcome)
 		}
 	})
 }

@@ -32,6 +32,7 @@ type standing struct {
 	config      bool           // which failed because the config was refused
 	broken      bool           // it has its name but no version, and only another document can change that
 	tries       int            // to read what may be readable later
+	putBack     time.Time      // when the document was seen whose module had changed
 	quarantined string         // why current is in quarantine; empty when it isn't
 	lost        bool           // current has no code any more
 	retired     bool           // nor a copy that a restart would use

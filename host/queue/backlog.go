@@ -35,6 +35,7 @@ type backlog struct {
 	pods    []*v1.Pod              // some of them more than once
 	spare   []*v1.Pod              // for pods: who allocates under the queue's lock may have to help the garbage collector
 	worked  bool                   // somebody brings them back
+	full    bool                   // some were put off since the list was empty
 	coming  map[fwk.EntityKey]int  // on their way back: they aren't put off again
 }
 
@@ -61,11 +62,11 @@ func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
 	if len(b.coming) > 0 && b.coming[d.entity(pod)] > 0 {
 		return nil
 	}
-	if !b.worked || priority > b.highest {
+	if !b.full || priority > b.highest {
 		if s := b.served[priority]; s == nil || !s.Spent(time.Now(), ServedAtOnce, servedSecond) {
 			return nil
 		}
-		b.highest = priority
+		b.full, b.highest = true, priority
 	}
 	d.lineUp(pod)
 	return putOff
@@ -130,6 +131,7 @@ func (b *backlog) take(left bool) []*v1.Pod {
 	defer b.mu.Unlock()
 	b.pods, b.spare = b.spare[:0], b.pods
 	b.worked = left || len(b.spare) > 0
+	b.full = b.full && b.worked
 	return b.spare
 }
 

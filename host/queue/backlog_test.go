@@ -19,6 +19,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
 
@@ -112,7 +113,7 @@ func TestBacklogOfGroups(t *testing.T) {
 			p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: &name}
 			q.groups[name] = append(q.groups[name], p)
 		}
-		h.desk.backlog.worked = true // nobody comes back during the event
+		h.desk.backlog.worked, h.desk.backlog.full = true, true // nobody comes back during the event
 		if got := q.move(pods); got != 0 {
 			t.Errorf("want all pods put off, got %d served", got)
 		}
@@ -121,4 +122,14 @@ func TestBacklogOfGroups(t *testing.T) {
 			t.Errorf("want pods served in turns of %v, got %v", want, q.turns)
 		}
 	})
+}
+
+func TestLineUpPutsNobodyOff(t *testing.T) {
+	var d Desk
+	d.cycles = &run.Cycles{}
+	d.cycles.Active.Store(&run.ActiveSet{Asides: 1})
+	d.backlog.worked = true // so that the pod stays in line
+	if d.LineUp(&v1.Pod{}); d.PutOff(&v1.Pod{}) != nil {
+		t.Error("want the next pod served, got it put off")
+	}
 }

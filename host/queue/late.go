@@ -82,9 +82,7 @@ type lateAnswer struct {
 // answer comes late, as it does for all who come while others of their namespace wait for theirs.
 func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool) {
 	if InGroup(pod) && d.Rejections.Gone(pod.UID) {
-		// The queue hasn't heard of it yet. No answer would be kept, so the group would go round and keep the queue from hearing.
-		d.Waker.wakePods(time.Until(time.Now().Truncate(time.Second).Add(time.Second)), pod) // all such pods together
-		return Answer{}, false
+		return d.askDeleted(v, p, pod)
 	}
 	a, standing := d.Questions.find(v, p, pod)
 	switch standing {
@@ -102,6 +100,16 @@ func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool
 		}
 	}
 	return Answer{}, false
+}
+
+// askDeleted is for a pod that the queue still has in a group. A late answer wouldn't be kept, so the group would go
+// round and keep the queue from hearing of the deletion. It returns at the next full second instead, once for all such pods.
+func (d *Desk) askDeleted(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool) {
+	a, _, ok := d.AtOnce(v, p, pod)
+	if !ok {
+		d.Waker.wakePods(time.Until(time.Now().Truncate(time.Second).Add(time.Second)), pod)
+	}
+	return a, ok
 }
 
 // LockWait is how long the queue waits for one answer. Fuel doesn't bound that well enough: a call

@@ -66,7 +66,7 @@ type Document struct {
 }
 
 var (
-	// ErrChanged says that a document isn't what it was: a newer one is on its way.
+	// ErrChanged says that a document isn't what it was: usually a newer one is on its way.
 	ErrChanged = errors.New("another module is there by now")
 	// ErrUnread says that a module couldn't be read, which may pass.
 	ErrUnread = errors.New("read the module")
