@@ -50,6 +50,7 @@ type way struct {
 	cycles *run.Cycles
 	desk   *queue.Desk
 	places *places
+	keys   *sortKeys
 	events pace.Rates // by namespace
 	times  locked.Value[attemptTimes]
 	writes statusWrites
@@ -71,8 +72,9 @@ type attemptTimes struct {
 func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	return &way{
-		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
-		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(),
+		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys,
+		events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
+		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(),
 	}
 }
 
@@ -92,6 +94,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		pods := make([]*v1.Pod, 0, entity.Size())
 		entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
 			pods = append(pods, p.Pod)
+			w.keys.keep(p.Pod, false)
 			return true
 		})
 		switch {

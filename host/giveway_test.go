@@ -180,6 +180,22 @@ func TestGiveWayKeepsPlace(t *testing.T) {
 	}
 }
 
+// Without a policy, a new key is 0.
+func TestGiveWayKeepsKey(t *testing.T) {
+	inBubble(t, "until the attempt", func(t *testing.T) {
+		l := newStreet(t, "a")
+		l.gates[SortName] = &QueueSort{host: l.gates[Name].(*Berth).host}
+		p := l.next()
+		l.way.keys.set(p.Pod, 7, time.Now())
+		l.way.handBack(klog.Background(), p, true)
+		before, _ := l.way.keys.of(l.next(), p)
+		l.fail(p)
+		if after, _ := l.way.keys.of(p, p); before != 7 || after != 0 {
+			t.Errorf("want the keys 7 and 0, got %d and %d", before, after)
+		}
+	})
+}
+
 func TestKeptPlacesBounded(t *testing.T) {
 	inBubble(t, "for each namespace", func(t *testing.T) {
 		l := newStreet(t, "ab"+strings.Repeat("a", keptPlaces+10)+"buu")

@@ -87,6 +87,7 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ke
 		w.desk.Rejections.BacksOff(p.Pod)
 		untried(&p.QueueingParams)
 		if keepPlace {
+			w.keys.keep(p.Pod, true)
 			w.places.returning.Store(&place{p.Pod.UID, p, p.Timestamp})
 		}
 		if err := w.queue.AddUnschedulablePodIfNotPresent(logger, p, w.queue.SchedulingCycle()); err != nil {

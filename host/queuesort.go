@@ -78,7 +78,7 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	if later := h.desk.PutOff(pod); later != nil {
 		return later
 	}
-	if h.keys.groupHasKey(pod, time.Now()) {
+	if h.keys.kept(pod) || h.keys.groupHasKey(pod, time.Now()) {
 		return q.pass(pod)
 	}
 	for {
@@ -175,6 +175,7 @@ func (k *sortKeys) change(f func(*keyBook)) {
 type podKey struct {
 	key   int64
 	group groupName // zero: none
+	kept  bool      // see keep
 }
 
 type groupName struct{ namespace, name string }
@@ -214,11 +215,32 @@ func (k *sortKeys) groupHasKey(pod *v1.Pod, now time.Time) (has bool) {
 		delete(b.lowests, b.roots[name])
 		if g := b.groups[name]; g != nil && g.owner != pod.UID && now.Sub(g.asked) < keyLinger && g.priority <= corev1.PodPriority(pod) {
 			g.members[pod.UID] = struct{}{}
-			b.pods[pod.UID] = podKey{g.key, name}
+			b.pods[pod.UID] = podKey{key: g.key, group: name}
 			has = true
 		}
 	})
 	return has
+}
+
+// keep says whether a pod that has left the queue returns with the same key, as if it had stayed.
+func (k *sortKeys) keep(pod *v1.Pod, kept bool) {
+	if k.count.Load() == 0 {
+		return
+	}
+	k.change(func(b *keyBook) {
+		if p, ok := b.pods[pod.UID]; ok {
+			p.kept = kept
+			b.pods[pod.UID] = p
+		}
+	})
+}
+
+func (k *sortKeys) kept(pod *v1.Pod) bool {
+	if k.count.Load() == 0 {
+		return false
+	}
+	defer k.book.Unlock()
+	return k.book.Lock().pods[pod.UID].kept
 }
 
 // set gives a pod its key, and its group.
@@ -239,7 +261,7 @@ func (k *sortKeys) set(pod *v1.Pod, key int64, now time.Time) {
 			g.key, g.owner, g.priority, g.asked = key, pod.UID, corev1.PodPriority(pod), now
 			g.members[pod.UID] = struct{}{}
 		}
-		b.pods[pod.UID] = podKey{key, name}
+		b.pods[pod.UID] = podKey{key: key, group: name}
 	})
 }
 
