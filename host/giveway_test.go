@@ -171,7 +171,7 @@ func TestGiveWayKeepsPlace(t *testing.T) {
 					time.Sleep(slowAttempts)
 				}
 				l.fail(entity)
-				time.Sleep(time.Millisecond)
+				time.Sleep(7 * time.Millisecond) // groups that rested together may return a millisecond apart
 			}
 			if got != c.want {
 				t.Errorf("want attempts for the pods %s, got %s", c.want, got)
