@@ -65,14 +65,11 @@ func (p *places) rests(pod *v1.Pod) bool {
 
 // returned gives a group that has rested its failures back.
 func (p *places) returned(group *framework.QueuedPodGroupInfo) {
-	if n, known := p.failures.Get(keyOfGroup(group)); known {
+	key := group.GetKey()
+	if n, known := p.failures.Get(key); known {
 		group.UnschedulableCount = n.(int)
-		p.failures.Delete(keyOfGroup(group))
+		p.failures.Delete(key)
 	}
-}
-
-func keyOfGroup(group *framework.QueuedPodGroupInfo) fwk.EntityKey {
-	return fwk.EntityKey{Type: group.Type(), Namespace: group.Namespace, Name: group.Name}
 }
 
 // handBack has a pod or a group return soon, without any event. It keeps its nomination and its status.
@@ -109,7 +106,7 @@ func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupI
 		for _, pod := range pods {
 			w.places.resting.Set(pod.UID, nil, groupRest)
 		}
-		w.places.failures.Set(keyOfGroup(group), group.UnschedulableCount, failuresKept)
+		w.places.failures.Set(group.GetKey(), group.UnschedulableCount, failuresKept)
 		defer time.AfterFunc(groupRest, func() { w.desk.LineUp(pods[0]) }) // which also finds the group if this pod is deleted
 	}
 	untried(&group.QueueingParams)

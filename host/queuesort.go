@@ -222,7 +222,7 @@ func (k *sortKeys) groupHasKey(pod *v1.Pod, now time.Time) (has bool) {
 	return has
 }
 
-// keep says whether a pod that has left the queue returns with the same key, as if it had stayed.
+// keep sets whether a pod that has left the queue returns with the same key, as if it had stayed.
 func (k *sortKeys) keep(pod *v1.Pod, kept bool) {
 	if k.count.Load() == 0 {
 		return

@@ -174,7 +174,7 @@ func (d *Desk) answerLate(of asker) {
 	defer s.leave()
 	unpark := func(last bool) {
 		s.leave() // many groups take long
-		// Not from here: each return may start several further goroutines like this one, which all take the queue's lock.
+		// One goroutine brings all groups back. Each return may start several like this one, which would all take the queue's lock.
 		for _, pod := range d.onePerGroup(d.Questions.unpark(of, last)) {
 			d.LineUp(pod)
 		}
