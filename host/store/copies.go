@@ -53,16 +53,19 @@ func (s *Store) Load(ctx context.Context) ([]Copy, error) { return s.load(ctx, t
 // List is Load without the modules, which take much memory together. Read gives one.
 func (s *Store) List(ctx context.Context) ([]Copy, error) { return s.load(ctx, false) }
 
-// Read is the copy of a key.
+// Read is the copy of a key. A retired one isn't found.
 func (s *Store) Read(ctx context.Context, key string) (*Copy, error) {
 	cm, err := s.client.Get(ctx, copyName(stateLastGood, s.options.Owner, key), metav1.GetOptions{})
+	if err == nil && cm.Labels[labelState] == stateRetired {
+		err = apierrors.NewNotFound(v1.Resource("configmaps"), cm.Name)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("last working copy: %w", err)
 	}
 	return s.read(ctx, cm)
 }
 
-// Versions are the copies of a key: the last good version, and the one before it. Of
+// Versions are the copies of a key: the last good version, also if it is retired, and the one before it. Of
 // what isn't there, or was damaged, there is none. The scheduler never uses the second
 // by itself: people put it back in force.
 func (s *Store) Versions(ctx context.Context, key string) (versions []Copy, err error) {
@@ -162,7 +165,7 @@ func (s *Store) SetQuarantine(key string, q *Quarantine) {
 }
 
 // Retire has no version of key come back by itself: its source takes back what the last
-// good one needs. That one becomes the version before.
+// good one needs. Saving the same version again undoes this.
 func (s *Store) Retire(key string) {
 	s.want(key, func(p *pendingCopy) { *p = pendingCopy{retire: true} })
 }
@@ -250,14 +253,7 @@ func (s *Store) writePending(ctx context.Context, key string, p *pendingCopy) er
 		}
 		return ignoreNotFound(s.client.Delete(ctx, name, metav1.DeleteOptions{}))
 	case p.retire:
-		old, err := s.client.Get(ctx, name, metav1.GetOptions{})
-		if err == nil {
-			err = s.keepPrevious(ctx, old)
-		}
-		if err == nil {
-			err = s.client.Delete(ctx, name, metav1.DeleteOptions{})
-		}
-		return ignoreNotFound(err)
+		return s.patch(ctx, name, "labels", labelState, stateRetired)
 	}
 	if p.copy != nil {
 		if err := s.writeVersion(ctx, name, p); err != nil {
@@ -283,8 +279,11 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 		sound := err == nil && is.Key == c.Key && is.UID == c.UID
 		same := sound && is.ModuleDigest == c.ModuleDigest && bytes.Equal(is.PolicyYAML, c.PolicyYAML)
 		if same && is.Name == c.Name {
-			p.noted = is.Quarantine
-			return nil
+			if p.noted = is.Quarantine; old.Labels[labelState] == stateRetired {
+				old.Labels[labelState] = stateLastGood
+				_, err = s.client.Update(ctx, old, metav1.UpdateOptions{})
+			}
+			return err
 		}
 		p.noted = nil
 		// First, so that a crash between the two writes loses neither version.
@@ -359,7 +358,12 @@ func (s *Store) writeQuarantine(ctx context.Context, name string, q *Quarantine)
 		}
 		value = string(text)
 	}
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{annotationQuarantine: value}}})
+	return s.patch(ctx, name, "annotations", annotationQuarantine, value)
+}
+
+// patch sets one of the labels or annotations of a copy, if the copy is there.
+func (s *Store) patch(ctx context.Context, name, field, key string, value any) error {
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{field: map[string]any{key: value}}})
 	if err != nil {
 		return err
 	}
@@ -393,7 +397,7 @@ func (s *Store) pruneCopies(ctx context.Context) error {
 		}
 		klog.FromContext(ctx).Info("Copy of a policy removed: its source is gone", "configMap", klog.KObj(cm), "source", c.Key)
 		return nil
-	}, stateLastGood, statePrevious); err != nil {
+	}, stateLastGood, stateRetired, statePrevious); err != nil {
 		return err
 	}
 	return s.eachCopy(ctx, func(cm *v1.ConfigMap) error {

@@ -152,11 +152,11 @@ func TestPreviousVersion(t *testing.T) {
 		t.Errorf("want the scheduler to know the last good version only, got %v", got)
 	}
 
-	f.Retire(keyP)
-	f.eventually("retired", func() bool { return f.versions("a", "b", "c") == "c" })
-	if got := f.load(); len(got) != 0 {
-		t.Errorf("want a version that may not run not to come back by itself, got %v", got)
-	}
+	f.retire()
+	want("retired", "ca")
+	f.save(version(keyP, "u", "c"))
+	want("allowed again", "ca")
+	f.retire()
 	f.save(version(keyP, "u", "b"))
 	want("the one after it", "bc")
 
@@ -169,6 +169,38 @@ func TestPreviousVersion(t *testing.T) {
 	want("its second version", "cb")
 	f.Prune(nil)
 	f.eventually("source gone while no scheduler ran", func() bool { return f.versions("a", "b", "c") == "" })
+}
+
+func (f *fixture) retire() {
+	f.t.Helper()
+	f.Retire(keyP)
+	f.eventually("retired", func() bool { return len(f.load()) == 0 })
+}
+
+// A retired copy isn't used, loses nothing if it is allowed again, and goes with its source.
+func TestRetired(t *testing.T) {
+	f := start(t, fake.NewClientset())
+	f.SetLeading(true)
+	f.save(version(keyP, "u", "a"))
+	c := f.load()[keyP]
+	f.SetQuarantine(keyP, &Quarantine{ModuleDigest: c.ModuleDigest, PolicyHash: c.Policy.Hash()})
+	f.eventually("quarantined", func() bool { return f.load()[keyP].Quarantine != nil })
+
+	f.retire()
+	if _, err := f.Read(f.ctx, keyP); !apierrors.IsNotFound(err) {
+		t.Errorf("want no last good version, got %v", err)
+	}
+	if other, err := f.Contradicts(f.ctx, keyP, c.ModuleDigest, c.Policy); !other || err != nil {
+		t.Errorf("want a standby to drop the version, got %t, %v", other, err)
+	}
+	f.save(version(keyP, "u", "a"))
+	if got := f.load()[keyP]; got.Quarantine == nil {
+		t.Errorf("want the copy back with its quarantine, got %+v", got)
+	}
+
+	f.retire()
+	f.Prune(nil)
+	f.eventually("source gone", func() bool { return f.versions("a") == "" })
 }
 
 func TestDeletedSource(t *testing.T) {

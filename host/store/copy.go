@@ -27,6 +27,7 @@ const (
 	managedBy      = "berth-scheduler"
 	labelState     = "berth.dev/state"
 	stateLastGood  = "last-good"
+	stateRetired   = "retired" // the copy keeps the name of the last good one
 	statePrevious  = "previous"
 	stateRest      = "rest"
 	stateStatus    = "status"
