@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
@@ -110,7 +111,8 @@ func (ready) Fetch(context.Context, *policy.Policy) ([]byte, error) {
 func TestFetchedIsOvertaken(t *testing.T) {
 	metrics.Register()
 	synctest.Test(t, func(t *testing.T) {
-		m, _ := testManager(t, klog.Logger{}) // which can't build
+		logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
+		m, _ := testManager(t, logger) // which can't build
 		defer m.queue.ShutDown()
 		m.places = &places{configMaps: newPlace(ready{})}
 		m.turns <- struct{}{}
@@ -119,8 +121,9 @@ func TestFetchedIsOvertaken(t *testing.T) {
 		synctest.Wait()
 		m.Set(source.Document{Key: "p", Name: "p", Err: errors.New("broken")})
 		<-m.turns
-		if synctest.Wait(); m.peek().known["p"].rules != nil {
-			t.Error("want the first policy.yaml dropped, got its rights")
+		synctest.Wait()
+		if log := logger.GetSink().(ktesting.Underlier).GetBuffer().Data(); len(log) != 1 || log[0].Err.Error() != "broken" {
+			t.Errorf("want only the second document loaded, got %v", log)
 		}
 	})
 }

@@ -130,7 +130,7 @@ func (m *Manager) apply(d *source.Document) {
 		goOn = m.restoreQuarantine(d, next)
 	}
 	if m.change(func(p *policies) effects { return p.loaded(d, next, err) }).next != next {
-		next.Release() // another loader was quicker
+		next.Release() // another loader was quicker, or a newer document forbids it
 		return
 	}
 	goOn()

@@ -22,6 +22,7 @@ import (
 type policies struct {
 	off       bool // all policies are
 	known     map[string]*standing
+	readable  map[string]*policy.Policy     // the newest policy.yaml that could be read, for policies that aren't known yet
 	pending   map[string]*source.Document   // to be loaded; nil where the source is gone
 	fetching  map[string]context.CancelFunc // of pending documents
 	loading   map[string]*source.Document   // that loaders are at
@@ -34,6 +35,7 @@ func newPolicies(off bool) policies {
 	return policies{
 		off:       off,
 		known:     map[string]*standing{},
+		readable:  map[string]*policy.Policy{},
 		pending:   map[string]*source.Document{},
 		fetching:  map[string]context.CancelFunc{},
 		loading:   map[string]*source.Document{},
@@ -48,6 +50,11 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 		d.Module = nil // it has to wait, and there may be hundreds
 	}
 	p.pending[key], p.unsettled[key] = d, struct{}{}
+	if d == nil {
+		delete(p.readable, key)
+	} else if d.Policy != nil {
+		p.readable[key] = d.Policy
+	}
 	e := effects{load: []string{key}}
 	s := p.known[key]
 	switch {
@@ -75,6 +82,7 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 func (p *policies) add(d *source.Document) *standing {
 	s := &standing{key: d.Key, outcome: Report{message: "still loading"}, shown: store.Status{State: stateLoading}}
 	s.heed(d)
+	s.heed(&source.Document{Policy: p.readable[d.Key]})
 	s.take(d, p.namesake(d.Name, d.Key))
 	p.known[d.Key] = s
 	return s
@@ -189,6 +197,10 @@ func (p *policies) plan(d *source.Document) (before standing, build bool, err er
 // before stays, unless err says that none can be made and the document doesn't allow that one.
 func (p *policies) loaded(d *source.Document, next *run.Version, err error) effects {
 	s := p.known[d.Key]
+	newer, overtaken := p.pending[s.key]
+	if overtaken && next != nil && s.forbids(next) != nil { // by what came while it was loaded
+		return effects{standing: s, forbidden: s.current == nil} // after a restart, the stored copy is the same version
+	}
 	e := effects{standing: s, retry: s.retryIn(err), report: true}
 	if next != nil {
 		if taken := p.taken(next.Name, s.key); taken != nil { // another loader was quicker
@@ -196,13 +208,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		}
 	}
 	old, before := s.current, s.name
-	newer, overtaken := p.pending[s.key]
 	rules := s.rules
-	if overtaken && next != nil && old != nil && s.forbids(old) == nil {
-		if why := s.forbids(next); why != nil { // the update was taken back while it was loaded
-			next, err = nil, why
-		}
-	}
 	s.off = overtaken && s.deletedBy(newer)
 	if s.heed(d); overtaken { // the last readable document may be neither of the two
 		s.heed(&source.Document{Policy: rules})
@@ -224,9 +230,6 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		s.heed(newer)
 	}
 	s.bind()
-	if next != nil && s.forbids(next) != nil { // by what came while it was loaded
-		e.grace = next
-	}
 	e.confirmed = next == nil && err == nil && old != nil && s.forbids(old) == nil
 	told, outcome := !s.doc.Seen.Equal(d.Seen), s.outcome
 	s.take(d, p.namesake(d.Name, s.key))

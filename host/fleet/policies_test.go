@@ -103,11 +103,15 @@ func TestDecisions(t *testing.T) {
 		},
 		"a slow load is forbidden before it ends": {
 			[]input{good("a", ""), told("a", pinned, false)},
-			good("a", "weight: 2"), "a", "changed a; next a; replaced a; grace a; report",
+			good("a", "weight: 2"), "a", "",
+		},
+		"the first load is forbidden before it ends": {
+			[]input{told("a", pinned, false)},
+			good("a", ""), "a without version", "forbidden",
 		},
 		"an update is taken back before it is loaded": {
 			[]input{good("a", "mode: Shadow"), told("a", "mode: Shadow", false)},
-			good("a", "weight: 2"), "", "changed a; err policy.yaml: spec.mode: want a version that decides nothing, got one that decides; report",
+			good("a", "weight: 2"), "", "",
 		},
 		"it is deleted at once":        {[]input{good("a", "")}, tell(nil), "a off", "changed a; load a"},
 		"it is deleted during a load":  {[]input{good("a", ""), tell(nil)}, good("a", "weight: 2"), "a off", "changed a; next a; replaced a; report"},

@@ -87,7 +87,7 @@ func (s *standing) forbids(v *run.Version) error {
 // overdue stops a version that isn't allowed, if the next one is still on its way.
 func (p *policies) overdue(v *run.Version) effects {
 	d := cmp.Or(p.pending[v.Key], p.loading[v.Key])
-	if s := p.of(v); s == nil || d == nil || s.forbids(v) == nil {
+	if s := p.of(v); s == nil || s.deletedBy(d) || s.forbids(v) == nil {
 		return effects{}
 	}
 	return p.loaded(d, nil, errOverdue)
