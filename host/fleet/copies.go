@@ -99,6 +99,13 @@ func (m *Manager) dropCopy(key string, retire bool) {
 	}
 }
 
+// retireCopyOf retires the copy from before a restart, if it is of this version.
+func (m *Manager) retireCopyOf(d *source.Document, v *run.Version) {
+	if c, _ := m.storedCopy(d); c != nil && c.ModuleDigest == v.Module.Digest && c.Policy.Equal(v.Policy) {
+		m.dropCopy(d.Key, true)
+	}
+}
+
 // saveCopy keeps the version that decides as the last good one.
 func (m *Manager) saveCopy(s *standing) {
 	s.retired = false

@@ -30,6 +30,7 @@ type effects struct {
 	replaced  *run.Version  // decides no longer
 	forbidden bool          // replaced has no right to go on, nor to come back
 	grace     *run.Version  // has none either, but goes on for a while
+	excluded  bool          // a version that was just loaded has no right to start
 	confirmed bool          // the document is that of the version that decides
 	removed   string        // key whose source is gone
 	report    bool          // the policy's status

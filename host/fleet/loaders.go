@@ -129,7 +129,11 @@ func (m *Manager) apply(d *source.Document) {
 	if next != nil && before.current == nil {
 		goOn = m.restoreQuarantine(d, next)
 	}
-	if m.change(func(p *policies) effects { return p.loaded(d, next, err) }).next != next {
+	e := m.change(func(p *policies) effects { return p.loaded(d, next, err) })
+	if e.excluded && before.current == nil {
+		m.retireCopyOf(d, next)
+	}
+	if e.next != next {
 		next.Release() // another loader was quicker, or a newer document forbids it
 		return
 	}

@@ -199,7 +199,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	s := p.known[d.Key]
 	newer, overtaken := p.pending[s.key]
 	if overtaken && next != nil && s.forbids(next) != nil { // by what came while it was loaded
-		return effects{standing: s, forbidden: s.current == nil} // after a restart, the stored copy is the same version
+		return effects{excluded: true}
 	}
 	e := effects{standing: s, retry: s.retryIn(err), report: true}
 	if next != nil {
@@ -208,10 +208,13 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		}
 	}
 	old, before := s.current, s.name
-	rules := s.rules
-	s.off = overtaken && s.deletedBy(newer)
-	if s.heed(d); overtaken { // the last readable document may be neither of the two
-		s.heed(&source.Document{Policy: rules})
+	switch s.off = !runs(p, d); {
+	case !overtaken:
+		s.heed(d)
+	case s.deletedBy(newer):
+		s.off = true
+	default:
+		s.heed(newer)
 	}
 	if err != nil && next == nil && old != nil && (!overtaken || newer == d) {
 		if why := s.forbids(old); why != nil {
@@ -225,9 +228,6 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	}
 	if next != nil && s.rules == nil { // a copy whose source can't be read comes with its own
 		s.heed(&source.Document{Policy: next.Policy})
-	}
-	if newer != nil {
-		s.heed(newer)
 	}
 	s.bind()
 	e.confirmed = next == nil && err == nil && old != nil && s.forbids(old) == nil

@@ -103,15 +103,15 @@ func TestDecisions(t *testing.T) {
 		},
 		"a slow load is forbidden before it ends": {
 			[]input{good("a", ""), told("a", pinned, false)},
-			good("a", "weight: 2"), "a", "",
+			good("a", "weight: 2"), "a", "excluded",
 		},
 		"the first load is forbidden before it ends": {
 			[]input{told("a", pinned, false)},
-			good("a", ""), "a without version", "forbidden",
+			good("a", ""), "a without version", "excluded",
 		},
 		"an update is taken back before it is loaded": {
 			[]input{good("a", "mode: Shadow"), told("a", "mode: Shadow", false)},
-			good("a", "weight: 2"), "", "",
+			good("a", "weight: 2"), "", "excluded",
 		},
 		"it is deleted at once":        {[]input{good("a", "")}, tell(nil), "a off", "changed a; load a"},
 		"it is deleted during a load":  {[]input{good("a", ""), tell(nil)}, good("a", "weight: 2"), "a off", "changed a; next a; replaced a; report"},
@@ -170,6 +170,7 @@ func (e effects) String() string {
 	}
 	version("replaced", e.replaced)
 	version("grace", e.grace)
+	add("excluded", e.excluded, "")
 	add("forbidden", e.forbidden, "")
 	add("removed", e.removed != "", path.Base(e.removed))
 	add("report", e.report, "")

@@ -71,6 +71,7 @@ type story struct {
 	uid    types.UID
 	doc    *source.Document // the newest
 	rules  *policy.Policy   // the newest readable of this object
+	held   *policy.Policy   // the rules before the last step
 	loader func()           // its next step; nil if it is idle
 	graces []*run.Version
 }
@@ -153,6 +154,11 @@ func (s *story) excludes(v *run.Version) bool {
 func (s *story) carryOut(e effects) {
 	if e.grace != nil {
 		s.graces = append(s.graces, e.grace)
+	}
+	if is := s.known[storyKey]; is != nil && is.current != nil && is.doc.UID != s.uid && e.next == nil {
+		s.want("a deleted policy to keep its rules", is.rules == s.held)
+	} else if is != nil {
+		s.held = is.rules
 	}
 	v := s.deciding()
 	if v == nil {

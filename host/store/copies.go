@@ -53,11 +53,13 @@ func (s *Store) Load(ctx context.Context) ([]Copy, error) { return s.load(ctx, t
 // List is Load without the modules, which take much memory together. Read gives one.
 func (s *Store) List(ctx context.Context) ([]Copy, error) { return s.load(ctx, false) }
 
-// Read is the copy of a key. A retired one isn't found.
+var errRetired = errors.New("a newer policy.yaml didn't allow it")
+
+// Read is the copy of a key, unless it is retired.
 func (s *Store) Read(ctx context.Context, key string) (*Copy, error) {
 	cm, err := s.client.Get(ctx, copyName(stateLastGood, s.options.Owner, key), metav1.GetOptions{})
 	if err == nil && cm.Labels[labelState] == stateRetired {
-		err = apierrors.NewNotFound(v1.Resource("configmaps"), cm.Name)
+		err = errRetired
 	}
 	if err != nil {
 		return nil, fmt.Errorf("last working copy: %w", err)
@@ -87,9 +89,12 @@ func (s *Store) Versions(ctx context.Context, key string) (versions []Copy, err 
 // Contradicts says whether the last good version of a key is another one, or was retired. It is false if nothing is stored.
 func (s *Store) Contradicts(ctx context.Context, key, digest string, p *policy.Policy) (bool, error) {
 	c, err := s.Read(ctx, key)
-	if apierrors.IsNotFound(err) {
-		retired, err := s.Versions(ctx, key)
-		return len(retired) > 0, err
+	if errors.Is(err, errRetired) {
+		return true, nil
+	}
+	if apierrors.IsNotFound(err) { // a newer version couldn't be stored, if the one before is there
+		_, err := s.client.Get(ctx, copyName(statePrevious, s.options.Owner, key), metav1.GetOptions{})
+		return err == nil, ignoreNotFound(err)
 	}
 	return err == nil && (c.ModuleDigest != digest || !c.Policy.Equal(p)), err
 }

@@ -187,7 +187,7 @@ func TestRetired(t *testing.T) {
 	f.eventually("quarantined", func() bool { return f.load()[keyP].Quarantine != nil })
 
 	f.retire()
-	if _, err := f.Read(f.ctx, keyP); !apierrors.IsNotFound(err) {
+	if _, err := f.Read(f.ctx, keyP); !errors.Is(err, errRetired) {
 		t.Errorf("want no last good version, got %v", err)
 	}
 	if other, err := f.Contradicts(f.ctx, keyP, c.ModuleDigest, c.Policy); !other || err != nil {
