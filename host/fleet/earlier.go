@@ -42,7 +42,17 @@ func (m *Manager) exclude(v *run.Version) {
 	if v.Outlives() {
 		m.recall(v, "policy.yaml pinned another module")
 	}
-	time.AfterFunc(LongestGrace, v.Stop)
+	afterGrace(v, (*run.Version).Stop)
+}
+
+// afterGrace ends a version after LongestGrace, without keeping it in memory until then.
+func afterGrace(v *run.Version, end func(*run.Version)) {
+	held := weak.Make(v)
+	time.AfterFunc(LongestGrace, func() {
+		if v := held.Value(); v != nil {
+			end(v)
+		}
+	})
 }
 
 // disown ends the rights of a deleted policy's version after a while. No policy.yaml could take them back any more.
@@ -50,12 +60,9 @@ func (m *Manager) disown(v *run.Version) {
 	if len(v.Policy.Permissions)+len(v.Policy.DataSets) == 0 {
 		return
 	}
-	held := weak.Make(v)
-	time.AfterFunc(LongestGrace, func() {
-		if v := held.Value(); v != nil {
-			if v.Stop(); v.Outlives() {
-				m.recall(v, "the policy was deleted")
-			}
+	afterGrace(v, func(v *run.Version) {
+		if v.Stop(); v.Outlives() {
+			m.recall(v, "the policy was deleted")
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
@@ -79,4 +80,25 @@ func TestExcluded(t *testing.T) {
 		after(recallEvery, true, false)
 		after(LongestGrace-shortPreBind, true, true)
 	})
+}
+
+// Evictions go on when no attempt holds their version any more.
+func TestReleasedLosesRights(t *testing.T) {
+	pinned := hosttest.Policy(t, "p", evicts+"\nmodule: {digest: sha256:"+strings.Repeat("0", 64)+"}")
+	for name, e := range map[string]effects{
+		"deleted":  {standing: &standing{}, removed: "p"},
+		"excluded": {standing: &standing{rules: pinned}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, _ := testManager(t, klog.Logger{})
+			defer m.queue.ShutDown()
+			v := testVersion(t, "p", evicts)
+			v.Release()
+			e.standing.earlier = []weak.Pointer[run.Version]{weak.Make(v)}
+			m.change(func(*policies) effects { return e })
+			if time.Sleep(LongestGrace + time.Second); v.MayDo(abi.IntentEvict) == nil {
+				t.Errorf("%s: want no right to evict", name)
+			}
+		})
+	}
 }

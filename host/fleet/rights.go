@@ -52,7 +52,7 @@ func (s *standing) bind() {
 
 // enforce has the rules hold for each version that may still be asked: a pod that waits keeps the version
 // that its attempt began with. If the replaced one is forbidden, so are all before it. It returns the
-// replaced versions that are still held, the oldest first.
+// replaced versions, the oldest first. One that no attempt holds may still have requests that wait.
 func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier []*run.Version) {
 	if s.current != nil {
 		s.current.Rules.Store(s.rules)
@@ -68,9 +68,7 @@ func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier []*ru
 		if v.Rules.Store(s.rules); forbidden {
 			v.Stop()
 		}
-		if v.Refs.Load() > 0 {
-			earlier = append(earlier, v)
-		}
+		earlier = append(earlier, v)
 		return false
 	})
 	return earlier
