@@ -41,13 +41,14 @@ type spending struct {
 	promised  map[string]int32        // by budget: victims that aren't deleted yet
 	unknown   int                     // such victims that take from unknown budgets
 	pods      map[budgetVersion]int32 // deleted since the budget last changed
-	last      time.Time               // of any eviction
-	unchecked time.Time               // of the last one that took from unknown budgets
+	census    *census
+	last      time.Time // of any eviction
+	unchecked time.Time // of the last one that took from unknown budgets
 }
 
-// left is how many more victims a budget allows.
-func (s spending) left(b *policyv1.PodDisruptionBudget) int32 {
-	return b.Status.DisruptionsAllowed - s.promised[b.Name] - s.pods[versionOf(b)]
+// left is how many more victims a budget allows, if some of the pods that it counts as healthy are missing.
+func (s spending) left(b *policyv1.PodDisruptionBudget, missing int32) int32 {
+	return b.Status.DisruptionsAllowed - s.promised[b.Name] - max(s.pods[versionOf(b)], missing)
 }
 
 type budgetVersion struct{ name, resourceVersion string }
@@ -88,12 +89,14 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 			}
 			continue
 		}
+		missing := spent.census.counter(n.part * len(n.victims))
 		for _, b := range n.budgets {
-			allowed := spent.left(b)
-			for _, v := range n.victims {
-				if !covers(b, v.Pod) {
-					continue
-				}
+			covered := n.covered(b)
+			if len(covered) == 0 {
+				continue
+			}
+			allowed := spent.left(b, missing(b))
+			for _, v := range covered {
 				if allowed--; allowed < 0 && v.Violates == "" {
 					v.Violates = b.Name
 				}
@@ -122,8 +125,9 @@ func (b *budgets) spend(p *Preemption) {
 	for namespace, n := range byNamespace(list, p.Victims) {
 		s := b.spent[namespace]
 		if s.last = now; s.promised == nil {
-			s.promised = map[string]int32{}
+			s.promised, s.census = map[string]int32{}, newCensus(f, namespace)
 		}
+		s.census.prune()
 		n.promise(&s)
 		b.spent[namespace] = s
 	}
@@ -147,7 +151,7 @@ func (b *budgets) guard(p *Preemption, victims []Victim) func(Victim) bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		for name := range respected {
-			if budget, err := p.budget(namespace, name); err == nil && b.spent[namespace].left(budget)+violations[name] < 0 {
+			if budget, err := p.budget(namespace, name); err == nil && b.spent[namespace].left(budget, 0)+violations[name] < 0 {
 				return false
 			}
 		}
@@ -174,6 +178,9 @@ func (b *budgets) settle(p *Preemption, v Victim, deleted bool) {
 	s := b.spent[v.Pod.Namespace]
 	if s.last = time.Now(); v.unknown {
 		s.unknown, s.unchecked = s.unknown-1, s.last
+	}
+	if deleted {
+		s.census.deleted[v.Pod.Name] = v.Pod.UID
 	}
 	for _, name := range v.takes {
 		if s.promised[name]--; s.promised[name] == 0 {
@@ -223,20 +230,26 @@ func byNamespace(list []*policyv1.PodDisruptionBudget, victims []Victim) map[str
 
 // fits says whether the budgets are within the namespace's part.
 func (n *tenant) fits() bool {
-	left := n.part - len(n.budgets)
+	left := n.part
 	for _, b := range n.budgets {
-		s := b.Spec.Selector
-		if s == nil {
-			continue
-		}
-		if left -= len(s.MatchLabels) + len(s.MatchExpressions); left < 0 {
+		if left -= comparisons(b); left < 0 {
 			return false
 		}
-		for _, r := range s.MatchExpressions {
-			left -= len(r.Values)
-		}
 	}
-	return left >= 0
+	return true
+}
+
+// comparisons are those of a budget with one pod.
+func comparisons(b *policyv1.PodDisruptionBudget) int {
+	s := b.Spec.Selector
+	if s == nil {
+		return 1
+	}
+	n := 1 + len(s.MatchLabels) + len(s.MatchExpressions)
+	for _, r := range s.MatchExpressions {
+		n += len(r.Values)
+	}
+	return n
 }
 
 // promise adds the victims to a spending, and drops from it the budgets that have changed or are gone.
@@ -254,13 +267,21 @@ func (n *tenant) promise(s *spending) {
 		if pods := before[versionOf(b)]; pods > 0 {
 			s.pods[versionOf(b)] = pods
 		}
-		for _, v := range n.victims {
-			if covers(b, v.Pod) {
-				v.takes = append(v.takes, b.Name)
-				s.promised[b.Name]++
-			}
+		for _, v := range n.covered(b) {
+			v.takes = append(v.takes, b.Name)
+			s.promised[b.Name]++
 		}
 	}
+}
+
+// covered are the victims that take from a budget.
+func (n *tenant) covered(b *policyv1.PodDisruptionBudget) (victims []*Victim) {
+	for _, v := range n.victims {
+		if covers(b, v.Pod) {
+			victims = append(victims, v)
+		}
+	}
+	return victims
 }
 
 // selects reads a selector as it is written. Parsing would validate it again, which takes

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -131,6 +132,33 @@ func TestBudgetSpent(t *testing.T) {
 	budget.ResourceVersion, second[0].Violates = "2", ""
 	if s.evictor.Budget([]*policyv1.PodDisruptionBudget{budget}, second); second[0].Violates != "" {
 		t.Errorf("want the controller's word, got %q", second[0].Violates)
+	}
+}
+
+// The controller can write a count from before an eviction, and tenants can delay its next one.
+func TestBudgetLags(t *testing.T) {
+	objects := []runtime.Object{testBudget("b", 1, nil)}
+	for _, name := range []string{"evicted", "ready", "not-ready"} {
+		pod := testPod(name, "n1", 1)
+		if objects = append(objects, pod); name != "not-ready" {
+			pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionTrue}}
+		}
+	}
+	for _, informerLags := range []bool{false, true} {
+		s := newStage(t, objects...)
+		if informerLags {
+			s.keep()
+		}
+		s.preempt("n1", Victim{Pod: objects[1].(*v1.Pod), Node: "n1"})
+		s.evictor.wg.Wait()
+		s.until("the informer", func() bool { return informerLags || len(s.activated) > 0 })
+		for healthy, want := range map[int32]string{2: "b", 1: ""} {
+			budget, next := testBudget("b", 1, nil), []Victim{{Pod: objects[2].(*v1.Pod)}}
+			budget.ResourceVersion, budget.Status.CurrentHealthy = "2", healthy
+			if s.evictor.Budget([]*policyv1.PodDisruptionBudget{budget}, next); next[0].Violates != want {
+				t.Errorf("%d counted as healthy: want %q violated, got %q", healthy, want, next[0].Violates)
+			}
+		}
 	}
 }
 

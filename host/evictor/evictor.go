@@ -114,7 +114,7 @@ type Evictor struct {
 
 	mu       sync.Mutex // guards what follows
 	records  map[types.UID]*record
-	failures map[types.UID]int // in a row, by preemptor
+	failures map[types.UID]int // preemptions in a row in which victims stayed, by preemptor
 	crews    map[string]*crew  // by the preemptors' namespace
 }
 
@@ -130,7 +130,7 @@ type record struct {
 	working     bool                               // evictions are under way
 	open        bool                               // its pods may be tried
 	failed      string                             // why an eviction failed
-	refusing    map[types.UID]string               // those victims and their namespaces, also of the preemptions just before
+	refusing    map[types.UID]string               // victims that stayed, and their namespaces, also of the preemptions just before
 
 	choice   context.Context // ends after ChoiceLasts, or when nobody needs the room
 	withdraw context.CancelFunc
@@ -177,7 +177,7 @@ func (e *Evictor) Start(p *Preemption) {
 	e.wg.Go(func() { e.run(r) })
 }
 
-// run evicts the victims of a preemption, first those of namespaces in which an eviction for its pods has failed.
+// run evicts the victims of a preemption, first those of namespaces in which a victim of its pods has stayed.
 func (e *Evictor) run(r *record) {
 	crew, leave := e.enter(r.Pods[0].Namespace)
 	defer leave()
@@ -192,11 +192,11 @@ func (e *Evictor) run(r *record) {
 			others = append(others, v)
 		}
 	}
-	if e.evictAll(crew, r, doubtful); r.failed == "" {
+	if e.evictAll(crew, r, doubtful); r.staying == 0 {
 		e.evictAll(crew, r, others)
 	} else { // they would go in vain, on one node after the other
 		for _, v := range others {
-			e.done(r, v, outcome{how: dropped})
+			e.done(r, v, outcome{how: dropped, needless: true})
 		}
 	}
 	if e.ctx.Err() != nil {
@@ -208,8 +208,8 @@ func (e *Evictor) run(r *record) {
 	wait := min(longest+margin, e.longest)
 	if failed {
 		wait = pace.Backoff(e.retry, lastRetry, e.failures[r.UID])
-		e.failures[r.UID]++
 	}
+	e.failures[r.UID]++
 	needed := slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] != nil })
 	if r.staying == 0 || !needed {
 		delete(e.failures, r.UID)
@@ -264,9 +264,11 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 	switch result.how {
 	case failed:
 		r.failed = "evict " + r.About(v.Pod, ": "+result.err.Error(), " failed")
-		r.refusing[v.Pod.UID] = v.Pod.Namespace
 		fallthrough
 	case dropped:
+		if !result.needless {
+			r.refusing[v.Pod.UID] = v.Pod.Namespace
+		}
 		r.staying++
 		delete(r.left, v.Pod.UID)
 		delete(r.seen, v.Pod.UID)
@@ -361,8 +363,8 @@ func (e *Evictor) Knows(uid types.UID) bool {
 	return e.records[uid] != nil
 }
 
-// Refusing is what to leave alone once evictions for some pods have failed twice in a row: the victims' namespaces, or
-// else at least their UIDs. An owner can make a pod too large to be changed.
+// Refusing is what to leave alone once victims of some pods have stayed twice in a row: the victims' namespaces, or
+// else at least their UIDs. An owner can make a pod too large to be changed, or protect it once it is chosen.
 func (e *Evictor) Refusing(pods []*v1.Pod) [][]string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -419,7 +421,7 @@ func (e *Evictor) Remaining(pods []*v1.Pod, find func(node string, victim types.
 				return now == nil || spared && now != then.Value()
 			})
 		}
-		if len(r.seen) == 0 && r.open && r.failed == "" {
+		if len(r.seen) == 0 && r.open && r.staying == 0 {
 			delete(e.records, pod.UID)
 		}
 		most = max(most, len(r.seen))

@@ -334,13 +334,23 @@ func TestRefusing(t *testing.T) {
 	}
 }
 
-// A tenant has a pod on each node that can't be evicted. The pods of others go in vain on one node only.
+// A tenant has a pod on each node that stays. The pods of others go in vain on one node only.
 func TestRefusingFirst(t *testing.T) {
-	s := newStage(t)
-	s.evictor.retry = time.Millisecond
-	s.client.PrependReactor("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
-		return a.GetNamespace() == "evil", nil, errors.New("too large")
+	t.Run("too large", func(t *testing.T) {
+		s := newStage(t)
+		s.client.PrependReactor("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+			return a.GetNamespace() == "evil", nil, errors.New("too large")
+		})
+		testRefusingFirst(t, s)
 	})
+	t.Run("protected after the choice", func(t *testing.T) {
+		budget := testBudget("b", 0, nil)
+		budget.Namespace = "evil"
+		testRefusingFirst(t, newStage(t, budget))
+	})
+}
+
+func testRefusingFirst(t *testing.T, s *stage) {
 	for i := range 3 {
 		node := fmt.Sprint("n", i)
 		stays, other := testPod("stays-"+node, node, 1), testPod("other-"+node, node, 1)
@@ -354,6 +364,9 @@ func TestRefusingFirst(t *testing.T) {
 		s.until("the preemptor", func() bool { return len(s.activated) == i+1 })
 		if n := s.evictor.Remaining(p.Pods, func(string, types.UID) *v1.Pod { return other }); i > 0 && n != 0 {
 			t.Errorf("want no wait for a victim that stays, got %d", n)
+		}
+		if lists := s.evictor.Refusing(p.Pods); i > 0 && (lists == nil || slices.Contains(lists[0], other.Namespace)) {
+			t.Errorf("want only the tenant avoided, got %v", lists)
 		}
 	}
 	if diff := cmp.Diff([]string{"other-n0"}, s.deleted()); diff != "" {

@@ -37,9 +37,10 @@ const (
 )
 
 type outcome struct {
-	how     int
-	err     error
-	deleted bool // by this eviction
+	how      int
+	err      error
+	deleted  bool // by this eviction
+	needless bool // dropped because other victims stay
 }
 
 func (o outcome) String() string { return metrics.EvictionResults[o.how] }
