@@ -105,7 +105,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			w.tell(pods)
 		}
 		namespace := entity.GetNamespace()
-		w.handBack(logger, entity, handedBack[namespace] < keptPlaces)
+		w.handBack(logger, entity, handedBack[namespace])
 		handedBack[namespace] += len(pods)
 	}
 }

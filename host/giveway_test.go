@@ -187,11 +187,29 @@ func TestGiveWayKeepsKey(t *testing.T) {
 		l.gates[SortName] = &QueueSort{host: l.gates[Name].(*Berth).host}
 		p := l.next()
 		l.way.keys.set(p.Pod, 7, time.Now())
-		l.way.handBack(klog.Background(), p, true)
+		l.way.handBack(klog.Background(), p, 0)
 		before, _ := l.way.keys.of(l.next(), p)
 		l.fail(p)
 		if after, _ := l.way.keys.of(p, p); before != 7 || after != 0 {
 			t.Errorf("want the keys 7 and 0, got %d and %d", before, after)
+		}
+	})
+}
+
+// A backlog is tried again and again, between the pods of others. Its last pod gets its turn, too.
+func TestLongBacklogGivesWay(t *testing.T) {
+	inBubble(t, "each pod is tried", func(t *testing.T) {
+		const backlog = 3 * samePace
+		l, tried := newStreet(t, strings.Repeat("a", backlog)+strings.Repeat("u", 600)), sets.New[string]()
+		for attempts := 0; len(tried) < backlog; {
+			p := l.next()
+			if time.Sleep(2 * ordinaryAttempt); p.Pod.Namespace == "a" {
+				tried.Insert(p.Pod.Name)
+				attempts++
+			}
+			if l.fail(p); attempts > 2*backlog {
+				t.Fatalf("want all %d pods tried, got %d in %d attempts", backlog, len(tried), attempts)
+			}
 		}
 	})
 }
@@ -222,7 +240,7 @@ func TestRestingGroup(t *testing.T) {
 		entity, err := l.way.next(klog.Background())
 		l.must(err)
 		entity.(*framework.QueuedPodGroupInfo).UnschedulableCount = 3
-		l.way.handBack(klog.Background(), entity, true)
+		l.way.handBack(klog.Background(), entity, 0)
 		if got, _ := b.hint(eventTable[0])(klog.Logger{}, old, nil, nil); got != fwk.QueueSkip {
 			t.Errorf("want events skipped, got %s", got)
 		}

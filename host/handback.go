@@ -41,8 +41,13 @@ const (
 	failuresKept = 5 * time.Minute
 )
 
-// keptPlaces is how many pods of a namespace in a row keep their places. They are handed back each second, while others wait.
-const keptPlaces = 1024
+// Of a namespace's pods in a row, the first keptPlaces keep their places. They are handed back again and again
+// while others wait, so the back-off doubles after each samePace pods, up to a few times.
+const (
+	keptPlaces = 8192
+	samePace   = 1024
+	doublings  = 3
+)
 
 // preEnqueue comes first in each plugin's PreEnqueue, since the queue calls these in any order.
 func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
@@ -73,7 +78,9 @@ func (p *places) returned(group *framework.QueuedPodGroupInfo) {
 }
 
 // handBack has a pod or a group return soon, without any event. It keeps its nomination and its status.
-func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, keepPlace bool) {
+// ahead is how many pods of its namespace were handed back just before.
+func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ahead int) {
+	keepPlace, slower := ahead < keptPlaces, min(ahead/samePace, doublings)
 	var pending []*v1.Pod
 	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
 		if !w.refresh(p) {
@@ -82,7 +89,7 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ke
 		}
 		pending = append(pending, p.Pod)
 		w.desk.Rejections.BacksOff(p.Pod)
-		untried(&p.QueueingParams)
+		untried(&p.QueueingParams, slower)
 		if keepPlace {
 			w.keys.keep(p.Pod, true)
 			w.places.returning.Store(&place{p.Pod.UID, p, p.Timestamp})
@@ -94,30 +101,30 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ke
 	})
 	w.places.returning.Store(nil)
 	if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
-		w.handBackGroup(logger, group, pending, keepPlace)
+		w.handBackGroup(logger, group, pending, keepPlace, slower)
 	}
 }
 
-func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupInfo, pods []*v1.Pod, keepPlace bool) {
+func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupInfo, pods []*v1.Pod, keepPlace bool, slower int) {
 	outcome := fwk.Error
 	ungated := slices.ContainsFunc(pods, w.places.rests) // its profile has none of our plugins in PreEnqueue
 	if keepPlace && len(pods) > 0 && !ungated {
 		outcome = fwk.Success
 		for _, pod := range pods {
-			w.places.resting.Set(pod.UID, nil, groupRest)
+			w.places.resting.Set(pod.UID, nil, groupRest<<slower)
 		}
 		w.places.failures.Set(group.GetKey(), group.UnschedulableCount, failuresKept)
-		defer time.AfterFunc(groupRest, func() { w.desk.LineUp(pods[0]) }) // which also finds the group if this pod is deleted
+		defer time.AfterFunc(groupRest<<slower, func() { w.desk.LineUp(pods[0]) }) // which also finds the group if this pod is deleted
 	}
-	untried(&group.QueueingParams)
+	untried(&group.QueueingParams, slower)
 	if err := w.queue.AddAttemptedPodGroupIfNeeded(logger, group, w.queue.SchedulingCycle(), fwk.NewStatus(outcome)); err != nil {
 		utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
 	}
 }
 
-// untried makes it look like a first error, after which the queue waits for no event.
-func untried(p *framework.QueueingParams) {
-	p.Attempts, p.ConsecutiveErrorsCount, p.UnschedulablePlugins, p.PendingPlugins = p.Attempts-1, 0, sets.New[string](), sets.New[string]()
+// untried makes it look like an error, after which the queue waits for no event. Each earlier one doubles the back-off.
+func untried(p *framework.QueueingParams, earlier int) {
+	p.Attempts, p.ConsecutiveErrorsCount, p.UnschedulablePlugins, p.PendingPlugins = p.Attempts-1, earlier, sets.New[string](), sets.New[string]()
 }
 
 // refresh brings a pod up to date, and says whether it is still pending. The queue ignores what happens to a pod that it has handed out.
