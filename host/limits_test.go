@@ -189,6 +189,7 @@ var prices = []struct {
 	{"a byte of text in an object that isn't ASCII", fuel.Wide},
 	{"a field of a Kubernetes object, even if it is empty", fuel.Field},
 	{"a time or a quantity", fuel.Convert},
+	{"a quantity that needs arithmetic beyond 64 bits, such as 100Ti", fuel.Digits},
 	{"an object that the scheduler checks for a read", fuel.Look},
 	{"a requirement of a label selector", fuel.Selector},
 	{"checking this requirement for one object", fuel.Compare},

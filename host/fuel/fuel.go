@@ -49,12 +49,13 @@ const (
 
 // Prices of a value record that is written for a guest.
 const (
-	Field   = 200  // of a Go struct, whether it is left out or not
-	Value   = 200  // one that is written
-	Convert = 2500 // a time or a quantity
-	Wide    = 20   // a byte of a text that isn't ASCII
-	Raw     = 500  // a byte of JSON within an object
-	entry   = 300  // of a map, and for each doubling of their number
+	Field   = 200   // of a Go struct, whether it is left out or not
+	Value   = 200   // one that is written
+	Convert = 2500  // a time or a quantity
+	Digits  = 25000 // a quantity that needs arithmetic beyond 64 bits
+	Wide    = 20    // a byte of a text that isn't ASCII
+	Raw     = 500   // a byte of JSON within an object
+	entry   = 300   // of a map, and for each doubling of their number
 )
 
 // Prices of looking for what is read.

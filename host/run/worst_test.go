@@ -156,6 +156,13 @@ func newArena(tb testing.TB, objects int) *arena {
 		full.Spec.Tolerations = append(full.Spec.Tolerations, v1.Toleration{Key: "k"})
 	}
 	pods = append(pods, full)
+	for _, text := range []string{"1", "100Ti", "7Ei", "9e18", "9000000000000000000000001n"} {
+		p, q := hosttest.PodOn("n1", "a", "amount-"+text, nil), resource.MustParse(text)
+		list := v1.ResourceList{"cpu": q, "memory": q, "ephemeral-storage": q}
+		p.Spec.Containers = slices.Repeat([]v1.Container{{Resources: v1.ResourceRequirements{Requests: list, Limits: list}}}, 10)
+		pods = append(pods, p)
+	}
+	kindsOfPods := len(pods) + 1
 	for i := range objects {
 		pods = append(pods, hosttest.PodOn("n1", fmt.Sprint("ns-", i%10), fmt.Sprint("p-", i), map[string]string{"a": "b", "app": fmt.Sprint(i)}))
 	}
@@ -254,7 +261,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	x.keys = make([][]string, len(abi.ReadTable()))
 	x.keys[abi.ReadPod] = []string{""}
 	x.keys[abi.ReadNode] = []string{"n1", "none"}
-	for _, p := range pods[:min(len(pods), 12)] {
+	for _, p := range pods[:kindsOfPods] {
 		x.keys[abi.ReadPodOnNode] = append(x.keys[abi.ReadPodOnNode], "n1\x00"+string(p.UID))
 		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], "v1/pods\x00a\x00"+p.Name)
 	}
@@ -450,7 +457,7 @@ func (x *arena) calls(g *goGuest, d deed, name string) func(*goGuest, []byte) er
 		if len(keys) == 0 {
 			keys = []string{"0"}
 		}
-		n := copy(g.memory[text:], keys[d.Key%len(keys)])
+		n := copy(g.memory[text:], keys[d.Key/2%len(keys)])
 		b = g.memory[text+n:][:min(size, abi.MaxReadKeyBytes-uint64(n))]
 		if d.Key%2 == 0 { // a key as it should be
 			b = nil

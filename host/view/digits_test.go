@@ -49,3 +49,13 @@ func TestMillionDigits(t *testing.T) {
 		}
 	}
 }
+
+func TestPriceOfQuantities(t *testing.T) {
+	for text, dear := range map[string]bool{"100m": false, "1536Mi": false, "10Ti": false, "1P": false, "100Ti": true, "7Ei": true, "9e18": true} {
+		var w Writer
+		purse := fuel.NewPurse(fuel.Digits)
+		if _, err := w.Write(v1.ResourceList{"a": resource.MustParse(text)}, 1<<20, &purse); (err != nil) != dear {
+			t.Errorf("%s: want it too dear: %t, got %v", text, dear, err)
+		}
+	}
+}

@@ -314,14 +314,7 @@ func (w *Writer) value(at int, v reflect.Value, of *value.TypeReflectCacheEntry,
 // structure writes a struct as a map of its fields, which the cache has in order.
 func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEntry, keep Keep, where place, depth int) error {
 	if v.Type() == quantityType {
-		if err := w.pay(fuel.Convert); err != nil {
-			return err
-		}
-		q := v.Interface().(resource.Quantity)
-		if wild(&q) { // it may take seconds to print
-			q = *resource.NewQuantity(whole(&q), resource.DecimalSI)
-		}
-		return w.any(at, abi.Quantity{Text: q.String(), Value: whole(&q), Milli: milli(&q)}, nil, inner, depth)
+		return w.quantity(at, v.Interface().(resource.Quantity), depth)
 	}
 	if of == nil {
 		of = value.TypeReflectEntryOf(v.Type())
@@ -373,6 +366,20 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 	clear(w.fields[first:])
 	w.fields = w.fields[:first]
 	return nil
+}
+
+func (w *Writer) quantity(at int, q resource.Quantity, depth int) error {
+	price := int64(fuel.Convert)
+	if hasDigits(&q) || math.Abs(approximate(&q))*1000 > nearEnd {
+		price = fuel.Digits
+	}
+	if err := w.pay(price); err != nil {
+		return err
+	}
+	if wild(&q) { // it may take seconds to print
+		q = *resource.NewQuantity(whole(&q), resource.DecimalSI)
+	}
+	return w.any(at, abi.Quantity{Text: q.String(), Value: whole(&q), Milli: milli(&q)}, nil, inner, depth)
 }
 
 // textOf is how many bytes a struct with a JSON form of its own has to be parsed for it. A percentage may have a million.

@@ -44,9 +44,12 @@ var (
 	milliRange = [2]resource.Quantity{*resource.NewMilliQuantity(math.MinInt64, resource.DecimalSI), *resource.NewMilliQuantity(math.MaxInt64, resource.DecimalSI)}
 )
 
+// nearEnd is from where on a float can't tell whether a number fits int64.
+const nearEnd = math.MaxInt64 / 2
+
 // beyond is the end of a range that q, near to some float, lies at or past.
 func beyond(q *resource.Quantity, near float64, ends *[2]resource.Quantity) (int64, bool) {
-	if math.Abs(near) > math.MaxInt64/2 { // nearer than that a float can't tell
+	if math.Abs(near) > nearEnd {
 		switch {
 		case near > wildFrom:
 			return math.MaxInt64, true

@@ -19,13 +19,17 @@ const wildFrom = 1e30
 
 func wild(q *resource.Quantity) bool { return math.Abs(approximate(q)) > wildFrom }
 
-// approximate is AsApproximateFloat64, which would copy a million digits. No method of a quantity
-// says without allocating whether it has such digits.
+// approximate is AsApproximateFloat64, which would copy a million digits.
 func approximate(q *resource.Quantity) float64 {
-	if long := !reflect.ValueOf(q).Elem().Field(digitsField).IsZero(); long && q.AsDec().UnscaledBig().BitLen() > 256 {
+	if hasDigits(q) && q.AsDec().UnscaledBig().BitLen() > 256 {
 		return math.Inf(q.Sign())
 	}
 	return q.AsApproximateFloat64()
+}
+
+// hasDigits says whether a quantity is kept as a number of any length. No method says that without allocating.
+func hasDigits(q *resource.Quantity) bool {
+	return !reflect.ValueOf(q).Elem().Field(digitsField).IsZero()
 }
 
 // digitsField is where a quantity has its value if that doesn't fit 64 bits. TestMillionDigits checks it.
