@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/module"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
@@ -99,9 +101,17 @@ func (m *Manager) dropCopy(key string, retire bool) {
 	}
 }
 
-// retireCopyOf retires the copy from before a restart, if it is of this version.
-func (m *Manager) retireCopyOf(d *source.Document, v *run.Version) {
-	if c, _ := m.storedCopy(d); c != nil && c.ModuleDigest == v.Module.Digest && c.Policy.Equal(v.Policy) {
+// retireIfForbidden retires the copy from before a restart, unless the newest policy.yaml surely allows it.
+// Its module isn't loaded, so it is taken to need all its permissions.
+func (m *Manager) retireIfForbidden(d *source.Document) {
+	rules := m.policies.RLock().known[d.Key].rules
+	m.policies.RUnlock()
+	lost := func(p policy.Permission) bool { return !rules.Allows(p) }
+	c, err := m.storedCopy(d)
+	if c != nil {
+		err = module.CheckRights(&abi.Description{}, c.ModuleDigest, c.Policy, rules)
+	}
+	if err != nil || c != nil && slices.ContainsFunc(c.Policy.Permissions, lost) {
 		m.dropCopy(d.Key, true)
 	}
 }

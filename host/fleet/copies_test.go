@@ -14,23 +14,20 @@ import (
 	"github.com/berth-scheduler/berth/host/store"
 )
 
-// A version that may not start takes its own copy with it, and no other.
-func TestRetireCopyOf(t *testing.T) {
-	v := testVersion(t, "p", "")
-	for name, c := range map[string]struct {
-		stored store.Copy
-		stays  bool
-	}{
-		"the same version":    {store.Copy{Key: v.Key, Policy: v.Policy}, false},
-		"another module":      {store.Copy{Key: v.Key, Policy: v.Policy, ModuleDigest: source.Digest(nil)}, true},
-		"another policy.yaml": {store.Copy{Key: v.Key, Policy: hosttest.Policy(t, "p", "mode: Shadow")}, true},
+func TestRetireIfForbidden(t *testing.T) {
+	stored := store.Copy{Key: "p", Policy: hosttest.Policy(t, "p", evicts)}
+	for rules, stays := range map[string]bool{
+		evicts + "\nweight: 2": true,
+		"weight: 2":            false,
+		evicts + "\nmodule: {digest: " + source.Digest(nil) + "}": false,
 	} {
 		m, _ := testManager(t, klog.Logger{})
-		m.store, m.copies = store.New(store.Options{Client: fake.NewClientset()}), locked.New([]store.Copy{c.stored})
-		d := &source.Document{Key: v.Key}
-		m.retireCopyOf(d, v)
-		if got, err := m.storedCopy(d); err != nil || (got != nil) != c.stays {
-			t.Errorf("%s: want the copy to stay: %t, got %v, %v", name, c.stays, got, err)
+		m.store, m.copies = store.New(store.Options{Client: fake.NewClientset()}), locked.New([]store.Copy{stored})
+		d := &source.Document{Key: "p", Policy: hosttest.Policy(t, "p", rules)}
+		m.peek().add(d)
+		m.retireIfForbidden(d)
+		if got, err := m.storedCopy(d); err != nil || (got != nil) != stays {
+			t.Errorf("%q: want the copy to stay: %t, got %v, %v", rules, stays, got, err)
 		}
 	}
 }

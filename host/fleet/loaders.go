@@ -131,7 +131,7 @@ func (m *Manager) apply(d *source.Document) {
 	}
 	e := m.change(func(p *policies) effects { return p.loaded(d, next, err) })
 	if e.excluded && before.current == nil {
-		m.retireCopyOf(d, next)
+		m.retireIfForbidden(d)
 	}
 	if e.next != next {
 		next.Release() // another loader was quicker, or a newer document forbids it
