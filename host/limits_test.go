@@ -118,7 +118,7 @@ var callLimits = []limit{
 	{"pods of such a namespace in a row that keep their places in the queue", keptPlaces, "", "", "keptPlaces", "host/giveway_test.go TestKeptPlacesBounded"},
 	{"share of the time for which slow attempts of a namespace are forgiven", slowShare, "", "", "Share", "host/pace/slow_test.go TestSlowForgives"},
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},
-	{"comparisons in one check of PodDisruptionBudgets. Half is divided among the namespaces, and half among the pods to evict.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},
+	{"comparisons in one check of PodDisruptionBudgets. Half is divided among the namespaces, and half among the pods to evict. Counting ready pods can take as many again.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},
 	{"time in which evictions must begin. After that, the policy chooses again.", evictor.ChoiceLasts, "", "", "ChoiceLasts", "host/evictor/calls_test.go TestChoiceEnds"},
 	{"time that a pod waits for evicted pods", evictor.LongestWait, "", "", "held for longer", "host/evictor/evictor_test.go TestHoldBounded"},
 	{"nodes in one call", run.MaxChunk, "", badResult, "nodes: want at most 64, got 65", "test/conformance/postfilter.go testPostFilterFaults"},

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -152,6 +153,9 @@ func TestBudgetLags(t *testing.T) {
 		s.preempt("n1", Victim{Pod: objects[1].(*v1.Pod), Node: "n1"})
 		s.evictor.wg.Wait()
 		s.until("the informer", func() bool { return informerLags || len(s.activated) > 0 })
+		if _, err := s.informers.Core().V1().Pods().Informer().GetIndexer().ByIndex(cache.NamespaceIndex, "default"); err != nil {
+			t.Errorf("want pods found by their namespace, got %v", err)
+		}
 		for healthy, want := range map[int32]string{2: "b", 1: ""} {
 			budget, next := testBudget("b", 1, nil), []Victim{{Pod: objects[2].(*v1.Pod)}}
 			budget.ResourceVersion, budget.Status.CurrentHealthy = "2", healthy

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
 	listers "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 )
 
@@ -23,7 +24,10 @@ type census struct {
 }
 
 func newCensus(f informers.SharedInformerFactory, namespace string) *census {
-	return &census{f.Core().V1().Pods().Lister().Pods(namespace), map[string]types.UID{}}
+	pods := f.Core().V1().Pods()
+	// The scheduler has no such index, so a list would go through all pods. The error says that it is there already.
+	_ = pods.Informer().AddIndexers(cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+	return &census{pods.Lister().Pods(namespace), map[string]types.UID{}}
 }
 
 func (c *census) prune() {

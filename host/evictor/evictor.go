@@ -130,9 +130,10 @@ type record struct {
 	working     bool                               // evictions are under way
 	open        bool                               // its pods may be tried
 	failed      string                             // why an eviction failed
-	refusing    map[types.UID]string               // victims that stayed, and their namespaces, also of the preemptions just before
+	refusing    sets.Set[string]                   // UIDs of victims that stayed, also in the preemptions just before
+	doubted     []string                           // their namespaces, the most recent first
 
-	choice   context.Context // ends after ChoiceLasts, or when nobody needs the room
+	wanted   context.Context // ends when nobody needs the room
 	withdraw context.CancelFunc
 }
 
@@ -156,15 +157,17 @@ func (e *Evictor) Close() {
 
 // Start begins a preemption and returns at once. From now on its pods are held.
 func (e *Evictor) Start(p *Preemption) {
-	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: map[types.UID]string{}, working: true}
+	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
 	}
-	r.choice, r.withdraw = context.WithTimeout(e.ctx, e.lasts)
+	r.wanted, r.withdraw = context.WithCancel(e.ctx)
 	e.budgets.spend(p)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	maps.Copy(r.refusing, e.refusing(p.Pods, 1))
+	if before := e.refused(p.Pods, 1); before != nil {
+		r.refusing, r.doubted = maps.Clone(before.refusing), slices.Clone(before.doubted)
+	}
 	for _, pod := range p.Pods {
 		e.records[pod.UID] = r
 	}
@@ -177,28 +180,23 @@ func (e *Evictor) Start(p *Preemption) {
 	e.wg.Go(func() { e.run(r) })
 }
 
-// run evicts the victims of a preemption, first those of namespaces in which a victim of its pods has stayed.
+// run evicts the victims of a preemption.
 func (e *Evictor) run(r *record) {
 	crew, leave := e.enter(r.Pods[0].Namespace)
 	defer leave()
 	defer r.withdraw()
 	var longest time.Duration
-	var doubtful, others []Victim
-	refusing := sets.New(slices.Collect(maps.Values(r.refusing))...)
+	by := map[string][]Victim{}
 	for _, v := range r.Victims {
-		if longest = max(longest, grace(v.Pod)); refusing.Has(v.Pod.Namespace) {
-			doubtful = append(doubtful, v)
-		} else {
-			others = append(others, v)
+		longest, by[v.Pod.Namespace] = max(longest, grace(v.Pod)), append(by[v.Pod.Namespace], v)
+	}
+	for _, namespace := range slices.Clone(r.doubted) { // first, or the others would go in vain on one node after the other
+		if victims := by[namespace]; victims != nil {
+			delete(by, namespace)
+			e.evictAll(crew, r, map[string][]Victim{namespace: victims})
 		}
 	}
-	if e.evictAll(crew, r, doubtful); r.staying == 0 {
-		e.evictAll(crew, r, others)
-	} else { // they would go in vain, on one node after the other
-		for _, v := range others {
-			e.done(r, v, outcome{how: dropped, needless: true})
-		}
-	}
+	e.evictAll(crew, r, by)
 	if e.ctx.Err() != nil {
 		return
 	}
@@ -209,9 +207,10 @@ func (e *Evictor) run(r *record) {
 	if failed {
 		wait = pace.Backoff(e.retry, lastRetry, e.failures[r.UID])
 	}
-	e.failures[r.UID]++
 	needed := slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] != nil })
-	if r.staying == 0 || !needed {
+	if r.staying > 0 && needed {
+		e.failures[r.UID]++
+	} else {
 		delete(e.failures, r.UID)
 	}
 	e.prune(r)
@@ -236,17 +235,21 @@ func (e *Evictor) run(r *record) {
 	}
 }
 
-// evictAll returns when the evictions of some victims have ended.
-func (e *Evictor) evictAll(crew *crew, r *record, victims []Victim) {
-	var wg sync.WaitGroup
-	by := map[string][]Victim{}
-	for _, v := range victims {
-		by[v.Pod.Namespace] = append(by[v.Pod.Namespace], v)
+// evictAll returns when the evictions of some victims, by namespace, have ended. None begins if an earlier victim stays.
+func (e *Evictor) evictAll(crew *crew, r *record, by map[string][]Victim) {
+	if r.staying > 0 {
+		for _, v := range slices.Concat(slices.Collect(maps.Values(by))...) {
+			e.done(r, v, outcome{how: dropped, needless: true})
+		}
+		return
 	}
+	choice, end := context.WithTimeout(r.wanted, e.lasts)
+	defer end()
+	var wg sync.WaitGroup
 	for namespace, victims := range by {
-		b := crew.batch(r.choice, namespace, e.budgets.guard(r.Preemption, victims))
+		b := crew.batch(choice, namespace, e.budgets.guard(r.Preemption, victims))
 		for _, v := range victims {
-			wg.Go(func() { e.done(r, v, e.evict(r, v, b)) })
+			wg.Go(func() { e.done(r, v, e.evict(choice, r.Preemption, v, b)) })
 		}
 	}
 	wg.Wait()
@@ -266,8 +269,9 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 		r.failed = "evict " + r.About(v.Pod, ": "+result.err.Error(), " failed")
 		fallthrough
 	case dropped:
-		if !result.needless {
-			r.refusing[v.Pod.UID] = v.Pod.Namespace
+		if namespace := v.Pod.Namespace; !result.needless {
+			r.refusing.Insert(string(v.Pod.UID))
+			r.doubted = slices.Insert(slices.DeleteFunc(r.doubted, func(n string) bool { return n == namespace }), 0, namespace)
 		}
 		r.staying++
 		delete(r.left, v.Pod.UID)
@@ -368,17 +372,14 @@ func (e *Evictor) Knows(uid types.UID) bool {
 func (e *Evictor) Refusing(pods []*v1.Pod) [][]string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var namespaces, uids []string
-	for uid, namespace := range e.refusing(pods, 2) {
-		namespaces, uids = append(namespaces, namespace), append(uids, string(uid))
-	}
-	if uids == nil {
+	r := e.refused(pods, 2)
+	if r == nil || len(r.refusing) == 0 {
 		return nil
 	}
-	return [][]string{namespaces, uids}
+	return [][]string{slices.Clone(r.doubted), sets.List(r.refusing)}
 }
 
-// Forgive has Refusing name nothing until another eviction for some pods fails.
+// Forgive has Refusing name nothing until another victim of some pods stays.
 func (e *Evictor) Forgive(pods []*v1.Pod) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -389,10 +390,11 @@ func (e *Evictor) Forgive(pods []*v1.Pod) {
 	}
 }
 
-func (e *Evictor) refusing(pods []*v1.Pod, failures int) map[types.UID]string {
+// refused is the record of some pods, if their victims have stayed so often in a row.
+func (e *Evictor) refused(pods []*v1.Pod, failures int) *record {
 	for _, pod := range pods {
 		if r := e.records[pod.UID]; r != nil && e.failures[r.UID] >= failures {
-			return r.refusing
+			return r
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 	"weak"
 
@@ -372,6 +373,33 @@ func testRefusingFirst(t *testing.T, s *stage) {
 	if diff := cmp.Diff([]string{"other-n0"}, s.deleted()); diff != "" {
 		t.Error(diff)
 	}
+}
+
+// A namespace in which a victim has stayed once doesn't share the fate of one in which they keep staying.
+// Its evictions needn't begin before those of the other have ended, however long they take.
+func TestRefusingInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		honest, evil := Victim{Pod: testPod("honest", "n1", 1), Node: "n1"}, Victim{Pod: testPod("evil", "n1", 1), Node: "n1"}
+		evil.Pod.Namespace = "evil"
+		s, stays := newStage(t, honest.Pod, evil.Pod), ""
+		s.client.PrependReactor("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+			if stays == "" {
+				time.Sleep(2 * ChoiceLasts)
+			}
+			return a.GetNamespace() == stays, nil, errors.New("refused")
+		})
+		for i, c := range []struct {
+			victims []Victim
+			stays   string
+			deleted int
+		}{{[]Victim{honest}, "default", 0}, {[]Victim{evil}, "evil", 0}, {[]Victim{honest, evil}, "evil", 0}, {[]Victim{honest, evil}, "", 2}} {
+			stays = c.stays
+			s.preempt("n1", c.victims...)
+			if s.evictor.wg.Wait(); len(s.deleted()) != c.deleted {
+				t.Fatalf("preemption %d: want %d pods deleted, got %v", i, c.deleted, s.deleted())
+			}
+		}
+	})
 }
 
 // Nominations of lower priority to any node of the preemption are taken back,

@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/tools/events"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 )
 
@@ -84,7 +85,7 @@ func (s *stage) GetPodInPreBind(uid types.UID) fwk.PodInPreBind {
 
 func newStage(t *testing.T, objects ...runtime.Object) *stage {
 	s := &stage{T: t, client: fake.NewClientset(objects...), recorder: events.NewFakeRecorder(100)}
-	s.informers = informers.NewSharedInformerFactory(s.client, 0)
+	s.informers = scheduler.NewInformerFactory(s.client, 0, nil)
 	s.evictor = New(func(pods []*v1.Pod) {
 		s.mu.Lock()
 		defer s.mu.Unlock()

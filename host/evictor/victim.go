@@ -50,10 +50,10 @@ const assumedEvery = 250 * time.Millisecond
 
 // evict makes one victim leave: one that waits in Permit or in PreBind in memory, others by deleting them.
 // Between these stages it can't be reached. It holds no slot until then.
-func (e *Evictor) evict(r *record, v Victim, b *batch) outcome {
+func (e *Evictor) evict(choice context.Context, p *Preemption, v Victim, b *batch) outcome {
 	const why = "preempted by a pod of higher priority"
-	p, o := r.Preemption, outcome{how: dropped}
-	_ = wait.PollUntilContextCancel(r.choice, assumedEvery, true, func(context.Context) (bool, error) {
+	o := outcome{how: dropped}
+	_ = wait.PollUntilContextCancel(choice, assumedEvery, true, func(context.Context) (bool, error) {
 		if w := p.Handle.GetWaitingPod(v.Pod.UID); w != nil && w.Preempt(pluginName, why) {
 			o = outcome{how: cancelled}
 			e.say(p, v, " (it was waiting to be bound)")
