@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// catchUpRetry is the time between two tries to ask a source.
+	// catchUpRetry is the time between two tries to ask a source or the store.
 	catchUpRetry = 200 * time.Millisecond
 	// catchUpPoll is the time between two looks at what isn't decided on yet.
 	catchUpPoll = 10 * time.Millisecond
@@ -41,16 +41,22 @@ func (m *Manager) CatchUp(ctx context.Context) {
 
 func (m *Manager) catchUp(ctx context.Context) error {
 	for _, s := range m.sources {
-		var last error
-		if err := wait.PollUntilContextCancel(ctx, catchUpRetry, true, func(ctx context.Context) (bool, error) {
-			last = s.CatchUp(ctx)
-			return last == nil, nil
-		}); err != nil {
-			return errors.Join(err, last)
+		if err := persist(ctx, s.CatchUp); err != nil {
+			return err
 		}
 	}
-	err := m.followCopies(ctx)
+	err := persist(ctx, m.followCopies)
 	return errors.Join(err, m.awaitLoads(ctx, decides))
+}
+
+// persist tries something until it works, or ctx ends.
+func persist(ctx context.Context, try func(context.Context) error) error {
+	var last error
+	err := wait.PollUntilContextCancel(ctx, catchUpRetry, true, func(ctx context.Context) (bool, error) {
+		last = try(ctx)
+		return last == nil, nil
+	})
+	return errors.Join(err, last)
 }
 
 // followCopies is for policies whose policy.yaml can't be read. This process may have missed one before it that

@@ -7,7 +7,15 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
 	"github.com/berth-scheduler/berth/host/metrics"
@@ -80,6 +88,31 @@ func TestCatchUp(t *testing.T) {
 	if !strings.Contains(said(), "1 policies are still loading") {
 		t.Errorf("want it said what is missing, got %q", said())
 	}
+}
+
+// A standby that has missed a revocation learns of it, even if its first request fails.
+func TestCatchUpAsksStoreAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, asked := fake.NewClientset(), 0
+		client.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
+			if asked++; asked == 1 {
+				return true, nil, errors.New("told to fail")
+			}
+			return true, &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"berth.dev/state": "retired"}}}, nil
+		})
+		m, _ := testManager(t, klog.Logger{})
+		defer m.queue.ShutDown()
+		m.store = store.New(store.Options{Client: client})
+		go m.store.Run(t.Context())
+		v := testVersion(t, "p", "")
+		s := m.peek().add(&source.Document{Key: v.Key, Name: "p"})
+		s.current = v
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if m.CatchUp(ctx); s.current != nil {
+			t.Error("want the version dropped")
+		}
+	})
 }
 
 // The stored copy may be older than what a standby has read.
