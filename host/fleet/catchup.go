@@ -20,6 +20,8 @@ import (
 const (
 	// catchUpRetry is the time between two tries to ask a source or the store.
 	catchUpRetry = 200 * time.Millisecond
+	// lateRetry is that time once this process leads, and the limit of such a try.
+	lateRetry = 10 * time.Second
 	// catchUpPoll is the time between two looks at what isn't decided on yet.
 	catchUpPoll = 10 * time.Millisecond
 )
@@ -40,31 +42,88 @@ func (m *Manager) CatchUp(ctx context.Context) {
 }
 
 func (m *Manager) catchUp(ctx context.Context) error {
+	var last error
+	if err := wait.PollUntilContextCancel(ctx, catchUpRetry, true, func(ctx context.Context) (bool, error) {
+		last = m.follow(ctx)
+		return last == nil, nil
+	}); err != nil {
+		m.followLater()
+		return errors.Join(err, last)
+	}
+	return m.awaitLoads(ctx, decides)
+}
+
+// follow reads what this process may have missed while another one was the leader.
+func (m *Manager) follow(ctx context.Context) error {
+	*m.copies.Lock() = nil
+	m.copies.Unlock()
 	for _, s := range m.sources {
-		if err := persist(ctx, s.CatchUp); err != nil {
+		if err := s.CatchUp(ctx); err != nil {
 			return err
 		}
 	}
-	err := persist(ctx, m.followCopies)
-	return errors.Join(err, m.awaitLoads(ctx, decides))
+	if m.store == nil {
+		return nil
+	}
+	m.prune()
+	return errors.Join(m.adoptCopies(ctx), m.followCopies(ctx))
 }
 
-// persist tries something until it works, or ctx ends.
-func persist(ctx context.Context, try func(context.Context) error) error {
-	var last error
-	err := wait.PollUntilContextCancel(ctx, catchUpRetry, true, func(ctx context.Context) (bool, error) {
-		last = try(ctx)
-		return last == nil, nil
+// followLater goes on trying while this process leads. Its versions may be out of date, so they are stored only afterwards.
+func (m *Manager) followLater() {
+	if m.store == nil || m.Ctx.Err() != nil {
+		return
+	}
+	for key, s := range m.policies.Lock().known {
+		if s.current != nil && !s.unsaved {
+			s.unsaved = true
+			m.store.Abandon(key)
+		}
+	}
+	m.policies.Unlock()
+	m.wg.Go(func() {
+		if wait.PollUntilContextCancel(m.Ctx, lateRetry, false, func(ctx context.Context) (bool, error) {
+			ctx, stop := context.WithTimeout(ctx, lateRetry)
+			defer stop()
+			return m.follow(ctx) == nil, nil
+		}) == nil {
+			m.Logger.Info("Policies have caught up with those of the leader before")
+			m.change(func(p *policies) effects { return p.again(func(string, *source.Document) bool { return true }) })
+		}
 	})
-	return errors.Join(err, last)
+}
+
+// adoptCopies has policies without a version loaded again, if the last leader has stored one.
+func (m *Manager) adoptCopies(ctx context.Context) error {
+	var keys []string
+	for key, s := range m.policies.RLock().known {
+		if s.current == nil {
+			keys = append(keys, key)
+		}
+	}
+	m.policies.RUnlock()
+	var errs []error
+	for _, key := range keys {
+		stored, err := m.store.Has(ctx, key)
+		if errs = append(errs, err); stored {
+			m.change(func(p *policies) effects { return p.reload(key) })
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// reload has a policy loaded again, and waited for.
+func (p *policies) reload(key string) effects {
+	e := p.again(func(other string, _ *source.Document) bool { return other == key })
+	if len(e.load) > 0 {
+		p.unsettled[key] = struct{}{}
+	}
+	return e
 }
 
 // followCopies is for policies whose policy.yaml can't be read. This process may have missed one before it that
 // took rights back. If the last leader stored something else than what runs here, they are loaded as after a restart.
 func (m *Manager) followCopies(ctx context.Context) error {
-	if m.store == nil {
-		return nil
-	}
 	versions := m.policies.RLock().unreadable()
 	m.policies.RUnlock()
 	var errs []error
@@ -74,8 +133,6 @@ func (m *Manager) followCopies(ctx context.Context) error {
 			m.store.Abandon(v.Key)
 		}
 		if other {
-			*m.copies.Lock() = nil
-			m.copies.Unlock()
 			m.change(func(p *policies) effects { return p.restarted(v) })
 		}
 	}
@@ -99,8 +156,7 @@ func (p *policies) restarted(v *run.Version) effects {
 		return effects{}
 	}
 	s.current, s.narrow, s.quarantined = nil, nil, ""
-	p.unsettled[s.key] = struct{}{}
-	e := p.again(func(key string, _ *source.Document) bool { return key == s.key })
+	e := p.reload(s.key)
 	e.standing, e.replaced, e.changed = s, v, []string{s.name}
 	return e
 }

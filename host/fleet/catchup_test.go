@@ -10,11 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
-	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
@@ -90,29 +86,43 @@ func TestCatchUp(t *testing.T) {
 	}
 }
 
-// A standby that has missed a revocation learns of it, even if its first request fails.
-func TestCatchUpAsksStoreAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		client, asked := fake.NewClientset(), 0
-		client.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
-			if asked++; asked == 1 {
-				return true, nil, errors.New("told to fail")
+// A standby has missed a revocation, and can't ask at first. It learns of it as soon as it can, and doesn't undo it meanwhile.
+func TestCatchUpLate(t *testing.T) {
+	for _, outage := range []time.Duration{catchUpRetry, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			client, end := fake.NewClientset(), time.Now().Add(outage)
+			v := testVersion(t, "p", "")
+			saved := store.Copy{Key: v.Key, Name: "p"}
+			leader := store.New(store.Options{Client: client})
+			go leader.Run(t.Context())
+			leader.SetLeading(true)
+			leader.Save(saved)
+			synctest.Wait()
+			leader.Retire(v.Key)
+			synctest.Wait()
+
+			m, _ := testManager(t, klog.Logger{})
+			defer m.queue.ShutDown()
+			m.store = store.New(store.Options{Client: client})
+			go m.store.Run(t.Context())
+			m.store.Save(saved)
+			m.peek().add(&source.Document{Key: v.Key, Name: "p"}).current = v
+			m.sources = []source.Source{late{catchUp: func() error {
+				if time.Now().Before(end) {
+					return errors.New("told to fail")
+				}
+				return nil
+			}}}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			m.CatchUp(ctx)
+			m.SetLeading(true)
+			time.Sleep(outage + 2*lateRetry)
+			if stored, err := leader.Has(t.Context(), v.Key); stored || err != nil || m.peek().known[v.Key].current != nil {
+				t.Errorf("after %s: want the version dropped and its copy retired, got stored %t, %v", outage, stored, err)
 			}
-			return true, &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"berth.dev/state": "retired"}}}, nil
 		})
-		m, _ := testManager(t, klog.Logger{})
-		defer m.queue.ShutDown()
-		m.store = store.New(store.Options{Client: client})
-		go m.store.Run(t.Context())
-		v := testVersion(t, "p", "")
-		s := m.peek().add(&source.Document{Key: v.Key, Name: "p"})
-		s.current = v
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if m.CatchUp(ctx); s.current != nil {
-			t.Error("want the version dropped")
-		}
-	})
+	}
 }
 
 // The stored copy may be older than what a standby has read.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
@@ -54,7 +56,7 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 		var why error
 		v, why, problem = m.revive(good)
 		if why != nil {
-			m.dropCopy(d.Key, true)
+			m.retireCopy(d.Key)
 			return nil, notAllowed(err, why, good.ModuleDigest)
 		}
 	}
@@ -85,20 +87,33 @@ func (m *Manager) revive(c *store.Copy) (_ *run.Version, why, err error) {
 	return v, nil, err
 }
 
-// dropCopy forgets the last good copy of a policy. Its source is gone; or the copy is retired, for
-// it may not run any more: a policy.yaml that can't be read must not bring it back after a restart.
-// People may.
-func (m *Manager) dropCopy(key string, retire bool) {
-	copies := m.copies.Lock()
-	*copies = slices.DeleteFunc(slices.Clone(*copies), func(c store.Copy) bool { return c.Key == key })
-	m.copies.Unlock()
-	switch {
-	case m.store == nil:
-	case retire:
+// retireCopy is for a last good copy that may not run any more: a policy.yaml that can't be read
+// must not bring it back after a restart. People may.
+func (m *Manager) retireCopy(key string) {
+	if m.store != nil {
+		m.forgetCopy(key, "")
 		m.store.Retire(key)
-	default:
-		m.store.Delete(key)
 	}
+}
+
+// deleteCopies is for a policy whose source is gone. s is nil if it was never loaded.
+func (m *Manager) deleteCopies(key string, s *standing) {
+	if m.store == nil {
+		return
+	}
+	var uid types.UID
+	if s != nil {
+		uid = s.doc.UID
+	}
+	m.forgetCopy(key, uid)
+	m.store.Delete(key, uid)
+}
+
+// forgetCopy drops the copy of an object from those that were listed. Without a UID it is that of any object.
+func (m *Manager) forgetCopy(key string, uid types.UID) {
+	defer m.copies.Unlock()
+	copies := m.copies.Lock()
+	*copies = slices.DeleteFunc(slices.Clone(*copies), func(c store.Copy) bool { return c.Key == key && (uid == "" || c.UID == uid) })
 }
 
 // retireIfForbidden retires the copy from before a restart, unless the newest policy.yaml surely allows it.
@@ -112,13 +127,13 @@ func (m *Manager) retireIfForbidden(d *source.Document) {
 		err = module.CheckRights(&abi.Description{}, c.ModuleDigest, c.Policy, rules)
 	}
 	if err != nil || c != nil && slices.ContainsFunc(c.Policy.Permissions, lost) {
-		m.dropCopy(d.Key, true)
+		m.retireCopy(d.Key)
 	}
 }
 
 // saveCopy keeps the version that decides as the last good one.
 func (m *Manager) saveCopy(s *standing) {
-	s.retired = false
+	s.unsaved = false
 	if d := s.doc; m.store != nil && d.Ref != nil {
 		light := *d
 		light.Module = nil

@@ -110,17 +110,17 @@ func (m *Manager) note(e *effects) {
 		metrics.Swaps.WithLabelValues(s.name, "active").Inc()
 		m.Logger.Info("Policy active", "policy", s.name, "source", s.key, "digest", e.next.Module.Digest, "version", e.next.Desc.Version, "policyHash", e.next.Policy.Hash())
 		m.saveCopy(s)
-	case e.confirmed && s.retired: // an update was taken back
+	case e.confirmed && s.unsaved: // as after an update that was taken back
 		m.saveCopy(s)
 	case e.removed != "" && s != nil:
 		m.Logger.Info("Policy removed", "policy", s.name, "source", s.key)
 	}
 	if e.forbidden || e.grace != nil { // the process may end before the grace does
-		s.retired = true
-		m.dropCopy(s.key, true)
+		s.unsaved = true
+		m.retireCopy(s.key)
 	}
 	if e.removed != "" {
-		m.dropCopy(e.removed, false)
+		m.deleteCopies(e.removed, s)
 	}
 }
 

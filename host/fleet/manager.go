@@ -54,7 +54,7 @@ type Manager struct {
 
 	stamps   atomic.Uint64 // number versions
 	policies locked.Value[policies]
-	copies   locked.Value[[]store.Copy] // last-good copies as they were at start, without their modules; nil until they are read
+	copies   locked.Value[[]store.Copy] // last-good copies as they were at the start or the takeover, without their modules; nil until they are read
 }
 
 // Options are what a fleet has from its scheduler.
@@ -185,17 +185,20 @@ func (m *Manager) Delete(key string) {
 	m.change(func(p *policies) effects { return p.told(key, nil, false) })
 }
 
-// synced notes that one source has told its first list. After the last one, the copies are dropped
-// whose sources are gone: a deletion made while no scheduler ran counts.
+// synced notes that one source has told its first list.
 func (m *Manager) synced() {
-	p := m.policies.Lock()
-	p.unsynced--
-	all, live := p.unsynced == 0, p.live()
+	m.policies.Lock().unsynced--
 	m.policies.Unlock()
-	if all && m.store != nil {
-		m.store.Prune(live)
-	}
+	m.prune()
 	m.tryGate()
+}
+
+// prune has the copies dropped whose sources are gone, once all are listed: a deletion that this process hasn't seen counts.
+func (m *Manager) prune() {
+	defer m.policies.RUnlock()
+	if p := m.policies.RLock(); p.unsynced == 0 && m.store != nil {
+		m.store.Prune(p.live())
+	}
 }
 
 // tryGate opens the start gate when every policy of the first lists is decided on, or decides nothing.

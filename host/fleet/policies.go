@@ -226,7 +226,8 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		s.current, s.quarantined, s.lost = next, "", false
 		e.replaced = old
 	}
-	if next != nil && s.rules == nil { // a copy whose source can't be read comes with its own
+	// A copy whose source can't be read comes with its own rules. A standby may have older ones, which must not turn it on.
+	if next != nil && (s.rules == nil || d.Policy == nil && next.Policy.Suspend && (newer == nil || newer.Policy == nil)) {
 		s.heed(&source.Document{Policy: next.Policy})
 	}
 	s.bind()

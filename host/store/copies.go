@@ -27,6 +27,7 @@ import (
 type pendingCopy struct {
 	generation uint64
 	remove     bool
+	of         types.UID // the source whose copies are removed; empty for any
 	retire     bool
 	copy       *Copy
 	ifMissing  bool // a copy that is there stays: another leader may have written it since
@@ -67,6 +68,12 @@ func (s *Store) Read(ctx context.Context, key string) (*Copy, error) {
 	return s.read(ctx, cm)
 }
 
+// Has says whether a key has a copy that isn't retired.
+func (s *Store) Has(ctx context.Context, key string) (bool, error) {
+	cm, err := s.client.Get(ctx, copyName(stateLastGood, s.options.Owner, key), metav1.GetOptions{})
+	return err == nil && cm.Labels[labelState] != stateRetired, ignoreNotFound(err)
+}
+
 // Versions are the copies of a key: the last good version, also if it is retired, and the one before it. Of
 // what isn't there, or was damaged, there is none. The scheduler never uses the second
 // by itself: people put it back in force.
@@ -88,15 +95,16 @@ func (s *Store) Versions(ctx context.Context, key string) (versions []Copy, err 
 
 // Contradicts says whether the last good version of a key is another one, or was retired. It is false if nothing is stored.
 func (s *Store) Contradicts(ctx context.Context, key, digest string, p *policy.Policy) (bool, error) {
-	c, err := s.Read(ctx, key)
-	if errors.Is(err, errRetired) {
-		return true, nil
-	}
+	cm, err := s.client.Get(ctx, copyName(stateLastGood, s.options.Owner, key), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) { // a newer version couldn't be stored, if the one before is there
 		_, err := s.client.Get(ctx, copyName(statePrevious, s.options.Owner, key), metav1.GetOptions{})
 		return err == nil, ignoreNotFound(err)
 	}
-	return err == nil && (c.ModuleDigest != digest || !c.Policy.Equal(p)), err
+	if err != nil {
+		return false, err
+	}
+	stored, damaged := policy.ParseNamed([]byte(cm.Data[source.PolicyFile]), cm.Annotations[annotationName])
+	return cm.Labels[labelState] == stateRetired || cm.Annotations[annotationModule] != digest || damaged == nil && !stored.Equal(p), nil
 }
 
 // Abandon leaves the copies of a key as they are, whatever was to be written.
@@ -175,13 +183,17 @@ func (s *Store) Retire(key string) {
 	s.want(key, func(p *pendingCopy) { *p = pendingCopy{retire: true} })
 }
 
-// Delete removes the copies of key: its source is gone.
-func (s *Store) Delete(key string) {
+// Delete removes the copies of a source that is gone. Those of another UID stay, unless uid is empty:
+// another leader may have stored them for its successor.
+func (s *Store) Delete(key string, uid types.UID) {
 	s.want(key, func(p *pendingCopy) {
-		*p = pendingCopy{remove: true}
-		delete(s.live, key)
+		if *p = (pendingCopy{remove: true, of: uid}); p.removes(s.live[key]) {
+			delete(s.live, key)
+		}
 	})
 }
+
+func (p *pendingCopy) removes(uid types.UID) bool { return p.of == "" || p.of == uid }
 
 // Prune removes the copies that don't stand among live, the UIDs of the sources
 // that exist by key, and the status of policies whose source isn't among them.
@@ -252,11 +264,7 @@ func (s *Store) writePending(ctx context.Context, key string, p *pendingCopy) er
 	name := copyName(stateLastGood, s.options.Owner, key)
 	switch {
 	case p.remove:
-		before := copyName(statePrevious, s.options.Owner, key)
-		if err := ignoreNotFound(s.client.Delete(ctx, before, metav1.DeleteOptions{})); err != nil {
-			return err
-		}
-		return ignoreNotFound(s.client.Delete(ctx, name, metav1.DeleteOptions{}))
+		return s.removeCopies(ctx, key, p)
 	case p.retire:
 		return s.patch(ctx, name, "labels", labelState, stateRetired)
 	}
@@ -268,6 +276,19 @@ func (s *Store) writePending(ctx context.Context, key string, p *pendingCopy) er
 	if p.setQuarantine {
 		p.noted = p.quarantine
 		return s.writeQuarantine(ctx, name, p.quarantine)
+	}
+	return nil
+}
+
+func (s *Store) removeCopies(ctx context.Context, key string, p *pendingCopy) error {
+	for _, state := range []string{statePrevious, stateLastGood} {
+		cm, err := s.client.Get(ctx, copyName(state, s.options.Owner, key), metav1.GetOptions{})
+		if err == nil && p.removes(types.UID(cm.Annotations[annotationSourceUID])) {
+			err = s.client.Delete(ctx, cm.Name, metav1.DeleteOptions{})
+		}
+		if ignoreNotFound(err) != nil {
+			return err
+		}
 	}
 	return nil
 }

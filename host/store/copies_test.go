@@ -160,7 +160,7 @@ func TestPreviousVersion(t *testing.T) {
 	f.save(version(keyP, "u", "b"))
 	want("the one after it", "bc")
 
-	f.Delete(keyP)
+	f.Delete(keyP, "u")
 	f.eventually("source gone", func() bool { return f.versions("a", "b", "c") == "" })
 	f.save(version(keyP, "u", "a"))
 	f.save(version(keyP, "u2", "b"))
@@ -203,6 +203,21 @@ func TestRetired(t *testing.T) {
 	f.eventually("source gone", func() bool { return f.versions("a") == "" })
 }
 
+// A standby learns late of a deletion, after the leader has stored the object's successor.
+func TestDeleteSparesSuccessor(t *testing.T) {
+	f := start(t, fake.NewClientset())
+	f.SetLeading(true)
+	f.save(version(keyP, "u2", "a"))
+	f.Delete(keyP, "u")
+	f.eventually("done", func() bool {
+		defer f.mu.Unlock()
+		return len(f.lock().pending) == 0
+	})
+	if got := f.versions("a"); got != "a" {
+		t.Errorf("want the successor's copy, got %q", got)
+	}
+}
+
 func TestDeletedSource(t *testing.T) {
 	client := fake.NewClientset()
 	f := start(t, client)
@@ -210,7 +225,7 @@ func TestDeletedSource(t *testing.T) {
 	for _, key := range []string{keyP, keyQ, "configmap/ns/r", "configmap/ns/s"} {
 		f.save(version(key, "u", "a"))
 	}
-	f.Delete("configmap/ns/s")
+	f.Delete("configmap/ns/s", "u")
 	f.eventually("deleted", func() bool { return len(f.load()) == 3 })
 
 	// While no scheduler runs, q is deleted and r is made again.

@@ -44,7 +44,7 @@ func TestNamespaceDeleted(t *testing.T) {
 	}
 	old := f.load()["quarantined"]
 	f.SetQuarantine("quarantined", &Quarantine{ModuleDigest: old.ModuleDigest, PolicyHash: old.Policy.Hash(), Times: 2})
-	f.Delete("deleted")
+	f.Delete("deleted", "u")
 	f.Retire("retired")
 	f.eventually("all is written", written)
 

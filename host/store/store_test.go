@@ -169,7 +169,7 @@ func TestStandbyWritesNothing(t *testing.T) {
 	f := start(t, fake.NewClientset())
 	f.Save(version("configmap/ns/p", "u", "a"))
 	f.Save(version("configmap/ns/gone", "u", "a"))
-	f.Delete("configmap/ns/gone")
+	f.Delete("configmap/ns/gone", "u")
 	f.Prune(map[string]types.UID{"configmap/ns/p": "u"})
 	f.SetStatus(Status{Name: "p", Source: "configmap/ns/p", State: Active, Ref: &v1.ObjectReference{Name: "p"}})
 	f.Event(Event{Ref: &v1.ObjectReference{Name: "p"}, Reason: "Odd"})

@@ -104,6 +104,29 @@ func TestStandbyMissesRevocation(t *testing.T) {
 	w.stored("")
 }
 
+func TestStandbyMissesSuspension(t *testing.T) {
+	w := newWorld(t)
+	w.failOverAfter(func() {
+		w.put("team-pools", strings.Replace(poolsYAML(ruleOne), "spec:\n", "spec:\n  suspend: true\n", 1), modules[v2])
+		w.stored(source.Digest(modules[v2]))
+		w.put("team-pools", "typo", modules[v2])
+	})
+	w.createPods("unknown", 1, "team-z") // which the policy would reject
+	w.running("unknown", 1)
+}
+
+func TestStandbyMissesReplacement(t *testing.T) {
+	w := newWorld(t)
+	w.failOverAfter(func() {
+		w.check(cluster.Client.CoreV1().ConfigMaps(w.policies()).Delete(w.ctx, "team-pools", metav1.DeleteOptions{}))
+		w.put("team-pools", poolsYAML(ruleTwo), modules[v2])
+		w.stored(source.Digest(modules[v2]))
+		w.put("team-pools", "typo", modules[v2])
+	})
+	w.follow(w.running("after", 20), ruleTwo)
+	w.stored(source.Digest(modules[v2]))
+}
+
 // While the next module doesn't come, a restart finds no copy of the excluded one, until the update is taken back.
 func TestRevocationStoredAtOnce(t *testing.T) {
 	w := newWorld(t)
