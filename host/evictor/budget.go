@@ -125,9 +125,13 @@ func (b *budgets) spend(p *Preemption) {
 	for namespace, n := range byNamespace(list, p.Victims) {
 		s := b.spent[namespace]
 		if s.last = now; s.promised == nil {
-			s.promised, s.census = map[string]int32{}, newCensus(f, namespace)
+			s.promised = map[string]int32{}
 		}
-		s.census.prune()
+		if s.census != nil {
+			s.census.prune()
+		} else if len(n.budgets) > 0 {
+			s.census = newCensus(f, namespace)
+		}
 		n.promise(&s)
 		b.spent[namespace] = s
 	}

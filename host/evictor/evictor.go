@@ -51,6 +51,7 @@ const (
 	LongestWait = 5 * time.Minute
 	// ChoiceLasts is how soon evictions must begin. After that the policy chooses again: budgets
 	// change, and a tenant that delays its evictions could otherwise pick the worst moment.
+	// It begins anew after each namespace whose victims go first, or these would have gone in vain.
 	ChoiceLasts = 10 * time.Second
 )
 

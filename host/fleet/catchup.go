@@ -50,6 +50,7 @@ func (m *Manager) catchUp(ctx context.Context) error {
 		m.followLater()
 		return errors.Join(err, last)
 	}
+	m.adoptCopies(ctx)
 	return m.awaitLoads(ctx, decides)
 }
 
@@ -66,35 +67,34 @@ func (m *Manager) follow(ctx context.Context) error {
 		return nil
 	}
 	m.prune()
-	return errors.Join(m.adoptCopies(ctx), m.followCopies(ctx))
+	return m.followCopies(ctx)
 }
 
-// followLater goes on trying while this process leads. Its versions may be out of date, so they are stored only afterwards.
+// followLater goes on trying while this process leads. Without a store, the watches are enough.
 func (m *Manager) followLater() {
 	if m.store == nil || m.Ctx.Err() != nil {
 		return
 	}
-	for key, s := range m.policies.Lock().known {
-		if s.current != nil && !s.unsaved {
-			s.unsaved = true
-			m.store.Abandon(key)
+	try := func(ctx context.Context) (bool, error) {
+		ctx, stop := context.WithTimeout(ctx, lateRetry)
+		defer stop()
+		if m.follow(ctx) != nil {
+			return false, nil
 		}
+		m.adoptCopies(ctx)
+		m.store.Hold(false)
+		m.Logger.Info("Policies have caught up with those of the leader before")
+		return true, nil
 	}
-	m.policies.Unlock()
-	m.wg.Go(func() {
-		if wait.PollUntilContextCancel(m.Ctx, lateRetry, false, func(ctx context.Context) (bool, error) {
-			ctx, stop := context.WithTimeout(ctx, lateRetry)
-			defer stop()
-			return m.follow(ctx) == nil, nil
-		}) == nil {
-			m.Logger.Info("Policies have caught up with those of the leader before")
-			m.change(func(p *policies) effects { return p.again(func(string, *source.Document) bool { return true }) })
-		}
-	})
+	m.store.Hold(true)
+	m.wg.Go(func() { _ = wait.PollUntilContextCancel(m.Ctx, lateRetry, false, try) })
 }
 
-// adoptCopies has policies without a version loaded again, if the last leader has stored one.
-func (m *Manager) adoptCopies(ctx context.Context) error {
+// adoptCopies has policies without a version loaded again, if the last leader may have stored one.
+func (m *Manager) adoptCopies(ctx context.Context) {
+	if m.store == nil {
+		return
+	}
 	var keys []string
 	for key, s := range m.policies.RLock().known {
 		if s.current == nil {
@@ -102,14 +102,11 @@ func (m *Manager) adoptCopies(ctx context.Context) error {
 		}
 	}
 	m.policies.RUnlock()
-	var errs []error
 	for _, key := range keys {
-		stored, err := m.store.Has(ctx, key)
-		if errs = append(errs, err); stored {
+		if stored, err := m.store.Has(ctx, key); stored || err != nil {
 			m.change(func(p *policies) effects { return p.reload(key) })
 		}
 	}
-	return errors.Join(errs...)
 }
 
 // reload has a policy loaded again, and waited for.
@@ -129,10 +126,8 @@ func (m *Manager) followCopies(ctx context.Context) error {
 	var errs []error
 	for _, v := range versions {
 		other, err := m.store.Contradicts(ctx, v.Key, v.Module.Digest, v.Policy)
-		if errs = append(errs, err); other || err != nil {
+		if errs = append(errs, err); other {
 			m.store.Abandon(v.Key)
-		}
-		if other {
 			m.change(func(p *policies) effects { return p.restarted(v) })
 		}
 	}

@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
@@ -86,43 +88,78 @@ func TestCatchUp(t *testing.T) {
 	}
 }
 
+// standby is a manager with a store, and the store of the leader before it. Its reads fail for a while.
+func standby(t *testing.T, outage time.Duration, led func(*store.Store)) (*Manager, *store.Store) {
+	client, end := fake.NewClientset(), time.Now().Add(outage)
+	leader := store.New(store.Options{Client: client})
+	go leader.Run(t.Context())
+	leader.SetLeading(true)
+	led(leader)
+	synctest.Wait()
+	leader.SetLeading(false)
+	client.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return time.Now().Before(end), nil, errors.New("told to fail")
+	})
+	m, _ := testManager(t, klog.Logger{})
+	t.Cleanup(m.queue.ShutDown)
+	m.store = store.New(store.Options{Client: client})
+	go m.store.Run(t.Context())
+	return m, leader
+}
+
+// takeOver lets a manager catch up for a second, and lead for a while.
+func takeOver(m *Manager) {
+	ctx, cancel := context.WithTimeout(m.Ctx, time.Second)
+	defer cancel()
+	m.CatchUp(ctx)
+	m.SetLeading(true)
+	time.Sleep(3 * lateRetry)
+}
+
 // A standby has missed a revocation, and can't ask at first. It learns of it as soon as it can, and doesn't undo it meanwhile.
 func TestCatchUpLate(t *testing.T) {
-	for _, outage := range []time.Duration{catchUpRetry, time.Minute} {
+	for _, outage := range []time.Duration{catchUpRetry, 2 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			client, end := fake.NewClientset(), time.Now().Add(outage)
 			v := testVersion(t, "p", "")
-			saved := store.Copy{Key: v.Key, Name: "p"}
-			leader := store.New(store.Options{Client: client})
-			go leader.Run(t.Context())
-			leader.SetLeading(true)
-			leader.Save(saved)
-			synctest.Wait()
-			leader.Retire(v.Key)
-			synctest.Wait()
-
-			m, _ := testManager(t, klog.Logger{})
-			defer m.queue.ShutDown()
-			m.store = store.New(store.Options{Client: client})
-			go m.store.Run(t.Context())
-			m.store.Save(saved)
+			m, leader := standby(t, outage, func(s *store.Store) {
+				s.Save(store.Copy{Key: v.Key})
+				synctest.Wait()
+				s.Retire(v.Key)
+			})
 			m.peek().add(&source.Document{Key: v.Key, Name: "p"}).current = v
-			m.sources = []source.Source{late{catchUp: func() error {
-				if time.Now().Before(end) {
-					return errors.New("told to fail")
+			m.peek().add(&source.Document{Key: "new", Name: "new"})
+			m.store.Save(store.Copy{Key: v.Key})
+			m.store.Save(store.Copy{Key: "new"})
+			if takeOver(m); m.peek().known[v.Key].current != nil {
+				t.Errorf("after %s: want the version dropped", outage)
+			}
+			for key, want := range map[string]bool{v.Key: false, "new": true} {
+				if stored, err := leader.Has(t.Context(), key); stored != want || err != nil {
+					t.Errorf("after %s: want %s stored: %t, got %t, %v", outage, key, want, stored, err)
 				}
-				return nil
-			}}}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			m.CatchUp(ctx)
-			m.SetLeading(true)
-			time.Sleep(outage + 2*lateRetry)
-			if stored, err := leader.Has(t.Context(), v.Key); stored || err != nil || m.peek().known[v.Key].current != nil {
-				t.Errorf("after %s: want the version dropped and its copy retired, got stored %t, %v", outage, stored, err)
 			}
 		})
 	}
+}
+
+// A standby has stopped a version, and couldn't load the next one. The leader could.
+func TestAdoptCopies(t *testing.T) {
+	metrics.Register()
+	synctest.Test(t, func(t *testing.T) {
+		v := testVersion(t, "p", "")
+		m, leader := standby(t, 0, func(s *store.Store) { s.Save(store.Copy{Key: v.Key}) })
+		s := m.peek().add(&source.Document{Key: v.Key, Name: "p"})
+		m.peek().add(&source.Document{Key: "never stored", Name: "q"})
+		m.note(&effects{standing: s, forbidden: true})
+		if m.adoptCopies(t.Context()); m.queue.Len() != 1 || m.peek().pending[v.Key] == nil {
+			t.Errorf("want only the stored policy loaded again, got %v", m.peek().pending)
+		}
+		m.note(&effects{standing: s, next: v, err: source.ErrUnread})
+		takeOver(m)
+		if stored, err := leader.Has(t.Context(), v.Key); !stored {
+			t.Errorf("want the leader's copy not retired, got %v", err)
+		}
+	})
 }
 
 // The stored copy may be older than what a standby has read.

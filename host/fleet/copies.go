@@ -17,7 +17,7 @@ import (
 )
 
 // storedCopy is the last-good copy of a document from before this process
-// started; nil if there is none.
+// started or took over; nil if there is none.
 func (m *Manager) storedCopy(d *source.Document) (*store.Copy, error) {
 	if m.store == nil {
 		return nil, nil
@@ -133,7 +133,7 @@ func (m *Manager) retireIfForbidden(d *source.Document) {
 
 // saveCopy keeps the version that decides as the last good one.
 func (m *Manager) saveCopy(s *standing) {
-	s.unsaved = false
+	s.retired = false
 	if d := s.doc; m.store != nil && d.Ref != nil {
 		light := *d
 		light.Module = nil

@@ -106,17 +106,20 @@ func (m *Manager) note(e *effects) {
 	case e.err != nil:
 		metrics.Swaps.WithLabelValues(s.name, "failed").Inc()
 		m.Logger.Error(e.err, "Policy failed", "policy", s.name, "source", s.key)
+		if e.next != nil && s.retired { // it is a copy that another leader has stored since
+			m.store.Abandon(s.key)
+		}
 	case e.next != nil:
 		metrics.Swaps.WithLabelValues(s.name, "active").Inc()
 		m.Logger.Info("Policy active", "policy", s.name, "source", s.key, "digest", e.next.Module.Digest, "version", e.next.Desc.Version, "policyHash", e.next.Policy.Hash())
 		m.saveCopy(s)
-	case e.confirmed && s.unsaved: // as after an update that was taken back
+	case e.confirmed && s.retired: // an update was taken back
 		m.saveCopy(s)
 	case e.removed != "" && s != nil:
 		m.Logger.Info("Policy removed", "policy", s.name, "source", s.key)
 	}
 	if e.forbidden || e.grace != nil { // the process may end before the grace does
-		s.unsaved = true
+		s.retired = true
 		m.retireCopy(s.key)
 	}
 	if e.removed != "" {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"testing"
 
+	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/klog/v2"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -19,6 +20,7 @@ import (
 func TestRecreatedSource(t *testing.T) {
 	metrics.Register()
 	m, _ := testManager(t, klog.Logger{})
+	m.store = store.New(store.Options{Client: fake.NewClientset()})
 	*m.copies.Lock() = []store.Copy{{Key: "configmap/ns/p", UID: "1"}, {Key: "configmap/ns/q", UID: "2"}}
 	m.copies.Unlock()
 	old := testVersion(t, "p", "")

@@ -35,7 +35,7 @@ type standing struct {
 	putBack     time.Time      // when the document was seen whose module had changed
 	quarantined string         // why current is in quarantine; empty when it isn't
 	lost        bool           // current has no code any more
-	unsaved     bool           // the stored copy is retired, or may be of another version
+	retired     bool           // the stored copy was retired, so a restart would find none
 	changes     uint64         // of what there is to report
 	shown       store.Status   // what was reported last, as far as the document matters
 

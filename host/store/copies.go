@@ -30,6 +30,7 @@ type pendingCopy struct {
 	of         types.UID // the source whose copies are removed; empty for any
 	retire     bool
 	copy       *Copy
+	held       bool // see Store.Hold
 	ifMissing  bool // a copy that is there stays: another leader may have written it since
 	// quarantine is written after copy; nil with setQuarantine lifts it.
 	setQuarantine bool
@@ -93,8 +94,15 @@ func (s *Store) Versions(ctx context.Context, key string) (versions []Copy, err 
 	return versions, nil
 }
 
-// Contradicts says whether the last good version of a key is another one, or was retired. It is false if nothing is stored.
+// Contradicts says whether the last good version of a key is another one, or was retired. It is false if nothing is
+// stored, or if this process has saved a version as the leader.
 func (s *Store) Contradicts(ctx context.Context, key, digest string, p *policy.Policy) (bool, error) {
+	s.mu.Lock()
+	own := s.leading && s.pending[key].copy != nil && !s.pending[key].held
+	s.mu.Unlock()
+	if own {
+		return false, nil
+	}
 	cm, err := s.client.Get(ctx, copyName(stateLastGood, s.options.Owner, key), metav1.GetOptions{})
 	if apierrors.IsNotFound(err) { // a newer version couldn't be stored, if the one before is there
 		_, err := s.client.Get(ctx, copyName(statePrevious, s.options.Owner, key), metav1.GetOptions{})

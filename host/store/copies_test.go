@@ -6,9 +6,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -216,6 +219,30 @@ func TestDeleteSparesSuccessor(t *testing.T) {
 	if got := f.versions("a"); got != "a" {
 		t.Errorf("want the successor's copy, got %q", got)
 	}
+}
+
+func TestHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := fake.NewClientset()
+		before, f := start(t, client), start(t, client)
+		before.SetLeading(true)
+		before.save(version("unknown", "u", "a"))
+		want := func(keys ...string) {
+			t.Helper()
+			synctest.Wait()
+			if got := slices.Sorted(maps.Keys(f.load())); !slices.Equal(got, keys) {
+				t.Errorf("want the copies %v, got %v", keys, got)
+			}
+		}
+		f.Prune(nil)
+		f.Save(version("earlier", "u", "a"))
+		f.Hold(true)
+		f.SetLeading(true)
+		f.Save(version("later", "u", "a"))
+		want("later", "unknown")
+		f.Hold(false)
+		want("earlier", "later")
+	})
 }
 
 func TestDeletedSource(t *testing.T) {

@@ -67,6 +67,8 @@ type Store struct {
 
 	mu      sync.Mutex
 	leading bool
+	// holding: see Hold.
+	holding bool
 	// copies that are not written yet.
 	pending map[string]pendingCopy
 	// kept are the copies that were written last, for restore.
@@ -189,15 +191,32 @@ func (s *Store) SetLeading(leading bool) {
 		return
 	}
 	s.queue.Add(task{kind: writeStatus})
+	l.queueCopies()
+	clear(s.reported)
+	for name := range s.status {
+		l.conditionsChanged(name)
+	}
+}
+
+// Hold is for a process that leads before it knows what it has missed. Until Hold(false), the copies
+// that it has saved so far aren't written, and none is pruned.
+func (s *Store) Hold(holding bool) {
+	l := s.lock()
+	defer s.mu.Unlock()
+	s.holding = holding
+	for key, p := range s.pending {
+		p.held = holding && p.copy != nil
+		s.pending[key] = p
+	}
+	l.queueCopies()
+}
+
+func (s lockedStore) queueCopies() {
 	if s.live != nil {
 		s.queue.Add(task{kind: pruneCopies})
 	}
 	for key := range s.pending {
 		s.queue.Add(task{writeCopy, key})
-	}
-	clear(s.reported)
-	for name := range s.status {
-		l.conditionsChanged(name)
 	}
 }
 
@@ -214,10 +233,10 @@ func (s *Store) work(ctx context.Context) {
 
 func (s *Store) do(ctx context.Context, t task) {
 	s.mu.Lock()
-	leading := s.leading
+	waits := !s.leading || t.kind == pruneCopies && s.holding || t.kind == writeCopy && s.pending[t.key].held
 	s.mu.Unlock()
-	if !leading {
-		s.queue.Forget(t) // SetLeading adds it again
+	if waits {
+		s.queue.Forget(t) // SetLeading or Hold adds it again
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
