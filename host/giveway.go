@@ -33,6 +33,7 @@ import (
 const (
 	ordinaryAttempt = 20 * time.Millisecond  // doesn't count: by default 50 pods are bound in a second
 	ordinaryPlacing = 100 * time.Millisecond // nor does this, for each pod that is bound: a large gang shall get its nodes in one go
+	ordinaryWrite   = 50 * time.Millisecond  // nor this, for the status of each pod that fails
 	slowAttempts    = 5 * time.Second
 	slowShare       = 0.1 // see pace.Slow
 )
@@ -71,11 +72,13 @@ type attemptTimes struct {
 
 func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
-	return &way{
+	w := &way{
 		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys,
 		events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
 		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(),
 	}
+	h.requests.wrote = w.wrote
+	return w
 }
 
 // next ends an attempt, and begins that of the first pod or group that needn't give way.
@@ -198,7 +201,7 @@ func (w *way) begin(pods []*v1.Pod) bool {
 func (w *way) failed(uid types.UID, recurs bool) {
 	t := w.times.Lock()
 	defer w.times.Unlock()
-	if !slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid }) {
+	if !t.has(uid) {
 		return
 	}
 	if t.pause(); recurs {
@@ -215,6 +218,18 @@ func (w *way) recurs(p *framework.QueuedPodInfo) bool {
 	})
 	by := p.UnschedulablePlugins // none after an error, and if the pod's group fails
 	return again && (len(by) == 0 || by.Has(Name)) || w.cycles.Active.Load().KeyGiver() != nil
+}
+
+// wrote counts a slow write of a status, without the wait for its turn. The API server takes long for a large pod.
+func (w *way) wrote(uid types.UID, took time.Duration) {
+	defer w.times.Unlock()
+	if t := w.times.Lock(); t.paused && took > ordinaryWrite && t.has(uid) {
+		t.delay += took - ordinaryWrite
+	}
+}
+
+func (t *attemptTimes) has(uid types.UID) bool {
+	return slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid })
 }
 
 func (t *attemptTimes) pause() {

@@ -3,8 +3,11 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -12,11 +15,13 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/flowcontrol"
 	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/component-base/metrics/testutil"
 	"k8s.io/klog/v2"
@@ -306,7 +311,7 @@ func TestAttemptTime(t *testing.T) {
 		unbound, slow               bool
 	}{
 		"ordinary pods":          {permit: ordinaryPlacing},
-		"a slow API server":      {permit: ordinaryPlacing, request: time.Minute},
+		"requests wait":          {permit: ordinaryPlacing, request: time.Minute},
 		"slow after the failure": {permit: 2 * ordinaryPlacing, slow: true},
 		"never bound":            {permit: ordinaryPlacing, unbound: true, slow: true},
 		"no pod gets a node":     {simulation: 2 * slowAttempts, slow: true},
@@ -386,6 +391,45 @@ func TestFailuresCountInFull(t *testing.T) {
 			}
 			if took := time.Since(begun); took > slowAttempts+time.Second {
 				t.Errorf("want the other namespace after about %s, got %s", slowAttempts, took)
+			}
+		})
+	}
+}
+
+// slowServer takes its time for each request.
+type slowServer time.Duration
+
+func (s slowServer) RoundTrip(*http.Request) (*http.Response, error) {
+	time.Sleep(time.Duration(s))
+	return &http.Response{}, nil
+}
+
+// Pods fail for the first time.
+func TestSlowStatus(t *testing.T) {
+	for name, c := range map[string]struct {
+		takes  time.Duration
+		of     types.UID
+		qps    float32
+		behind bool
+	}{
+		"large pods":            {takes: time.Second, qps: 50, behind: true},
+		"ordinary pods":         {takes: ordinaryWrite, qps: 50},
+		"a long wait for turns": {qps: 1},
+		"an earlier attempt's":  {takes: time.Second, qps: 50, of: "other"},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, before := newStreet(t, strings.Repeat("a", 300)+"b"), 0
+			q := &l.gates[Name].(*Berth).host.requests
+			q.next, q.lanes.Rate = slowServer(c.takes), flowcontrol.NewTokenBucketRateLimiter(c.qps, 1)
+			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
+				l.fail(p)
+				ctx := context.WithValue(t.Context(), failedPod{}, cmp.Or(c.of, p.Pod.UID))
+				_, err := q.RoundTrip(httptest.NewRequestWithContext(ctx, http.MethodPatch, "/", nil))
+				l.must(err)
+				before++
+			}
+			if before < 300 != c.behind {
+				t.Errorf("want the other namespace early %t, got it after %d pods", c.behind, before)
 			}
 		})
 	}

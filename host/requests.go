@@ -15,6 +15,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
@@ -39,10 +40,11 @@ type requests struct {
 	pods   corelisters.PodLister
 	prefix string // of all paths, behind a proxy
 
-	victims  *cache.Expiring    // their lanes by UID; see hurry
-	assumed  func(*v1.Pod) bool // by the scheduler's cache
-	queued   *cache.Expiring    // see queuedCalls
-	clearing sync.Map           // UIDs of pods that wait to lose their nominations
+	victims  *cache.Expiring                // their lanes by UID; see hurry
+	assumed  func(*v1.Pod) bool             // by the scheduler's cache
+	wrote    func(types.UID, time.Duration) // is told how long the API server took for the status of a failed pod
+	queued   *cache.Expiring                // see queuedCalls
+	clearing sync.Map                       // UIDs of pods that wait to lose their nominations
 }
 
 // shareRequests changes the scheduler's client, before anybody uses it. kube-scheduler has no option for that.
@@ -82,6 +84,9 @@ func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if uid, ok := r.Context().Value(failedPod{}).(types.UID); ok && q.wrote != nil {
+		defer func(begun time.Time) { q.wrote(uid, time.Since(begun)) }(time.Now())
 	}
 	return q.next.RoundTrip(r)
 }
