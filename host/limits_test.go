@@ -108,7 +108,7 @@ var callLimits = []limit{
 	{"time of the simulations of one `post_filter`, after which it gets no further candidates", searchTime, "", "", "no time to look for victims", "host/dryrun_test.go TestSlowVictims"},
 	{"time of a policy to look at nodes for one ordinary pod, of all its instances together and in addition to 20 µs per node and KiB. Its time to bind pods of the same namespace meanwhile also counts.", run.LargeTime, "", "", "too much time", "host/run/large_test.go TestSlowAttempt"},
 	{"time of a policy to look at nodes in one attempt, for pods with over 8 KiB of data or in simulations of preemption", run.LargeTime, "", "", "too much time", "host/run/large_test.go TestLargePodsShare"},
-	{"share of the time for such pods, for each policy and namespace", run.LargeShare, "", "", "too much time", "host/run/large_test.go TestLargePodsShare"},
+	{"share of the time for such pods, for each policy and namespace. Each policy that looks for victims has the same again for its simulations.", run.LargeShare, "", "", "too much time", "host/run/large_test.go TestLargePodsShare"},
 	{"time of a policy in one attempt of a pod group. If the policy proposes several sets of nodes, all time for trying them counts. It has the same time again to score them.", run.GroupTime, "", "", "too much time", "host/run/grouptime_test.go TestGroupTime"},
 	{"additional time of a policy for each pod of the group that was tried", run.MemberTime, "", "", "MemberTime", "host/run/grouptime_test.go TestGroupTime"},
 	{"pods that get a node in all sets that a policy proposes for a group. The remaining sets are rejected.", run.MaxPlaced, "", "", "too long to try", "host/run/grouptime_test.go TestProposedSets"},

@@ -97,6 +97,8 @@ func (r *room) make(t roomTalk) roomEnd {
 
 // search asks one policy. If victims couldn't be evicted before, it first looks for others.
 func (r *room) search(t roomTalk, i int, refusing [][]string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
+	r.host.world.Searcher.Store(&r.cs.Policies[i].Name)
+	defer r.host.world.Searcher.Store(nil)
 	begun := time.Now()
 	for _, spared := range refusing {
 		plan, verdict, f := r.decide(t, i, begun, spared)

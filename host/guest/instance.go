@@ -62,6 +62,8 @@ type Options struct {
 	// views. Past half of it further views are written for each call that
 	// needs them. 0 is no limit.
 	HostBytes uint64
+	// TightBytes is from which size on the guest's memory shouldn't grow for garbage.
+	TightBytes uint64
 	// Dropped is told, once a call, that a part of its output was dropped: of a
 	// line that is too long, of what it printed, or of all. It may be nil.
 	Dropped func()
@@ -84,6 +86,8 @@ type Instance struct {
 	started uint64 // bytes of memory when it was ready for calls
 	dead    bool
 	failed  *Fault // why it is dead
+
+	copies, copiesPerGC int // of states: since the last gc, and 0 until memory is tight
 
 	frame, refs, result, arg, pod, scratch region
 
@@ -400,13 +404,26 @@ func (in *Instance) PodBytes() int { return int(in.podRef.cap) }
 
 // CloneState copies the cycle state behind handle. It returns 0 where the
 // guest has none.
+//
+// Others decide how many copies there are, and a freed one may be garbage. Its size shows only
+// when memory grows. If that is tight, the guest may collect after half as many copies from then on.
 func (in *Instance) CloneState(handle uint32) (uint32, error) {
 	if in.clone == nil || handle == 0 {
 		return 0, nil
 	}
-	stack := [1]uint64{uint64(handle)}
-	err := in.chore(in.clone, stack[:], in.opts.Budgets.Call, abi.AddPod)
-	return uint32(stack[0]), err
+	if in.copiesPerGC > 0 && in.copies >= in.copiesPerGC {
+		if err := in.GC(); err != nil {
+			return 0, err
+		}
+	}
+	stack, before := [1]uint64{uint64(handle)}, in.MemoryBytes()
+	if err := in.chore(in.clone, stack[:], in.opts.Budgets.Call, abi.AddPod); err != nil {
+		return 0, err
+	}
+	if in.copies++; in.MemoryBytes() > max(before, in.opts.TightBytes) {
+		in.copiesPerGC = max(in.copies/2, 1)
+	}
+	return uint32(stack[0]), nil
 }
 
 // FreeState frees a copy that CloneState made, if the guest can.
@@ -442,6 +459,7 @@ func (in *Instance) GC() error {
 	if in.gc == nil {
 		return nil
 	}
+	in.copies = 0
 	in.wasi.SetClock(in.now) // begins a call: its output and its naps count anew
 	return in.chore(in.gc, nil, in.opts.Budgets.GC, abi.Describe)
 }

@@ -63,6 +63,7 @@ func (m *Module) Start(ctx context.Context, p *policy.Policy, config []byte, opt
 		opts.Budgets.Call = min(opts.Budgets.Call, most)
 	}
 	opts.HostBytes = uint64(p.Limits.Memory) / 4 * 3 // the rest is the guest's own
+	opts.TightBytes = uint64(p.Limits.Memory) / 2
 	opts.Stack, opts.LogBytes, opts.ReasonPrefix = uint32(p.Limits.Stack), int(p.Limits.Log), p.Name+": "
 	in, err := m.NewInstance(ctx, opts)
 	if err != nil {

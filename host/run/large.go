@@ -80,6 +80,23 @@ type largePods struct {
 	took    time.Duration
 }
 
+func newLargePods() largePods {
+	return largePods{Shares: pace.Shares{Most: LargeTime, Share: LargeShare}}
+}
+
+// account is whose time a call takes. Each policy has its own for its dry runs, or it could
+// use up that of pods which it doesn't match.
+func (s *session) account(c *world.Scene) *largePods {
+	searcher := c.World.Searcher.Load()
+	if searcher == nil {
+		return &s.large
+	}
+	if s.searches[*searcher] == nil {
+		s.searches[*searcher] = new(newLargePods())
+	}
+	return s.searches[*searcher]
+}
+
 // attemptID is that of a pod group, or else of a pod's cycle.
 type attemptID struct{ group, cycle uint64 }
 
@@ -127,8 +144,9 @@ func (cp *CyclePolicy) openMemo(c *world.Scene, shown *views, likely *row) {
 	}
 	s, begun := cp.lock(), time.Now()
 	defer s.unlock()
-	cp.memo.open(&cp.known, c, shown, likely, s.large.admits(c))
-	s.large.Took(c.Pod.Namespace, max(time.Since(begun)-ordinaryView, 0))
+	account := s.account(c)
+	cp.memo.open(&cp.known, c, shown, likely, account.admits(c))
+	account.Took(c.Pod.Namespace, max(time.Since(begun)-ordinaryView, 0))
 }
 
 // encodeInTime makes the views for a call. In preemption that is most of the time: a node is encoded anew for each pod that leaves it.
@@ -145,17 +163,18 @@ func (t *Talk) inTime(free time.Duration, work func() error) error {
 	if !t.trying && !t.inst.LargePod() && !t.scene.Heavy {
 		return work()
 	}
-	if !t.large.admits(t.scene) {
+	account := t.account(t.scene)
+	if !account.admits(t.scene) {
 		f := guest.Unfit(errLarge)
-		if t.large.attempt != attemptOf(t.scene) { // else it was let in, and would take too long again
-			f.Wait = t.large.OwnWait(t.scene.Pod.Namespace, time.Now())
+		if account.attempt != attemptOf(t.scene) { // else it was let in, and would take too long again
+			f.Wait = account.OwnWait(t.scene.Pod.Namespace, time.Now())
 		}
 		return t.outOfTime(f)
 	}
 	begun := time.Now()
 	err := work()
 	took := max(time.Since(begun)-free, 0)
-	t.large.took += took
-	t.large.Took(t.scene.Pod.Namespace, took)
+	account.took += took
+	account.Took(t.scene.Pod.Namespace, took)
 	return err
 }

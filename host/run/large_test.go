@@ -94,6 +94,22 @@ func TestSimulationsShare(t *testing.T) {
 	}
 }
 
+func TestSearchesApart(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	v, greedy := x.versions[0], new("greedy")
+	v.World.Searcher.Store(greedy)
+	v.own.account(&world.Scene{World: v.World}).Took("a", time.Hour)
+	for who, searcher := range map[string]*string{"the same policy": greedy, "another policy": new("modest"), "kube-scheduler": nil} {
+		v.World.Searcher.Store(searcher)
+		state := framework.NewCycleState()
+		x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "a", "p", nil), x.nodes)
+		s := StateOf(state.Clone()).Change(abi.RemovePod, x.nodes[0].GetPods()[0].GetPod(), x.nodes[0].Snapshot(), -1)
+		if want := searcher == greedy; strings.Contains(s.Message(), "too much time") != want {
+			t.Errorf("%s: want a simulation put off %t, got %v", who, want, s)
+		}
+	}
+}
+
 // An attempt that was let in goes on when the share is spent, with all pods of its group.
 func TestLargeGroupGoesOn(t *testing.T) {
 	l, pod := largePods{Shares: pace.Shares{Most: LargeTime, Share: LargeShare}}, hosttest.Pod("p")

@@ -46,6 +46,7 @@ type session struct {
 	chores     time.Duration // of starts and of instances that are gone; see countChores
 	restarts   restarts
 	large      largePods
+	searches   map[string]*largePods // by the policy that asks for dry runs
 	epochs     epochs
 }
 
@@ -54,7 +55,7 @@ func newSession(v *Version, shown *views, memoised bool, first uint64) session {
 	shown.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: memoised, versions: new(answers.Versions)}
 	return session{
 		Version: v, gen: first, shown: shown, kept: new(int), users: newUsers(), restarts: newRestarts(), epochs: newEpochs(),
-		large: largePods{Shares: pace.Shares{Most: LargeTime, Share: LargeShare}},
+		large: newLargePods(), searches: map[string]*largePods{},
 	}
 }
 

@@ -44,6 +44,9 @@ type World struct {
 	Shadow bool
 	Unseen atomic.Bool
 
+	// Searcher is the name of the policy that is looking for victims now, or nil.
+	Searcher atomic.Pointer[string]
+
 	Aggregates aggregates
 	State      policyState
 	Events     pace.Rates // that policies ask for

@@ -13,7 +13,7 @@ type hoarder struct{}
 
 type state struct {
 	left int
-	_    [128 << 10]byte
+	_    [512 << 10]byte
 }
 
 // Clone implements berth.State.
