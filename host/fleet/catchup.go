@@ -78,10 +78,14 @@ func (m *Manager) followLater() {
 	try := func(ctx context.Context) (bool, error) {
 		ctx, stop := context.WithTimeout(ctx, lateRetry)
 		defer stop()
-		if m.follow(ctx) != nil {
+		if err := m.follow(ctx); err != nil {
+			m.Logger.Error(err, "Policies may be behind those of the leader before")
 			return false, nil
 		}
 		m.adoptCopies(ctx)
+		if err := m.AwaitAll(m.Ctx); err != nil { // they may replace what is held
+			return false, err
+		}
 		m.store.Hold(false)
 		m.Logger.Info("Policies have caught up with those of the leader before")
 		return true, nil

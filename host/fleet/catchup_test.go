@@ -109,6 +109,7 @@ func standby(t *testing.T, outage time.Duration, led func(*store.Store)) (*Manag
 
 // takeOver lets a manager catch up for a second, and lead for a while.
 func takeOver(m *Manager) {
+	go m.load()
 	ctx, cancel := context.WithTimeout(m.Ctx, time.Second)
 	defer cancel()
 	m.CatchUp(ctx)
@@ -126,8 +127,8 @@ func TestCatchUpLate(t *testing.T) {
 				synctest.Wait()
 				s.Retire(v.Key)
 			})
-			m.peek().add(&source.Document{Key: v.Key, Name: "p"}).current = v
-			m.peek().add(&source.Document{Key: "new", Name: "new"})
+			m.peek().add(&source.Document{Key: v.Key, Name: "p", Err: errors.New("garbled")}).current = v
+			m.peek().add(&source.Document{Key: "new", Name: "new", Err: errors.New("garbled")})
 			m.store.Save(store.Copy{Key: v.Key})
 			m.store.Save(store.Copy{Key: "new"})
 			if takeOver(m); m.peek().known[v.Key].current != nil {
@@ -148,8 +149,8 @@ func TestAdoptCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := testVersion(t, "p", "")
 		m, leader := standby(t, 0, func(s *store.Store) { s.Save(store.Copy{Key: v.Key}) })
-		s := m.peek().add(&source.Document{Key: v.Key, Name: "p"})
-		m.peek().add(&source.Document{Key: "never stored", Name: "q"})
+		s := m.peek().add(&source.Document{Key: v.Key, Name: "p", Err: errors.New("garbled")})
+		m.peek().add(&source.Document{Key: "never stored", Name: "q", Err: errors.New("garbled")})
 		m.note(&effects{standing: s, forbidden: true})
 		if m.adoptCopies(t.Context()); m.queue.Len() != 1 || m.peek().pending[v.Key] == nil {
 			t.Errorf("want only the stored policy loaded again, got %v", m.peek().pending)

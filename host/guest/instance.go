@@ -402,6 +402,9 @@ func (in *Instance) SetPod(record []byte) error {
 // PodBytes is the size of the record that SetPod wrote.
 func (in *Instance) PodBytes() int { return int(in.podRef.cap) }
 
+// fewestCopies are made between two collections: memory may also grow for data that is in use.
+const fewestCopies = 8
+
 // CloneState copies the cycle state behind handle. It returns 0 where the
 // guest has none.
 //
@@ -421,7 +424,7 @@ func (in *Instance) CloneState(handle uint32) (uint32, error) {
 		return 0, err
 	}
 	if in.copies++; in.MemoryBytes() > max(before, in.opts.TightBytes) {
-		in.copiesPerGC = max(in.copies/2, 1)
+		in.copiesPerGC = max(in.copies/2, fewestCopies)
 	}
 	return uint32(stack[0]), nil
 }
