@@ -5,6 +5,7 @@ package run
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
@@ -24,11 +25,15 @@ type pool struct {
 	size     int // most instances, besides the version's own
 	made     int
 	starting bool
+	failed   time.Time // when a start did
 	idle     []*worker
 	closed   bool
 }
 
-// worker is one of them. Who took it from the pool may use it.
+// poolRetry is how long a pool doesn't grow after a start has failed, which may be the fault of a busy machine.
+const poolRetry = time.Minute
+
+// worker is an instance of a pool. Who took it from the pool may use it.
 type worker struct{ session }
 
 // take gives an idle worker that knows the cycle's pod; nil if there is none.
@@ -45,7 +50,7 @@ func (p *pool) take(v *Version, c *world.Scene) *worker {
 			w = nil
 		}
 	}
-	start := w == nil && !p.starting && !p.closed && p.made < p.size
+	start := w == nil && !p.starting && !p.closed && p.made < p.size && time.Since(p.failed) > poolRetry
 	p.starting = p.starting || start
 	p.mu.Unlock()
 	if start {
@@ -78,7 +83,7 @@ func (p *pool) start(v *Version) {
 		defer p.mu.Unlock()
 		p.starting = false
 		if err != nil {
-			p.size = 0 // it will not do better the next time
+			p.failed = time.Now()
 			v.Log("", abi.LogError, "another instance: "+err.Error())
 			return
 		}

@@ -187,3 +187,22 @@ func TestPoolOldStrings(t *testing.T) {
 		t.Errorf("want no answer and the worker gone, got %t and %d workers", answered, v.pool.made)
 	}
 }
+
+func TestPoolGrowsAfterFailedStart(t *testing.T) {
+	x := newCluster(t, settings{wasm: purePools, most: 2})
+	v := x.versions[0]
+	want := func(made int) {
+		t.Helper()
+		v.pool.take(v, nil)
+		if x.host.world.Closing.Wait(); v.pool.made != made {
+			t.Fatalf("want %d workers, got %d", made, v.pool.made)
+		}
+	}
+	config := v.config
+	v.config = []byte("refused")
+	want(0)
+	v.config = config
+	want(0)
+	v.pool.failed = v.pool.failed.Add(-poolRetry)
+	want(1)
+}
