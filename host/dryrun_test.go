@@ -208,6 +208,37 @@ func TestSearchOutOfTime(t *testing.T) {
 	}
 }
 
+// watched is onePod with a function that each removal calls.
+type watched struct {
+	onePod
+	removing func()
+}
+
+func (h watched) RunPreFilterExtensionRemovePod(context.Context, fwk.CycleState, *v1.Pod, fwk.PodInfo, fwk.NodeInfo) *fwk.Status {
+	h.removing()
+	return nil
+}
+
+// Other policies charge dry runs to the policy that asks for them.
+func TestSearcherIsKnown(t *testing.T) {
+	schedulermetrics.Register()
+	x := newCluster(t, settings{
+		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+		fields: "permissions: [{action: evict}]\n",
+	})
+	handle, statuses := fullNodes(1, 1)
+	list, _ := handle.Snapshot.List()
+	pod, state, searchers := hosttest.Pod("x"), framework.NewCycleState(), sets.New[*string]()
+	x.plugin.handle = watched{onePod{handle}, func() { searchers.Insert(x.host.world.Searcher.Load()) }}
+	x.host.options.Evict, pod.Spec.Priority = func([]*v1.Pod) {}, new(int32(100))
+	cs := x.host.cycles.Begin(state, "berth", pod, list)
+	defer cs.End()
+	x.plugin.PostFilter(t.Context(), state, pod, statuses)
+	if after := x.host.world.Searcher.Load(); !searchers.Equal(sets.New(&cs.Policies[0].Name)) || after != nil {
+		t.Errorf("want the policy's name during its dry runs and none after them, got %v and %v", searchers, after)
+	}
+}
+
 // gone is a plugin's state: the names of the pods that it was told are removed.
 type gone struct{ sets.Set[string] }
 
