@@ -33,56 +33,59 @@ func (m *Manager) CatchUp(ctx context.Context) {
 	if m.Scheduler.Waits() {
 		return // pods wait for the first list
 	}
-	begun := time.Now()
-	if err := m.catchUp(ctx); err != nil {
-		m.Logger.Error(err, "Policies may be behind those of the leader before", "waited", time.Since(begun))
+	begun, follow := time.Now(), m.follower()
+	var last error
+	err := wait.PollUntilContextCancel(ctx, catchUpRetry, true, func(ctx context.Context) (bool, error) {
+		last = follow(ctx)
+		return last == nil, nil
+	})
+	if err == nil {
+		err = m.awaitLoads(ctx, decides)
+	}
+	if err != nil {
+		m.Logger.Error(errors.Join(err, last), "Policies may be behind those of the leader before", "waited", time.Since(begun))
+		m.followLater(follow)
 		return
 	}
 	m.Logger.Info("Policies are up to date", "waited", time.Since(begun))
 }
 
-func (m *Manager) catchUp(ctx context.Context) error {
-	var last error
-	if err := wait.PollUntilContextCancel(ctx, catchUpRetry, true, func(ctx context.Context) (bool, error) {
-		last = m.follow(ctx)
-		return last == nil, nil
-	}); err != nil {
-		m.followLater()
-		return errors.Join(err, last)
-	}
-	m.adoptCopies(ctx)
-	return m.awaitLoads(ctx, decides)
-}
-
-// follow reads what this process may have missed while another one was the leader.
-func (m *Manager) follow(ctx context.Context) error {
-	*m.copies.Lock() = nil
-	m.copies.Unlock()
-	for _, s := range m.sources {
-		if err := s.CatchUp(ctx); err != nil {
+// follower gives a function that reads what this process may have missed while another one was the
+// leader. It doesn't ask a source again that has answered.
+func (m *Manager) follower() func(context.Context) error {
+	unasked := m.sources
+	return func(ctx context.Context) error {
+		*m.copies.Lock() = nil
+		m.copies.Unlock()
+		for ; len(unasked) > 0; unasked = unasked[1:] {
+			if err := unasked[0].CatchUp(ctx); err != nil {
+				return err
+			}
+		}
+		if m.store == nil {
+			return nil
+		}
+		m.prune()
+		if err := m.followCopies(ctx); err != nil {
 			return err
 		}
-	}
-	if m.store == nil {
+		m.adoptCopies(ctx)
 		return nil
 	}
-	m.prune()
-	return m.followCopies(ctx)
 }
 
 // followLater goes on trying while this process leads. Without a store, the watches are enough.
-func (m *Manager) followLater() {
+func (m *Manager) followLater(follow func(context.Context) error) {
 	if m.store == nil || m.Ctx.Err() != nil {
 		return
 	}
 	try := func(ctx context.Context) (bool, error) {
 		ctx, stop := context.WithTimeout(ctx, lateRetry)
 		defer stop()
-		if err := m.follow(ctx); err != nil {
+		if err := follow(ctx); err != nil {
 			m.Logger.Error(err, "Policies may be behind those of the leader before")
 			return false, nil
 		}
-		m.adoptCopies(ctx)
 		if err := m.AwaitAll(m.Ctx); err != nil { // they may replace what is held
 			return false, err
 		}
@@ -96,9 +99,6 @@ func (m *Manager) followLater() {
 
 // adoptCopies has policies without a version loaded again, if the last leader may have stored one.
 func (m *Manager) adoptCopies(ctx context.Context) {
-	if m.store == nil {
-		return
-	}
 	var keys []string
 	for key, s := range m.policies.RLock().known {
 		if s.current == nil {
@@ -125,9 +125,8 @@ func (p *policies) reload(key string) effects {
 // followCopies is for policies whose policy.yaml can't be read. This process may have missed one before it that
 // took rights back. If the last leader stored something else than what runs here, they are loaded as after a restart.
 func (m *Manager) followCopies(ctx context.Context) error {
-	versions := m.policies.RLock().unreadable()
+	versions, errs := m.policies.RLock().unreadable()
 	m.policies.RUnlock()
-	var errs []error
 	for _, v := range versions {
 		other, err := m.store.Contradicts(ctx, v.Key, v.Module.Digest, v.Policy)
 		if errs = append(errs, err); other {
@@ -138,14 +137,21 @@ func (m *Manager) followCopies(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// unreadable are the versions that decide although their newest policy.yaml can't be read.
-func (p *policies) unreadable() (versions []*run.Version) {
+// unreadable are the versions that decide although their newest policy.yaml can't be read. There is an error
+// for each such policy that may still get another version.
+func (p *policies) unreadable() (versions []*run.Version, errs []error) {
 	for key, d := range p.newest() {
-		if s := p.known[key]; d != nil && d.Policy == nil && s != nil && s.current != nil {
+		if d == nil || d.Policy != nil {
+			continue
+		}
+		if older := p.loading[key]; older != nil && older.Policy != nil {
+			errs = append(errs, fmt.Errorf("an earlier version of %s is still loading", key))
+		}
+		if s := p.known[key]; s != nil && s.current != nil {
 			versions = append(versions, s.current)
 		}
 	}
-	return versions
+	return versions, errs
 }
 
 // restarted drops a version, and has its policy loaded again. The rules stay: nobody knows whether the copy is newer.

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
@@ -138,6 +139,36 @@ func TestCatchUpLate(t *testing.T) {
 				if stored, err := leader.Has(t.Context(), key); stored != want || err != nil {
 					t.Errorf("after %s: want %s stored: %t, got %t, %v", outage, key, want, stored, err)
 				}
+			}
+		})
+	}
+}
+
+// A standby is still loading the version whose revocation it has missed.
+func TestCatchUpWhileLoading(t *testing.T) {
+	metrics.Register()
+	for _, takes := range []time.Duration{time.Second / 2, 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			v := testVersion(t, "p", "")
+			m, leader := standby(t, 0, func(s *store.Store) {
+				s.Save(store.Copy{Key: v.Key})
+				synctest.Wait()
+				s.Retire(v.Key)
+			})
+			m.Set(source.Document{Key: v.Key, Name: "p", Policy: v.Policy, Ref: &v1.ObjectReference{}, Seen: time.Now()})
+			key, _ := m.queue.Get()
+			d, _ := m.peek().begin(key)
+			m.peek().add(d)
+			time.AfterFunc(takes, func() {
+				m.change(func(p *policies) effects { return p.loaded(d, v, nil) })
+				m.done(key)
+			})
+			m.Set(source.Document{Key: v.Key, Name: "p", Err: errors.New("garbled")})
+			if takeOver(m); m.peek().known[v.Key].current != nil {
+				t.Errorf("after %s: want the version dropped", takes)
+			}
+			if stored, err := leader.Has(t.Context(), v.Key); stored || err != nil {
+				t.Errorf("after %s: want the copy still retired, got %t, %v", takes, stored, err)
 			}
 		})
 	}

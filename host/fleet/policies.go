@@ -227,7 +227,8 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		e.replaced = old
 	}
 	// A copy whose source can't be read comes with its own rules. A standby may have older ones, which must not turn it on.
-	if next != nil && (s.rules == nil || d.Policy == nil && next.Policy.Suspend && (newer == nil || newer.Policy == nil)) {
+	unreadable := d.Policy == nil && (newer == nil || newer.Policy == nil)
+	if next != nil && (s.rules == nil || unreadable && next.Policy.Suspend) {
 		s.heed(&source.Document{Policy: next.Policy})
 	}
 	s.bind()

@@ -30,7 +30,6 @@ type pendingCopy struct {
 	of         types.UID // the source whose copies are removed; empty for any
 	retire     bool
 	copy       *Copy
-	held       bool // see Store.Hold
 	ifMissing  bool // a copy that is there stays: another leader may have written it since
 	// quarantine is written after copy; nil with setQuarantine lifts it.
 	setQuarantine bool
@@ -55,11 +54,15 @@ func (s *Store) Load(ctx context.Context) ([]Copy, error) { return s.load(ctx, t
 // List is Load without the modules, which take much memory together. Read gives one.
 func (s *Store) List(ctx context.Context) ([]Copy, error) { return s.load(ctx, false) }
 
+func (s *Store) get(ctx context.Context, state, key string) (*v1.ConfigMap, error) {
+	return s.client.Get(ctx, copyName(state, s.options.Owner, key), metav1.GetOptions{})
+}
+
 var errRetired = errors.New("a newer policy.yaml didn't allow it")
 
 // Read is the copy of a key, unless it is retired.
 func (s *Store) Read(ctx context.Context, key string) (*Copy, error) {
-	cm, err := s.client.Get(ctx, copyName(stateLastGood, s.options.Owner, key), metav1.GetOptions{})
+	cm, err := s.get(ctx, stateLastGood, key)
 	if err == nil && cm.Labels[labelState] == stateRetired {
 		err = errRetired
 	}
@@ -71,7 +74,7 @@ func (s *Store) Read(ctx context.Context, key string) (*Copy, error) {
 
 // Has says whether a key has a copy that isn't retired.
 func (s *Store) Has(ctx context.Context, key string) (bool, error) {
-	cm, err := s.client.Get(ctx, copyName(stateLastGood, s.options.Owner, key), metav1.GetOptions{})
+	cm, err := s.get(ctx, stateLastGood, key)
 	return err == nil && cm.Labels[labelState] != stateRetired, ignoreNotFound(err)
 }
 
@@ -80,7 +83,7 @@ func (s *Store) Has(ctx context.Context, key string) (bool, error) {
 // by itself: people put it back in force.
 func (s *Store) Versions(ctx context.Context, key string) (versions []Copy, err error) {
 	for _, state := range []string{stateLastGood, statePrevious} {
-		cm, err := s.client.Get(ctx, copyName(state, s.options.Owner, key), metav1.GetOptions{})
+		cm, err := s.get(ctx, state, key)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
@@ -97,15 +100,15 @@ func (s *Store) Versions(ctx context.Context, key string) (versions []Copy, err 
 // Contradicts says whether the last good version of a key is another one, or was retired. It is false if nothing is
 // stored, or if this process has saved a version as the leader.
 func (s *Store) Contradicts(ctx context.Context, key, digest string, p *policy.Policy) (bool, error) {
-	s.mu.Lock()
-	own := s.leading && s.pending[key].copy != nil && !s.pending[key].held
+	l := s.lock()
+	own := s.leading && s.pending[key].copy != nil && !l.holds(key)
 	s.mu.Unlock()
 	if own {
 		return false, nil
 	}
-	cm, err := s.client.Get(ctx, copyName(stateLastGood, s.options.Owner, key), metav1.GetOptions{})
+	cm, err := s.get(ctx, stateLastGood, key)
 	if apierrors.IsNotFound(err) { // a newer version couldn't be stored, if the one before is there
-		_, err := s.client.Get(ctx, copyName(statePrevious, s.options.Owner, key), metav1.GetOptions{})
+		_, err := s.get(ctx, statePrevious, key)
 		return err == nil, ignoreNotFound(err)
 	}
 	if err != nil {
@@ -290,7 +293,7 @@ func (s *Store) writePending(ctx context.Context, key string, p *pendingCopy) er
 
 func (s *Store) removeCopies(ctx context.Context, key string, p *pendingCopy) error {
 	for _, state := range []string{statePrevious, stateLastGood} {
-		cm, err := s.client.Get(ctx, copyName(state, s.options.Owner, key), metav1.GetOptions{})
+		cm, err := s.get(ctx, state, key)
 		if err == nil && p.removes(types.UID(cm.Annotations[annotationSourceUID])) {
 			err = s.client.Delete(ctx, cm.Name, metav1.DeleteOptions{})
 		}

@@ -238,10 +238,13 @@ func TestHold(t *testing.T) {
 		f.Save(version("earlier", "u", "a"))
 		f.Hold(true)
 		f.SetLeading(true)
-		f.Save(version("later", "u", "a"))
+		slow, later := version("slow to load", "u", "a"), version("later", "u", "a")
+		slow.Seen, later.Seen = time.Now().Add(-time.Second), time.Now().Add(time.Second)
+		f.Save(slow)
+		f.Save(later)
 		want("later", "unknown")
 		f.Hold(false)
-		want("earlier", "later")
+		want("earlier", "later", "slow to load")
 	})
 }
 

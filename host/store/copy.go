@@ -67,6 +67,8 @@ type Copy struct {
 	Read func(context.Context) ([]byte, error)
 	// ModuleDigest is source.Digest(Module).
 	ModuleDigest string
+	// Seen is that of the source.Document, for [Store.Hold]. It isn't stored.
+	Seen time.Time
 
 	// Policy is PolicyYAML parsed. Load sets it, Save doesn't look at it.
 	Policy *policy.Policy

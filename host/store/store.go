@@ -67,8 +67,9 @@ type Store struct {
 
 	mu      sync.Mutex
 	leading bool
-	// holding: see Hold.
-	holding bool
+	// holding and heldSince: see Hold.
+	holding   bool
+	heldSince time.Time
 	// copies that are not written yet.
 	pending map[string]pendingCopy
 	// kept are the copies that were written last, for restore.
@@ -199,16 +200,17 @@ func (s *Store) SetLeading(leading bool) {
 }
 
 // Hold is for a process that leads before it knows what it has missed. Until Hold(false), the copies
-// that it has saved so far aren't written, and none is pruned.
+// of the documents that it has seen so far aren't written, and none is pruned.
 func (s *Store) Hold(holding bool) {
 	l := s.lock()
 	defer s.mu.Unlock()
-	s.holding = holding
-	for key, p := range s.pending {
-		p.held = holding && p.copy != nil
-		s.pending[key] = p
-	}
+	s.holding, s.heldSince = holding, time.Now()
 	l.queueCopies()
+}
+
+func (s lockedStore) holds(key string) bool {
+	c := s.pending[key].copy
+	return s.holding && c != nil && !c.Seen.After(s.heldSince)
 }
 
 func (s lockedStore) queueCopies() {
@@ -232,8 +234,8 @@ func (s *Store) work(ctx context.Context) {
 }
 
 func (s *Store) do(ctx context.Context, t task) {
-	s.mu.Lock()
-	waits := !s.leading || t.kind == pruneCopies && s.holding || t.kind == writeCopy && s.pending[t.key].held
+	l := s.lock()
+	waits := !s.leading || t.kind == pruneCopies && s.holding || t.kind == writeCopy && l.holds(t.key)
 	s.mu.Unlock()
 	if waits {
 		s.queue.Forget(t) // SetLeading or Hold adds it again
