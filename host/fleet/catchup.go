@@ -33,44 +33,60 @@ func (m *Manager) CatchUp(ctx context.Context) {
 	if m.Scheduler.Waits() {
 		return // pods wait for the first list
 	}
-	begun, follow := time.Now(), m.follower()
-	var last error
-	err := wait.PollUntilContextCancel(ctx, catchUpRetry, true, func(ctx context.Context) (bool, error) {
-		last = follow(ctx)
-		return last == nil, nil
-	})
-	if err == nil {
-		err = m.awaitLoads(ctx, decides)
-	}
-	if err != nil {
-		m.Logger.Error(errors.Join(err, last), "Policies may be behind those of the leader before", "waited", time.Since(begun))
-		m.followLater(follow)
+	begun := time.Now()
+	if err := m.catchUp(ctx); err != nil {
+		m.Logger.Error(err, "Policies may be behind those of the leader before", "waited", time.Since(begun))
 		return
 	}
 	m.Logger.Info("Policies are up to date", "waited", time.Since(begun))
 }
 
-// follower gives a function that reads what this process may have missed while another one was the
-// leader. It doesn't ask a source again that has answered.
+func (m *Manager) catchUp(ctx context.Context) error {
+	follow := m.follower()
+	var last error
+	if err := wait.PollUntilContextCancel(ctx, catchUpRetry, true, func(ctx context.Context) (bool, error) {
+		last = follow(ctx)
+		return last == nil, nil
+	}); err != nil {
+		m.followLater(follow)
+		return errors.Join(err, last)
+	}
+	m.adoptCopies(ctx)
+	return m.awaitLoads(ctx, decides)
+}
+
+// follower gives a function that reads what this process may have missed while another one was the leader.
+// Once the sources have answered, further calls ask only the store.
 func (m *Manager) follower() func(context.Context) error {
-	unasked := m.sources
+	listed := false
 	return func(ctx context.Context) error {
 		*m.copies.Lock() = nil
 		m.copies.Unlock()
-		for ; len(unasked) > 0; unasked = unasked[1:] {
-			if err := unasked[0].CatchUp(ctx); err != nil {
+		if listed {
+			return m.followCopies(ctx)
+		}
+		for _, s := range m.sources {
+			if err := s.CatchUp(ctx); err != nil {
 				return err
 			}
 		}
 		if m.store == nil {
 			return nil
 		}
+		listed = true
 		m.prune()
-		if err := m.followCopies(ctx); err != nil {
-			return err
-		}
-		m.adoptCopies(ctx)
-		return nil
+		m.policies.Lock().doubtLoads()
+		m.policies.Unlock()
+		return m.followCopies(ctx)
+	}
+}
+
+// doubtLoads is for policies whose policy.yaml can't be read. What is being loaded for them may have been
+// revoked, and comes too late for followCopies.
+func (p *policies) doubtLoads() {
+	newest := p.newest()
+	for key := range p.loading {
+		p.doubted[key] = newest[key] != nil && newest[key].Policy == nil
 	}
 }
 
@@ -86,6 +102,7 @@ func (m *Manager) followLater(follow func(context.Context) error) {
 			m.Logger.Error(err, "Policies may be behind those of the leader before")
 			return false, nil
 		}
+		m.adoptCopies(ctx)
 		if err := m.AwaitAll(m.Ctx); err != nil { // they may replace what is held
 			return false, err
 		}
@@ -99,6 +116,9 @@ func (m *Manager) followLater(follow func(context.Context) error) {
 
 // adoptCopies has policies without a version loaded again, if the last leader may have stored one.
 func (m *Manager) adoptCopies(ctx context.Context) {
+	if m.store == nil {
+		return
+	}
 	var keys []string
 	for key, s := range m.policies.RLock().known {
 		if s.current == nil {
@@ -125,8 +145,9 @@ func (p *policies) reload(key string) effects {
 // followCopies is for policies whose policy.yaml can't be read. This process may have missed one before it that
 // took rights back. If the last leader stored something else than what runs here, they are loaded as after a restart.
 func (m *Manager) followCopies(ctx context.Context) error {
-	versions, errs := m.policies.RLock().unreadable()
+	versions := m.policies.RLock().unreadable()
 	m.policies.RUnlock()
+	var errs []error
 	for _, v := range versions {
 		other, err := m.store.Contradicts(ctx, v.Key, v.Module.Digest, v.Policy)
 		if errs = append(errs, err); other {
@@ -137,21 +158,14 @@ func (m *Manager) followCopies(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// unreadable are the versions that decide although their newest policy.yaml can't be read. There is an error
-// for each such policy that may still get another version.
-func (p *policies) unreadable() (versions []*run.Version, errs []error) {
+// unreadable are the versions that decide although their newest policy.yaml can't be read.
+func (p *policies) unreadable() (versions []*run.Version) {
 	for key, d := range p.newest() {
-		if d == nil || d.Policy != nil {
-			continue
-		}
-		if older := p.loading[key]; older != nil && older.Policy != nil {
-			errs = append(errs, fmt.Errorf("an earlier version of %s is still loading", key))
-		}
-		if s := p.known[key]; s != nil && s.current != nil {
+		if s := p.known[key]; d != nil && d.Policy == nil && s != nil && s.current != nil {
 			versions = append(versions, s.current)
 		}
 	}
-	return versions, errs
+	return versions
 }
 
 // restarted drops a version, and has its policy loaded again. The rules stay: nobody knows whether the copy is newer.

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
@@ -144,31 +143,31 @@ func TestCatchUpLate(t *testing.T) {
 	}
 }
 
-// A standby is still loading the version whose revocation it has missed.
+// A standby is still loading the version whose revocation it has missed: from the source, or from the store.
 func TestCatchUpWhileLoading(t *testing.T) {
 	metrics.Register()
-	for _, takes := range []time.Duration{time.Second / 2, 2 * time.Second} {
+	for _, fromStore := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			v := testVersion(t, "p", "")
-			m, leader := standby(t, 0, func(s *store.Store) {
-				s.Save(store.Copy{Key: v.Key})
-				synctest.Wait()
-				s.Retire(v.Key)
-			})
-			m.Set(source.Document{Key: v.Key, Name: "p", Policy: v.Policy, Ref: &v1.ObjectReference{}, Seen: time.Now()})
+			m, _ := standby(t, 0, func(*store.Store) {})
+			garbled := source.Document{Key: v.Key, Name: "p", Err: errors.New("garbled")}
+			if m.Set(source.Document{Key: v.Key, Name: "p", Policy: v.Policy}); fromStore {
+				m.Set(garbled)
+			}
 			key, _ := m.queue.Get()
 			d, _ := m.peek().begin(key)
-			m.peek().add(d)
-			time.AfterFunc(takes, func() {
-				m.change(func(p *policies) effects { return p.loaded(d, v, nil) })
-				m.done(key)
-			})
-			m.Set(source.Document{Key: v.Key, Name: "p", Err: errors.New("garbled")})
-			if takeOver(m); m.peek().known[v.Key].current != nil {
-				t.Errorf("after %s: want the version dropped", takes)
+			s := m.peek().add(d)
+			if !fromStore {
+				m.Set(garbled)
 			}
-			if stored, err := leader.Has(t.Context(), v.Key); stored || err != nil {
-				t.Errorf("after %s: want the copy still retired, got %t, %v", takes, stored, err)
+			takeOver(m)
+			m.change(func(p *policies) effects { return p.loaded(d, v, d.Err) })
+			m.done(key)
+			if synctest.Wait(); s.current != nil || s.outcome.State != store.Failed {
+				t.Errorf("from the store %t: want the policy loaded as after a restart, got %v, %+v", fromStore, s.current != nil, s.outcome)
+			}
+			if m.change(func(p *policies) effects { return p.loaded(d, v, d.Err) }); s.current != v {
+				t.Errorf("from the store %t: want the next load to count", fromStore)
 			}
 		})
 	}

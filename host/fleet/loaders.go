@@ -134,7 +134,7 @@ func (m *Manager) apply(d *source.Document) {
 		m.retireIfForbidden(d)
 	}
 	if e.next != next {
-		next.Release() // another loader was quicker, or a newer document forbids it
+		next.Release() // another loader was quicker, or a newer document forbids it or may have
 		return
 	}
 	goOn()

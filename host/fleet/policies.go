@@ -26,6 +26,7 @@ type policies struct {
 	pending   map[string]*source.Document   // to be loaded; nil where the source is gone
 	fetching  map[string]context.CancelFunc // of pending documents
 	loading   map[string]*source.Document   // that loaders are at
+	doubted   map[string]bool               // of those, the loads that have to begin again
 	unsettled map[string]struct{}           // told of by a source, and not decided on yet
 	unsynced  int                           // sources whose first list isn't complete
 	loads     int                           // since all were decided on
@@ -39,6 +40,7 @@ func newPolicies(off bool) policies {
 		pending:   map[string]*source.Document{},
 		fetching:  map[string]context.CancelFunc{},
 		loading:   map[string]*source.Document{},
+		doubted:   map[string]bool{},
 		unsettled: map[string]struct{}{},
 	}
 }
@@ -161,6 +163,7 @@ func (p *policies) end(key string) (loads int) {
 		d.Module = nil // a retry reads it again
 	}
 	delete(p.loading, key)
+	delete(p.doubted, key)
 	if _, again := p.pending[key]; !again {
 		delete(p.unsettled, key)
 	}
@@ -200,6 +203,9 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	newer, overtaken := p.pending[s.key]
 	if overtaken && next != nil && s.forbids(next) != nil { // by what came while it was loaded
 		return effects{excluded: true}
+	}
+	if next != nil && p.doubted[s.key] {
+		return p.reload(s.key)
 	}
 	e := effects{standing: s, retry: s.retryIn(err), report: true}
 	if next != nil {

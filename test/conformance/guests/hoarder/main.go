@@ -13,7 +13,7 @@ type hoarder struct{}
 
 type state struct {
 	left int
-	_    [512 << 10]byte
+	_    [64 << 20 / 40]byte // docs/writing.md asks for room for 40 copies
 }
 
 // Clone implements berth.State.
