@@ -4,6 +4,7 @@ package hold
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,9 @@ const noticeAgain = 10 * time.Second
 
 // waitReason is the reason of that Event.
 const waitReason = "WaitingForApproval"
+
+// otherPolicy is how the reason of the next policy begins in it.
+var otherPolicy = regexp.MustCompile(`; ([a-z0-9.-]+): `)
 
 // tellWaiting writes an Event about a pod that waits in Permit: for which policies, why,
 // and how long at most. Each namespace has a budget of its own: for a pod above it the time
@@ -53,7 +57,8 @@ func (h *Holds) reasons(w *Waiting) (list []string, latest time.Duration) {
 	}
 	for _, policy := range slices.Sorted(maps.Keys(w.by)) {
 		x := w.by[policy]
-		if list = append(list, x.reason); latest == 0 || x.timeout < latest {
+		list = append(list, otherPolicy.ReplaceAllString(x.reason, ", $1 - "))
+		if latest == 0 || x.timeout < latest {
 			latest = x.timeout
 		}
 	}

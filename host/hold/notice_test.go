@@ -64,3 +64,17 @@ func TestWaitingSaid(t *testing.T) {
 		})
 	}
 }
+
+func TestWaitingReasonsApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, pod := testHost(runtest.Entry(runtest.Version(t, "gang", "", abi.Permit))), hosttest.Pod("p")
+		defer h.holds.Close()
+		h.world.Clock, h.leading, pod.Labels = time.Now, true, map[string]string{"says": "; quota: waits"}
+		h.handle.List(pod)
+		permitted(h, pod, nil, map[string]time.Duration{"gang": time.Minute})
+		time.Sleep(2 * noticeAfter)
+		if diff := cmp.Diff([]string{"p Normal WaitingForApproval Scheduling gang: waits, quota - waits, at most 60s"}, h.handle.Events()); diff != "" {
+			t.Errorf("events (-want +got)\n%s", diff)
+		}
+	})
+}

@@ -109,7 +109,7 @@ func (cs *CycleState) Reserve(assumed *v1.Pod, node func() (fwk.NodeInfo, error)
 		}
 	}
 	if cs.Promises() {
-		view.Promise(assumed, cs.Promised().Annotations)
+		view.Promise(assumed, cs.promised().Annotations)
 	}
 	return nil
 }
@@ -119,8 +119,8 @@ func (c *Cycle) Promises() bool {
 	return slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Promised != nil })
 }
 
-// Promised is all these patches in one.
-func (c *Cycle) Promised() (all world.Patch) {
+// promised is all these patches in one.
+func (c *Cycle) promised() (all world.Patch) {
 	for _, cp := range c.Policies {
 		if cp.Promised != nil {
 			all.Merge(cp.Promised)

@@ -3,11 +3,14 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -64,6 +67,20 @@ func merged(changes, later map[string]*string) map[string]*string {
 	}
 	maps.Copy(changes, later)
 	return changes
+}
+
+// Disputed names a key of m that two patches change in different ways; "" if there is none. own has all keys of m.
+func (m *Patch) Disputed(own, other *Patch) string {
+	return cmp.Or(disputed("label", m.Labels, own.Labels, other.Labels), disputed("annotation", m.Annotations, own.Annotations, other.Annotations))
+}
+
+func disputed(kind string, keys, own, other map[string]*string) string {
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		if value, changes := other[key]; changes && !reflect.DeepEqual(value, own[key]) {
+			return fmt.Sprintf("%s %q", kind, key)
+		}
+	}
+	return ""
 }
 
 // Promised is the patch that a policy asks for at reserve, nil if there is none. It is kept for each
