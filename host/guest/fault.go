@@ -34,6 +34,7 @@ type Fault struct {
 	Err    error
 	Output string // the tail of what the guest wrote to stdout and stderr
 	Large  bool   // the pod or the event that the call was about is far larger than ordinary ones
+	InGC   bool   // whose work is for the states of all cycles
 	// Long says that no call has failed, but all steps together took too much. The instance lives.
 	Long bool
 	// Foreign says that a pod of another namespace is the cause. The attempt is repeated whatever the

@@ -464,5 +464,9 @@ func (in *Instance) GC() error {
 	}
 	in.copies = 0
 	in.wasi.SetClock(in.now) // begins a call: its output and its naps count anew
-	return in.chore(in.gc, nil, in.opts.Budgets.GC, abi.Describe)
+	err := in.chore(in.gc, nil, in.opts.Budgets.GC, abi.Describe)
+	if f, ok := AsFault(err); ok {
+		f.InGC = true
+	}
+	return err
 }

@@ -84,8 +84,14 @@ func (s *session) blameStates(least int, but string) bool {
 // thousands of ordinary pods.
 const fillingPart = 16
 
-// blameFiller is blameStates for an instance that may have run out of memory in a cycle of a namespace.
+// liveCopies is how many copies of a state preemption has at once, at the scheduler's default parallelism.
+const liveCopies = 16
+
+// blameFiller is blameStates for an instance that may have run out of memory, or failed to collect it, in a cycle of a namespace.
 func (s *session) blameFiller(f *guest.Fault, namespace string) bool {
+	if f.InGC && s.inst != nil {
+		return s.blameStates(max(HeavyText, liveCopies*s.inst.PodBytes()), namespace)
+	}
 	most := uint64(s.Policy.Limits.Memory)
 	full := s.inst != nil && s.inst.Dead() && s.inst.MemoryBytes() >= most/4*3
 	return full && (f.Cause == guest.Memory || f.Cause == guest.Trap) && s.blameStates(int(most/fillingPart), namespace)

@@ -112,6 +112,24 @@ func TestIsolationOfManyStates(t *testing.T) {
 	runtime.KeepAlive(waiting)
 }
 
+// A gc between the calls of a preemption works for the waiting pods of others, too.
+func TestIsolationInTrial(t *testing.T) {
+	for _, c := range []struct {
+		tolerations int
+		blamed      string
+	}{{1, "evil"}, {20_000, "preemptor"}} {
+		x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
+		v, pod := x.versions[0], tolerantPod(c.tolerations)
+		pod.Namespace = "preemptor"
+		cs := x.reserve(pod)
+		defer x.reserve(tolerantPod(40_000)).End()
+		s := cs.Ask(0, abi.Filter, func(t *Talk) (*fwk.Status, error) { return nil, t.inst.GC() })
+		if got := v.tenants(); got != "isolated namespaces: "+c.blamed || s.IsSuccess() != (c.blamed == pod.Namespace) {
+			t.Errorf("want %s isolated, and the policy ignored only for that namespace, got %q and %v", c.blamed, got, s)
+		}
+	}
+}
+
 // The states of a pod group live till its end, also if no later point needs them.
 func TestIsolationOfGroupStates(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, memo: 8})
