@@ -76,13 +76,10 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 	if cs.Done.Load() {
 		return fwk.AsStatus(run.ErrClosed)
 	}
-	wanted := make([]world.Patch, len(cs.Policies))
+	wanted := cs.Promised()
 	for i, cp := range cs.Policies {
 		if err := ctx.Err(); err != nil {
 			return fwk.AsStatus(err)
-		}
-		if cp.Promised != nil {
-			wanted[i].Merge(cp.Promised)
 		}
 		patches, status := askPreBind(cs, i, &wanted[i])
 		if status != nil {
@@ -96,7 +93,7 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 		}
 		ctx = whilePermitted(ctx, &cp.Client, abi.IntentPatch)
 	}
-	changes, err := joinPatches(cs.Policies, wanted)
+	changes, err := cs.Join(wanted)
 	if err != nil {
 		return fwk.AsStatus(err)
 	}
@@ -105,23 +102,6 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 		return placedFirst(pod, err)
 	}
 	return fwk.AsStatus(err)
-}
-
-// joinPatches makes one patch of those that the policies want. The later one counts, except for a key
-// that was promised at Reserve: other pods may have been placed by it.
-func joinPatches(policies []*run.CyclePolicy, wanted []world.Patch) (all world.Patch, _ error) {
-	for i, cp := range policies {
-		all.Merge(&wanted[i])
-		if cp.Promised == nil {
-			continue
-		}
-		for j, other := range policies {
-			if key := cp.Promised.Disputed(&wanted[i], &wanted[j]); key != "" {
-				return all, fmt.Errorf("patch pod: %s: want one value, got different ones from the policies %s and %s; let only one of them set it", key, cp.Name, other.Name)
-			}
-		}
-	}
-	return all, nil
 }
 
 func askPreBind(cs *run.CycleState, i int, changes *world.Patch) (patches bool, _ *fwk.Status) {

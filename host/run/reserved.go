@@ -3,6 +3,7 @@
 package run
 
 import (
+	"fmt"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -109,7 +110,11 @@ func (cs *CycleState) Reserve(assumed *v1.Pod, node func() (fwk.NodeInfo, error)
 		}
 	}
 	if cs.Promises() {
-		view.Promise(assumed, cs.promised().Annotations)
+		all, err := cs.Join(cs.Promised())
+		if err != nil {
+			return fwk.AsStatus(err)
+		}
+		view.Promise(assumed, all.Annotations)
 	}
 	return nil
 }
@@ -119,14 +124,32 @@ func (c *Cycle) Promises() bool {
 	return slices.ContainsFunc(c.Policies, func(cp *CyclePolicy) bool { return cp.Promised != nil })
 }
 
-// promised is all these patches in one.
-func (c *Cycle) promised() (all world.Patch) {
-	for _, cp := range c.Policies {
+// Promised are copies of these patches, one for each policy of the cycle.
+func (c *Cycle) Promised() []world.Patch {
+	patches := make([]world.Patch, len(c.Policies))
+	for i, cp := range c.Policies {
 		if cp.Promised != nil {
-			all.Merge(cp.Promised)
+			patches[i].Merge(cp.Promised)
 		}
 	}
-	return all
+	return patches
+}
+
+// Join makes one patch of those that the policies want. The later one counts, except for a key
+// that was promised: other pods may be placed by it.
+func (c *Cycle) Join(wanted []world.Patch) (all world.Patch, _ error) {
+	for i, cp := range c.Policies {
+		all.Merge(&wanted[i])
+		if cp.Promised == nil {
+			continue
+		}
+		for j, other := range c.Policies {
+			if key := cp.Promised.Disputed(&wanted[i], &wanted[j]); key != "" {
+				return all, fmt.Errorf("patch pod: %s: want one value, got different ones from the policies %s and %s; let only one of them set it", key, cp.Name, other.Name)
+			}
+		}
+	}
+	return all, nil
 }
 
 // takeBackPromises ends those of a simulation. A group's preemption reserves the queue's own pod, which lives on.

@@ -59,24 +59,24 @@ func testPromisedGPUs(t *testing.T, e Engine) {
 	}
 }
 
-// testDisputedPatch has a second policy patch the annotation "node", which the first has promised.
+// testDisputedPatch has a second policy patch an annotation that another has promised.
 func testDisputedPatch(t *testing.T, e Engine) {
 	w := e.NewWorld(t, Setting{Run: true, Objects: objects(node("n1", "a", 8))})
 	for _, c := range []struct {
-		namespace, first, second string
-		agree                    bool
+		namespace, first, second, disputed string
 	}{
-		{"later", "{reserve: patch}", "{preBind: patch}", false},
-		{"earlier", "{preBind: patch}", "{reserve: patch}", false},
-		{"equal", "{reserve: patch, preBind: patch}", "{preBind: patch}", true},
+		{"later", "{reserve: patch}", "{preBind: patch}", "node"},
+		{"earlier", "{preBind: patch}", "{reserve: patch}", "node"},
+		{"waiting", "{reserve: patch}", "{reserve: patch, tag: x, permit: wait}", "reserve"},
+		{"equal", "{reserve: patch, preBind: patch}", "{preBind: patch}", ""},
 	} {
 		first, second := binding(t, c.namespace, c.first, ""), binding(t, c.namespace, c.second, "")
 		second.Name += "-too"
 		w.Load(first, second)
 		p := pod(c.namespace).Namespace(c.namespace).Obj()
-		if w.Create(p); c.agree {
+		if w.Create(p); c.disputed == "" {
 			w.Bound(p)
-		} else if w.Pending(p, `annotation "node": want one value`, w.Named(second.Name)); len(w.live(p).Annotations) > 0 {
+		} else if w.Pending(p, `annotation "`+c.disputed+`": want one value`, w.Named(second.Name)); len(w.live(p).Annotations) > 0 {
 			t.Errorf("%s: want no patch, got %v", c.namespace, w.live(p).Annotations)
 		}
 	}
