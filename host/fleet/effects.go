@@ -111,6 +111,7 @@ func (m *Manager) note(e *effects) {
 		}
 	case e.next != nil:
 		metrics.Swaps.WithLabelValues(s.name, "active").Inc()
+		metrics.RenewOwn(s.name, abi.MaxMetrics)
 		m.Logger.Info("Policy active", "policy", s.name, "source", s.key, "digest", e.next.Module.Digest, "version", e.next.Desc.Version, "policyHash", e.next.Policy.Hash())
 		m.saveCopy(s)
 	case e.confirmed && s.retired: // an update was taken back

@@ -53,7 +53,7 @@ var (
 	Gauge            = gauge("custom_value", "Gauges that authors define in their policies, by policy and name.", "policy", "name")
 	BoundWithout     = counter("pods_bound_without_total", "Pods that were scheduled without a policy because it had failed, by policy.", "policy")
 	ShadowPods       = counter("shadow_pods_total", "Pods that got a node, by policy in mode Shadow and what it would have changed (same: nothing, without_node: the pod would have got no node, lost_node: not this node, not_compared).", "policy", "result")
-	Limits           = counter("limits_total", "Times that a policy reached a limit, by policy and limit (log, state, read, reasons, wait, queue, view, attempts). These aren't failures. Queue: an answer was delayed to keep the scheduling queue free. View: an object was too large for the policy. Attempts: other pods go first, because attempts for the policy's pods in a namespace were slow.", "policy", "limit")
+	Limits           = counter("limits_total", "Times that a policy reached a limit, by policy and limit (log, state, read, reasons, metrics, wait, queue, view, attempts). These aren't failures. Queue: an answer was delayed to keep the scheduling queue free. View: an object was too large for the policy. Attempts: other pods go first, because attempts for the policy's pods in a namespace were slow.", "policy", "limit")
 	QueueWait        = counter("queue_wait_seconds_total", "Time for which the scheduling queue was blocked while it waited for answers, by policy.", "policy")
 	ModuleLoads      = counter("module_loads_total", "Loaded modules by result. Hit: from the cache. Compiled. Rebuilt: the cached code was damaged. Time, memory: compiling exceeded the limit. Refused.", "result")
 	CompileSeconds   = metrics.NewHistogram(&metrics.HistogramOpts{Subsystem: subsystem, Name: "compile_cpu_seconds", Help: "Processor time for compiling one module.", Buckets: metrics.ExponentialBuckets(0.125, 2, 10), StabilityLevel: metrics.ALPHA})
@@ -75,6 +75,7 @@ const (
 	LimitRead  = "read"  // objects and lists larger than a value record may be
 
 	LimitReasons = "reasons" // attempts in which a pod didn't hear of every reason
+	LimitMetrics = "metrics" // values that were dropped, since the policy has too many names
 	LimitWait    = "wait"    // pods that were to wait in Permit for longer than they may
 	LimitQueue   = "queue"   // answers that came late, since they would have held up the queue
 	LimitView    = "view"    // pods and nodes that were too large to be shown

@@ -2,7 +2,11 @@
 
 package metrics
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // own are the names of the metrics of each policy's own.
 var own = struct {
@@ -35,6 +39,17 @@ func AddOwn(policy, name string, delta float64) { Count.WithLabelValues(policy, 
 
 // SetOwn sets a metric of a policy's own.
 func SetOwn(policy, name string, value float64) { Gauge.WithLabelValues(policy, name).Set(value) }
+
+// RenewOwn drops a policy's own metrics if they leave a new version no name.
+func RenewOwn(policy string, most int) {
+	own.mu.Lock()
+	defer own.mu.Unlock()
+	if len(own.names[policy]) >= most {
+		delete(own.names, policy)
+		Count.DeletePartialMatch(prometheus.Labels{"policy": policy})
+		Gauge.DeletePartialMatch(prometheus.Labels{"policy": policy})
+	}
+}
 
 func forgetOwn(policy string) {
 	own.mu.Lock()

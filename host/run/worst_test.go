@@ -577,7 +577,7 @@ func (x *arena) payload(d deed, kind string) []byte {
 			case abi.IntentEvent:
 				m["type"], m["reason"], m["message"] = "Normal", "Good", strings.Map(printable, word[:min(len(word), 900)])
 			case abi.IntentMetric:
-				m["name"], m["add"] = fmt.Sprint("m", i%abi.MaxMetrics), 1.0
+				m["name"], m["add"] = fmt.Sprint("m", i), 1.0
 			case abi.IntentState:
 				value := make([]any, size/n/20)
 				for j := range value {

@@ -72,12 +72,6 @@ func TestCheckers(t *testing.T) {
 			t.Errorf("%s %v: want %q, got %v", c.kind, c.tree, c.want, err)
 		}
 	}
-	for i := range abi.MaxMetrics {
-		_ = actions[abi.IntentMetric].check(a, hosttest.Value(t, map[string]any{"name": fmt.Sprint("m", i), "add": 1}))
-	}
-	if err := actions[abi.IntentMetric].check(a, hosttest.Value(t, map[string]any{"name": "last", "add": 1})); err == nil || !strings.Contains(err.Error(), `want at most 32 of a policy's own, got "last" on top`) {
-		t.Errorf("want no more metrics than the limit, got %v", err)
-	}
 	if x := number(hosttest.Value(t, map[string]any{"x": math.MaxInt32}).At(0)); x != math.MaxInt32 {
 		t.Errorf("want an int taken for a float, got %v", x)
 	}
@@ -168,6 +162,26 @@ func TestOwnMetrics(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{"berth_custom_total seen 2.5", "berth_custom_value depth 3"}, read()); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
+	}
+	var logged string
+	a.Client.Log = func(_ string, _ uint32, line string) { logged = line }
+	count := func(name string) {
+		v := hosttest.Value(t, map[string]any{"name": name, "add": 1})
+		if err := checkMetric(a, v); err != nil {
+			t.Fatalf("want no fault, got %v", err)
+		}
+		countMetric(a, v)
+	}
+	metrics.RenewOwn("measures", abi.MaxMetrics)
+	for i := range abi.MaxMetrics - 1 {
+		count(fmt.Sprint("m", i))
+	}
+	if got := read(); len(got) != abi.MaxMetrics || !strings.Contains(logged, "want at most 32 names, got also m30") {
+		t.Errorf("want the last one dropped and logged, got %v and %q", got, logged)
+	}
+	metrics.RenewOwn("measures", abi.MaxMetrics)
+	if count("new"); !slices.Equal(read(), []string{"berth_custom_total new 1"}) {
+		t.Errorf("want room for a new version's names, got %v", read())
 	}
 	metrics.Forget("measures")
 	if got := read(); len(got) != 0 {

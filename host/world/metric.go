@@ -15,6 +15,11 @@ var metricName = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
 
 func countMetric(a *Asking, v abi.Value) {
 	name, _ := v.Get("name")
+	if !metrics.MayOwn(a.Client.Name, name.Text(), abi.MaxMetrics) { // no fault: the other names may come from the pods of others
+		a.Client.Over(metrics.LimitMetrics)
+		a.Client.Log(a.Namespace, abi.LogError, fmt.Sprintf("action metric: want at most %d names, got also %s; use fewer names", abi.MaxMetrics, name.Text()))
+		return
+	}
 	if add, ok := v.Get("add"); ok {
 		metrics.AddOwn(a.Client.Name, name.Text(), number(add))
 		return
@@ -31,7 +36,7 @@ func number(v abi.Value) float64 {
 	return v.Float()
 }
 
-func checkMetric(a *Asking, v abi.Value) error {
+func checkMetric(_ *Asking, v abi.Value) error {
 	n, _ := v.Get("name")
 	name := n.Text()
 	if !metricName.MatchString(name) {
@@ -48,9 +53,6 @@ func checkMetric(a *Asking, v abi.Value) error {
 	}
 	if math.IsNaN(x) || math.IsInf(x, 0) || counts && x < 0 {
 		return fmt.Errorf("%s: want a finite number, and none below 0 to add, got %g", name, x)
-	}
-	if !metrics.MayOwn(a.Client.Name, name, abi.MaxMetrics) {
-		return fmt.Errorf("name: want at most %d of a policy's own, got %q on top", abi.MaxMetrics, name)
 	}
 	return nil
 }
