@@ -18,6 +18,7 @@ import (
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
@@ -217,7 +218,17 @@ func (w *way) recurs(p *framework.QueuedPodInfo) bool {
 		return c.Type == v1.PodScheduled && c.Reason != v1.PodReasonSchedulingGated
 	})
 	by := p.UnschedulablePlugins // none after an error, and if the pod's group fails
-	return again && (len(by) == 0 || by.Has(Name)) || w.cycles.Active.Load().KeyGiver() != nil
+	return again && (len(by) == 0 || by.Has(Name) || w.mayWake(p.Pod)) || w.cycles.Active.Load().KeyGiver() != nil
+}
+
+// mayWake says whether a policy can have a pod tried again that other plugins reject.
+func (w *way) mayWake(pod *v1.Pod) bool {
+	set := w.cycles.Active.Load()
+	return slices.ContainsFunc(set.Entries, func(e *run.Entry) bool {
+		v := e.Version
+		wakes := v != nil && !e.Suspend && (v.Points[abi.PostFilter] || slices.Contains(v.Desc.Intents, abi.IntentActivate))
+		return wakes && set.Matches(e, pod.Spec.SchedulerName, pod)
+	})
 }
 
 // wrote counts a slow write of a status, without the wait for its turn. The API server takes long for a large pod.

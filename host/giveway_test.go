@@ -353,11 +353,17 @@ func TestRepeatedFailures(t *testing.T) {
 		"the status stays":          {"NodePorts", abi.QueueKey, 0, true, false},
 		"the queue's own order":     {"NodePorts", abi.Filter, ordinaryAttempt, true, false},
 		"no plugin is named":        {"", abi.Filter, ordinaryAttempt, true, true},
+		"a policy makes no room":    {"NodePorts", abi.PostFilter, ordinaryAttempt, true, true},
+		"a policy activates":        {"NodePorts", abi.PreFilter, ordinaryAttempt, true, true},
 		"a policy rejects":          {Name, abi.Filter, ordinaryAttempt, true, true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, strings.Repeat("a", 300)+"b")
-			l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{runtest.Entry(runtest.Version(t, "p", "", c.point))}))
+			e := runtest.Entry(runtest.Version(t, "p", "", c.point))
+			if c.point == abi.PreFilter {
+				e.Version.Desc.Intents = []string{abi.IntentActivate}
+			}
+			l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{e}))
 			before := 0
 			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
 				p.UnschedulablePlugins = sets.New(strings.Fields(c.by)...)
