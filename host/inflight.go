@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -51,6 +52,7 @@ type flight struct {
 }
 
 func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
+	q.way.world.Aggregates.CatchUp(cmp.Or(before, after))
 	q.move(logger, event, before, after, check)
 	f := q.flight.Lock()
 	defer q.flight.Unlock()

@@ -258,3 +258,30 @@ func (h lockingHandle) Activate(logger klog.Logger, pods map[string]*v1.Pod) {
 	defer h.lock.Unlock()
 	h.queue.Activate(logger, pods)
 }
+
+// The handler that counts pods may get an event long after the queue. Here it gets none.
+func TestCountedBeforeQueued(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newStreet(t, "")
+		w, counts := l.way.world, []abi.PodCount{{Label: "app", By: "rack"}}
+		nodes := l.handle.Factory.Core().V1().Nodes().Informer().GetStore()
+		l.handle.Factory.Start(t.Context().Done())
+		w.Count(t.Context(), &world.Client{Desc: &abi.Description{}, Counts: counts})
+		node, pod := hosttest.Nodes("n")[0].Node(), hosttest.Pod("p")
+		node.Labels, pod.Labels, pod.Spec.NodeName = map[string]string{"rack": "r"}, map[string]string{"app": "a"}, node.Name
+		event := func(name string, before, after any, want int) {
+			l.MoveAllToActiveOrBackoffQueue(klog.Background(), framework.EventAssignedPodDelete, before, after, nil)
+			if got, err := (&world.Scene{World: w, Pod: pod}).PodCounts(counts); err != nil || got[0].Pods["r"] != want {
+				t.Errorf("%s: want %d pods in the rack, got %v, %v", name, want, got, err)
+			}
+		}
+		l.must(nodes.Add(node))
+		event("new node", nil, node, 0)
+		l.must(l.store.Add(pod))
+		event("new pod", nil, pod, 1)
+		event("lost answer to its binding", pod, nil, 1)
+		l.must(l.store.Delete(pod))
+		event("deleted pod", pod, nil, 0)
+		event("late update", pod, pod, 0)
+	})
+}

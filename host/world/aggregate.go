@@ -167,6 +167,21 @@ func (a *aggregates) drop(w *World, names []string) {
 	}
 }
 
+// CatchUp counts the object of an event before the queue hears of it. An informer's handlers run in any
+// order. A pod that the event brings back could else be rejected for the old sums, and stay pending.
+func (a *aggregates) CatchUp(obj any) {
+	switch o := obj.(type) {
+	case *v1.Pod:
+		if o != nil && o.Spec.NodeName != "" {
+			a.pods.catchUp(o)
+		}
+	case *v1.Node:
+		if o != nil {
+			a.nodes.catchUp(o)
+		}
+	}
+}
+
 // seen takes a pod as the API server has it.
 func (a *aggregates) seen(obj any, gone bool) {
 	pod, ok := obj.(*v1.Pod)
@@ -177,9 +192,16 @@ func (a *aggregates) seen(obj any, gone bool) {
 	case pod.Spec.NodeName == "": // may be assumed: Unreserve says if it isn't any more
 	case pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed:
 		a.remove(pod.UID)
-	default:
+	case !a.has(pod):
 		a.put(counted{pod: pod, requests: a.requestsOf(pod, pod.Spec.NodeName), node: pod.Spec.NodeName})
 	}
+}
+
+func (a *aggregates) has(pod *v1.Pod) bool {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	c := a.tally.pods[pod.UID]
+	return c.pod == pod && !c.assumed
 }
 
 // Assume counts a pod that was given a node.
