@@ -15,6 +15,7 @@ const EventResource = "resource"
 func Events() []EventInfo {
 	return []EventInfo{
 		{"node/add", "a node came"},
+		{"node/delete", "a node is gone"},
 		{"node/label", "a node's labels changed"},
 		{"node/taint", "a node's taints changed, or it was cordoned or uncordoned"},
 		{"node/allocatable", "what a node can hold changed"},

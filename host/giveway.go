@@ -226,7 +226,7 @@ func (w *way) mayWake(pod *v1.Pod) bool {
 	set := w.cycles.Active.Load()
 	return slices.ContainsFunc(set.Entries, func(e *run.Entry) bool {
 		v := e.Version
-		wakes := v != nil && !e.Suspend && (v.Points[abi.PostFilter] || slices.Contains(v.Desc.Intents, abi.IntentActivate))
+		wakes := v != nil && (v.Points[abi.PostFilter] || slices.Contains(v.Desc.Intents, abi.IntentActivate))
 		return wakes && set.Matches(e, pod.Spec.SchedulerName, pod)
 	})
 }

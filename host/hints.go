@@ -12,11 +12,11 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // eventRow is an event by its name in the table of abi, and which sections of a
-// policy's reads it can change. A policy that reads none of them isn't helped by
-// the event. nil: the event may help any policy.
+// policy's reads it can change. nil: the event may help any policy.
 type eventRow struct {
 	name     string
 	resource fwk.EventResource
@@ -30,6 +30,7 @@ var podCounts = abi.PodSections[abi.PodCounts].Name
 // eventTable are those of the framework's that are registered.
 var eventTable = []eventRow{
 	{"node/add", fwk.Node, fwk.Add, nil},
+	{"node/delete", fwk.Node, fwk.Delete, []string{podCounts}},
 	{"node/label", fwk.Node, fwk.UpdateNodeLabel, append(names(abi.NodeSections, abi.NodeLabels), podCounts)},
 	{"node/taint", fwk.Node, fwk.UpdateNodeTaint, names(abi.NodeSections, abi.NodeMeta, abi.NodeTaints)},
 	{"node/allocatable", fwk.Node, fwk.UpdateNodeAllocatable, names(abi.NodeSections, abi.NodeResources)},
@@ -137,6 +138,15 @@ func (row eventRow) concerns(v *run.Version) bool {
 		if v.Reads[s] || s == abi.NodeSections[abi.NodeMeta].Name {
 			return true
 		}
+	}
+	declares := func(name string) bool {
+		return slices.ContainsFunc(v.Desc.Resources, func(r abi.Resource) bool { return r.Name == name })
+	}
+	switch row.resource {
+	case fwk.Node:
+		return declares(world.Nodes)
+	case fwk.AssignedPod:
+		return declares(world.Pods) || len(v.Desc.Aggregates) > 0
 	}
 	return false
 }

@@ -41,6 +41,7 @@ func TestHints(t *testing.T) {
 		want     fwk.QueueingHint
 	}{
 		"a new node":                {fwk.Node, added, nil, fwk.Queue},
+		"a node less, counts":       {fwk.Node, deleted, []string{podCounts}, fwk.Queue},
 		"labels, read":              {fwk.Node, labels, []string{nodeLabels}, fwk.Queue},
 		"labels, not read":          {fwk.Node, labels, []string{nodePods}, fwk.QueueSkip},
 		"taints and unschedulable":  {fwk.Node, taints, nil, fwk.Queue},
@@ -85,6 +86,27 @@ func TestHints(t *testing.T) {
 				t.Errorf("with a policy whose recovery activates its pods: want %s, got %s", c.want, got)
 			}
 		})
+	}
+}
+
+// Sums and the snapshot's resources have no watch that wakes pods.
+func TestHintsForDeclared(t *testing.T) {
+	for _, c := range []struct {
+		desc   abi.Description
+		events fwk.EventResource
+	}{
+		{abi.Description{Aggregates: []string{"namespace"}}, fwk.AssignedPod},
+		{abi.Description{Resources: []abi.Resource{{Name: "v1/pods"}}}, fwk.AssignedPod},
+		{abi.Description{Resources: []abi.Resource{{Name: "v1/nodes"}}}, fwk.Node},
+		{abi.Description{Resources: []abi.Resource{{Name: "v1/configmaps"}}}, ""},
+	} {
+		plain, v := runtest.Version(t, "p", "", abi.Filter), runtest.Version(t, "p", "", abi.Filter)
+		v.Desc = &c.desc
+		for _, row := range eventTable {
+			if want := row.resource == c.events || row.interests(plain); row.interests(v) != want {
+				t.Errorf("%v %v: want %s to wake pods: %t", c.desc.Aggregates, c.desc.Resources, row.name, want)
+			}
+		}
 	}
 }
 

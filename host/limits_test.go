@@ -132,7 +132,7 @@ var callLimits = []limit{
 	{"one part in so many of these events, logged failures and early pods stays free for each namespace", pace.OwnPart, "", "", "ownPart", "host/pace/rates_test.go TestRatesOfNamespaces"},
 	{"sums and counts of pods that a module declares", abi.MaxCounted, "", refusedLoad, "want at most 8 together", "abi/describe_test.go TestParseDescriptionErrors"},
 	{"events that the queue keeps for all pods that wait in `permit`. If one is rejected after they were dropped, it is tried again as after an error.", keptEvents, "", "", "got in flight", "host/inflight_test.go TestKeptEvents"},
-	{"metrics that a policy defines. At this limit, further names are dropped, and the next update resets all.", abi.MaxMetrics, "", noFault + `{limit="metrics"}`, "want at most 32", "host/world/actions_test.go TestOwnMetrics"},
+	{"metrics that a policy defines. Further names are dropped. The next policy update then deletes all these metrics.", abi.MaxMetrics, "", noFault + `{limit="metrics"}`, "want at most 32", "host/world/actions_test.go TestOwnMetrics"},
 	{"size of all stored values of a policy, bytes", abi.MaxStateBytes, "spec.limits.state", noFault + `{limit="state"}`, "want at most 1048576 bytes in all", "host/world/state_test.go TestStateFull"},
 	{"size of one object or list that a policy reads, bytes", abi.MaxValueBytes, "spec.limits.read", noFault + `{limit="read"}`, "ReadTooLarge", "host/world/read_test.go TestReadTooLarge"},
 	{"memory for objects that policies read, bytes. Objects without room are shown by name only.", data.MaxBytes, "", "", "whole", "host/data/room_test.go TestRoom"},

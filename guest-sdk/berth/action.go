@@ -124,7 +124,7 @@ func (c *Cycle) RecordEvent(kind, reason, message string) {
 }
 
 // Count counts a metric of the policy's own up. The name is in snake_case.
-// Don't make it from a pod's data: names beyond abi.MaxMetrics are dropped.
+// Don't build the name from a pod's data: names beyond abi.MaxMetrics are dropped.
 func (c *Cycle) Count(name string, delta float64) {
 	c.ask(ActionMetric, 3, func(o *object) {
 		o.w.Float(o.cell("add"), delta)

@@ -176,7 +176,7 @@ func TestOwnMetrics(t *testing.T) {
 	for i := range abi.MaxMetrics - 1 {
 		count(fmt.Sprint("m", i))
 	}
-	if got := read(); len(got) != abi.MaxMetrics || !strings.Contains(logged, "want at most 32 names, got also m30") {
+	if got := read(); len(got) != abi.MaxMetrics || !strings.Contains(logged, "want at most 32 names, got more; m30 is dropped") {
 		t.Errorf("want the last one dropped and logged, got %v and %q", got, logged)
 	}
 	metrics.RenewOwn("measures", abi.MaxMetrics)

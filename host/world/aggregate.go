@@ -172,7 +172,7 @@ func (a *aggregates) drop(w *World, names []string) {
 func (a *aggregates) CatchUp(obj any) {
 	switch o := obj.(type) {
 	case *v1.Pod:
-		if o != nil && o.Spec.NodeName != "" {
+		if o != nil {
 			a.pods.catchUp(o)
 		}
 	case *v1.Node:
@@ -200,8 +200,7 @@ func (a *aggregates) seen(obj any, gone bool) {
 func (a *aggregates) has(pod *v1.Pod) bool {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	c := a.tally.pods[pod.UID]
-	return c.pod == pod && !c.assumed
+	return a.tally.pods[pod.UID].pod == pod
 }
 
 // Assume counts a pod that was given a node.

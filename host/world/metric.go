@@ -17,7 +17,7 @@ func countMetric(a *Asking, v abi.Value) {
 	name, _ := v.Get("name")
 	if !metrics.MayOwn(a.Client.Name, name.Text(), abi.MaxMetrics) { // no fault: the other names may come from the pods of others
 		a.Client.Over(metrics.LimitMetrics)
-		a.Client.Log(a.Namespace, abi.LogError, fmt.Sprintf("action metric: want at most %d names, got also %s; use fewer names", abi.MaxMetrics, name.Text()))
+		a.Client.Log(a.Namespace, abi.LogError, fmt.Sprintf("action metric: want at most %d names, got more; %s is dropped, so use fewer names", abi.MaxMetrics, name.Text()))
 		return
 	}
 	if add, ok := v.Get("add"); ok {

@@ -101,6 +101,9 @@ func (a *aggregates) seenNode(obj any, gone bool) {
 		return
 	}
 	old := d.nodes[node.Name]
+	if old != nil && gone && old.UID != node.UID { // its successor is counted already
+		return
+	}
 	if old != nil && !gone && d.alike(old, node) {
 		d.nodes[node.Name] = node
 		return

@@ -32,9 +32,15 @@ type schedulerResource struct {
 	check func(h fwk.Handle) error
 }
 
+// The resources of the snapshot.
+const (
+	Nodes = "v1/nodes"
+	Pods  = "v1/pods"
+)
+
 var schedulerResources = map[string]schedulerResource{
-	"v1/nodes": {on: func(list []runtime.Object, ni fwk.NodeInfo) []runtime.Object { return append(list, ni.Node()) }},
-	"v1/pods": {on: func(list []runtime.Object, ni fwk.NodeInfo) []runtime.Object {
+	Nodes: {on: func(list []runtime.Object, ni fwk.NodeInfo) []runtime.Object { return append(list, ni.Node()) }},
+	Pods: {on: func(list []runtime.Object, ni fwk.NodeInfo) []runtime.Object {
 		for _, p := range ni.GetPods() {
 			list = append(list, p.GetPod())
 		}
