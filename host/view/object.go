@@ -222,7 +222,7 @@ func (w *Writer) any(at int, v any, keep Keep, where place, depth int) error {
 				w.entries = append(w.entries, entry{key: k, text: k})
 			}
 		}
-		return w.sorted(at, first, keep, where, func(cell int, e *entry, keep Keep) error {
+		return w.sorted(at, first, keep, where, func(cell int, e entry, keep Keep) error {
 			return w.any(cell, v[e.text], keep, where.below(e.key), depth+1)
 		})
 	case []any:
@@ -443,7 +443,7 @@ func (w *Writer) mapping(at int, v reflect.Value, keep Keep, where place, depth 
 		for k, text := range m {
 			w.entries = append(w.entries, entry{key: k, text: text})
 		}
-		return w.sorted(at, first, keep, where, func(cell int, e *entry, _ Keep) error { return w.text(cell, e.text, depth+1) })
+		return w.sorted(at, first, keep, where, func(cell int, e entry, _ Keep) error { return w.text(cell, e.text, depth+1) })
 	}
 	if err := w.pay(int64(v.Len()) * fuel.Field); err != nil { // each is copied
 		return err
@@ -451,14 +451,14 @@ func (w *Writer) mapping(at int, v reflect.Value, keep Keep, where place, depth 
 	for k, x := range v.Seq2() {
 		w.entries = append(w.entries, entry{key: k.String(), value: x})
 	}
-	return w.sorted(at, first, keep, where, func(cell int, e *entry, keep Keep) error {
+	return w.sorted(at, first, keep, where, func(cell int, e entry, keep Keep) error {
 		return w.value(cell, e.value, nil, keep, inner, depth+1)
 	})
 }
 
 // sorted writes the entries from first on as a map, in the order of their keys,
 // and their values by each. Of keys that are the same as UTF-8 one is written.
-func (w *Writer) sorted(at, first int, keep Keep, where place, each func(cell int, e *entry, keep Keep) error) error {
+func (w *Writer) sorted(at, first int, keep Keep, where place, each func(cell int, e entry, keep Keep) error) error {
 	list := w.entries[first:]
 	total := 0
 	for i := range list {
@@ -489,7 +489,7 @@ func (w *Writer) sorted(at, first int, keep Keep, where place, each func(cell in
 		if err := w.room(len(e.key)); err != nil {
 			return err
 		}
-		if err := each(w.w.Key(to+(i-first)*abi.EntrySize, e.key), &e, keep[e.key]); err != nil {
+		if err := each(w.w.Key(to+(i-first)*abi.EntrySize, e.key), e, keep[e.key]); err != nil {
 			return err
 		}
 	}

@@ -210,14 +210,17 @@ func readGroupSize(r *Reading) readAnswer {
 // group finds the group of the key in the scheduler's snapshot, in which the pods that a simulation
 // placed so far are assumed. tree has its spec. Without a state, the read has the other answer.
 func (r *Reading) group() (_ fwk.PodGroupState, tree map[string]any, otherwise readAnswer) {
-	lister := r.World.Handle.SnapshotSharedLister()
-	pg, err := lister.PodGroups().Get(r.part(0), r.part(1))
-	if err != nil {
-		return nil, nil, absent
+	lister, namespace, name := r.World.Handle.SnapshotSharedLister(), r.part(0), r.part(1)
+	if overlong(namespace, name) {
+		return nil, nil, r.missing()
 	}
-	state, err := lister.PodGroupStates().Get(r.part(0), r.part(1))
+	pg, err := lister.PodGroups().Get(namespace, name)
 	if err != nil {
-		return nil, nil, absent
+		return nil, nil, r.missing()
+	}
+	state, err := lister.PodGroupStates().Get(namespace, name)
+	if err != nil {
+		return nil, nil, r.missing()
 	}
 	if !r.enter(pg.Namespace) {
 		return nil, nil, tooLarge

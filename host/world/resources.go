@@ -194,7 +194,7 @@ func readObject(r *Reading) readAnswer {
 	switch {
 	case !r.Client.mayRead(resource), own.inSnapshot() && r.Scene == nil:
 		return refused
-	case len(namespace) > abi.MaxNameBytes || len(name) > abi.MaxNameBytes: // errors quote them, which takes long
+	case overlong(namespace, name):
 	case own.inSnapshot():
 		o = own.listed(r).Find(namespace, name)
 	case own != nil:
@@ -203,13 +203,21 @@ func readObject(r *Reading) readAnswer {
 		o = r.Client.Lease.Get(resource, namespace, name)
 	}
 	if o == nil {
-		r.purse.Pay(fuel.Missing)
-		return absent
+		return r.missing()
 	}
 	if !r.enter(o.Meta().GetNamespace()) {
 		return tooLarge
 	}
 	return readAnswer{tree: o.Object}
+}
+
+// overlong says that no object has such a name. A lister's error would quote it, which takes long.
+func overlong(namespace, name string) bool { return max(len(namespace), len(name)) > abi.MaxNameBytes }
+
+// missing is the answer for an object that isn't there. It pays for the lister's error.
+func (r *Reading) missing() readAnswer {
+	r.purse.Pay(fuel.Missing)
+	return absent
 }
 
 // readObjects is a list of the objects of a declared resource. Those of other namespaces than
