@@ -75,7 +75,7 @@ func (r *Reading) snapshotNode(name string) fwk.NodeInfo {
 	}
 	ni, err := r.World.Handle.SnapshotSharedLister().NodeInfos().Get(name)
 	if err != nil || ni.Node() == nil {
-		r.purse.Pay(fuel.Missing)
+		r.purse.Pay(fuel.Missing + int64(len(name))*fuel.Clean)
 		return nil
 	}
 	return ni
