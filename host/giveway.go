@@ -69,6 +69,7 @@ type attemptTimes struct {
 	since  time.Time
 	free   time.Duration // that was taken off delay in advance
 	paused bool          // the scheduler writes statuses, which take turns with other requests
+	erred  bool          // in preemption, so a policy may give the status a new text each time
 }
 
 func newWay(h *Host, q upstream.SchedulingQueue) *way {
@@ -194,7 +195,7 @@ func (w *way) begin(pods []*v1.Pod) bool {
 		t.cohorts.Any() && len(pods) > 0 && w.yields(&t.cohorts, pods, cohortOf(pods[0].Namespace, nil), cohortOf) {
 		return false
 	}
-	t.pods, t.delay, t.free, t.since, t.paused = pods, -ordinaryAttempt, ordinaryAttempt, time.Now(), false
+	t.pods, t.delay, t.free, t.since, t.paused, t.erred = pods, -ordinaryAttempt, ordinaryAttempt, time.Now(), false, false
 	return true
 }
 
@@ -205,7 +206,7 @@ func (w *way) failed(uid types.UID, recurs bool) {
 	if !t.has(uid) {
 		return
 	}
-	if t.pause(); recurs {
+	if t.pause(); recurs || t.erred {
 		t.delay, t.free = t.delay+t.free, 0
 		t.resume()
 	}
@@ -221,12 +222,16 @@ func (w *way) recurs(p *framework.QueuedPodInfo) bool {
 	return again && (len(by) == 0 || by.Has(Name) || w.mayWake(p.Pod)) || w.cycles.Active.Load().KeyGiver() != nil
 }
 
-// mayWake says whether a policy can have a pod tried again that other plugins reject.
+// mayWake says whether a policy can have a pod tried again that other plugins reject. The end of any wait in Permit does that.
+// Without such a policy, a backlog keeps the order of priorities, as in kube-scheduler.
 func (w *way) mayWake(pod *v1.Pod) bool {
+	if len(w.desk.Rejections.By(pod.UID)) > 0 { // in preemption
+		return true
+	}
 	set := w.cycles.Active.Load()
 	return slices.ContainsFunc(set.Entries, func(e *run.Entry) bool {
 		v := e.Version
-		wakes := v != nil && (v.Points[abi.PostFilter] || slices.Contains(v.Desc.Intents, abi.IntentActivate))
+		wakes := v != nil && (v.Points[abi.PostFilter] || v.Points[abi.Permit] || slices.Contains(v.Desc.Intents, abi.IntentActivate))
 		return wakes && set.Matches(e, pod.Spec.SchedulerName, pod)
 	})
 }

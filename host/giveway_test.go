@@ -355,6 +355,7 @@ func TestRepeatedFailures(t *testing.T) {
 		"no plugin is named":        {"", abi.Filter, ordinaryAttempt, true, true},
 		"a policy makes no room":    {"NodePorts", abi.PostFilter, ordinaryAttempt, true, true},
 		"a policy activates":        {"NodePorts", abi.PreFilter, ordinaryAttempt, true, true},
+		"a policy lets pods wait":   {"NodePorts", abi.Permit, ordinaryAttempt, true, true},
 		"a policy rejects":          {Name, abi.Filter, ordinaryAttempt, true, true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
@@ -375,6 +376,40 @@ func TestRepeatedFailures(t *testing.T) {
 			}
 			if before < 300 != c.behind {
 				t.Errorf("want the other namespace early %t, got it after %d pods", c.behind, before)
+			}
+		})
+	}
+}
+
+// preempting is a framework whose preemption is a function.
+type preempting struct {
+	framework.Framework
+	preempt func(*v1.Pod) *fwk.Status
+}
+
+func (f preempting) RunPostFilterPlugins(_ context.Context, _ fwk.CycleState, pod *v1.Pod, _ fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
+	return nil, f.preempt(pod)
+}
+
+// The queue doesn't learn what a policy answers in the dry runs of preemption, but the pod's status has it.
+func TestFailuresInPreemption(t *testing.T) {
+	for _, code := range []fwk.Code{fwk.Unschedulable, fwk.Error} {
+		inBubble(t, code.String(), func(t *testing.T) {
+			l, begun := newStreet(t, strings.Repeat("a", 1000)+"b"), time.Now()
+			f := &wrapped{way: l.way, Framework: preempting{preempt: func(pod *v1.Pod) *fwk.Status {
+				if code == fwk.Unschedulable {
+					l.desk.Rejections.Add(pod, l.way.cycles.Active.Load().Entries[0])
+				}
+				return fwk.NewStatus(code)
+			}}}
+			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
+				f.RunPostFilterPlugins(t.Context(), nil, p.Pod, nil)
+				p.Attempts, p.UnschedulablePlugins = 2, sets.New("NodePorts")
+				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+				time.Sleep(ordinaryAttempt)
+			}
+			if took := time.Since(begun); took > slowAttempts+time.Second {
+				t.Errorf("want the other namespace after about %s, got %s", slowAttempts, took)
 			}
 		})
 	}

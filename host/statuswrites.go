@@ -46,7 +46,12 @@ const cycleLane = "scheduling cycle"
 
 // RunPostFilterPlugins may free a pod's claims.
 func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
-	return f.Framework.RunPostFilterPlugins(pace.InLane(ctx, cycleLane), state, pod, nodes)
+	result, status := f.Framework.RunPostFilterPlugins(pace.InLane(ctx, cycleLane), state, pod, nodes)
+	if status.Code() == fwk.Error {
+		f.way.times.Lock().erred = true
+		f.way.times.Unlock()
+	}
+	return result, status
 }
 
 // RunPodGroupPostFilterPlugins may free a group's claims.

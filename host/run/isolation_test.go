@@ -122,7 +122,7 @@ func TestIsolationInTrial(t *testing.T) {
 		v, pod := x.versions[0], tolerantPod(c.tolerations)
 		pod.Namespace = "preemptor"
 		cs := x.reserve(pod)
-		defer x.reserve(tolerantPod(40_000)).End()
+		t.Cleanup(x.reserve(tolerantPod(40_000)).End)
 		s := cs.Ask(0, abi.Filter, func(t *Talk) (*fwk.Status, error) { return nil, t.inst.GC() })
 		if got := v.tenants(); got != "isolated namespaces: "+c.blamed || s.IsSuccess() != (c.blamed == pod.Namespace) {
 			t.Errorf("want %s isolated, and the policy ignored only for that namespace, got %q and %v", c.blamed, got, s)
