@@ -61,8 +61,8 @@ func TestShadowLoadsLast(t *testing.T) {
 		if synctest.Wait(); scheduler.waits || m.undecided(runs) != 1 {
 			t.Fatalf("want pods let go with one policy left, got waiting %t and %d", scheduler.waits, m.undecided(runs))
 		}
-		if m.CatchUp(t.Context()); m.undecided(runs) != 1 {
-			t.Error("want no leader to wait for it")
+		if err := m.catchUp(t.Context()); err != nil || m.undecided(runs) != 1 {
+			t.Errorf("want no leader to wait for it, got %v", err)
 		}
 		if err := m.AwaitAll(t.Context()); err != nil || m.undecided(runs) != 0 {
 			t.Errorf("want it loaded at last, got %v", err)
