@@ -37,6 +37,8 @@ type Fault struct {
 	InGC   bool   // whose work is for the states of all cycles
 	// Long says that no call has failed, but all steps together took too much. The instance lives.
 	Long bool
+	// Unprepared says that the policy's pre_filter wasn't called, because another plugin or policy had rejected the pod.
+	Unprepared bool
 	// Foreign says that a pod of another namespace is the cause. The attempt is repeated whatever the
 	// failure policy, or a tenant could turn the policy off for others.
 	Foreign bool

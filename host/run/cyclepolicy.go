@@ -26,6 +26,7 @@ type CyclePolicy struct {
 	filters  bool           // the version has Filter
 	known    opened         // what it answered, until Reserve
 	group    *groupPart     // the same version in the cycle of the pod's group; nil if there is none
+	prepared bool           // it was its turn in PreFilter
 	skip     bool           // PreFilter said Skip: no Filter, AddPod, RemovePod
 	rejected *guest.Verdict // PreFilter said Unschedulable without a state
 

@@ -75,6 +75,7 @@ func (t *Talk) note(err error) *guest.Fault {
 	if own {
 		t.turn.faults++
 	}
+	f.Unprepared = t.point == abi.PostFilter && t.Points[abi.PreFilter] && !t.Cp.prepared
 	namespace := world.NamespaceOf(t.scene.About())
 	if own && (t.blameFiller(f, namespace) || t.turn.faults == 1 && t.blameNeighbour()) {
 		f.Foreign, t.turn.charged = true, true

@@ -248,8 +248,8 @@ func (v *Version) FaultedAt(at abi.Point, f *guest.Fault, pod *v1.Pod) {
 	if at == abi.QueueingHint {
 		return // whoever made the event isn't the pod that waits, and it costs a wake-up
 	}
-	if f.Foreign {
-		return
+	if f.Foreign || f.Unprepared {
+		return // or others could have the policy quarantined
 	}
 	if f.Long {
 		return // the pods of others decide how long a search for victims takes; MakingShare bounds it

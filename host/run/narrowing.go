@@ -92,6 +92,7 @@ func (c *Cycle) outside(ni fwk.NodeInfo) *fwk.Status {
 // doesn't narrow it.
 func (cs *CycleState) preFilter(i int, nodes []fwk.NodeInfo) (_ *fwk.Status, set sets.Set[string]) {
 	cp := cs.Policies[i]
+	cp.prepared = true
 	status := cs.Ask(i, abi.PreFilter, func(t *Talk) (*fwk.Status, error) {
 		var err error
 		if t.chunked[abi.PreFilter] {

@@ -401,3 +401,21 @@ func testPostFilterFaults(t *testing.T, e Engine) {
 		t.Errorf("want the scheduler's own preemption with Ignore, got node %q, %s, evicted %v", node, describe(s), evicted)
 	}
 }
+
+// testUnprepared has a policy crash in post_filter. That is no reason for a quarantine if another policy kept it from its pre_filter.
+func testUnprepared(t *testing.T, e Engine) {
+	for first, faults := range map[string]float64{"unschedulable": quarantineAfter, "unresolvable": 2 * quarantineAfter} {
+		t.Run(first, func(t *testing.T) {
+			w := e.NewWorld(t, Setting{})
+			w.AddNodes(node("n1", "a", 1))
+			w.Load(Policy{Name: "a", Module: goGuest(t, nodesets), Config: "{answer: " + first + "}"},
+				Policy{Name: "b", Module: goGuest(t, spender), Config: "{how: panic in post_filter}"})
+			for range 2 * quarantineAfter {
+				w.Filter(pod("p").Obj(), 0).Preempt()
+			}
+			if n := w.faults(w.Named("b"), "post_filter", "trap"); n != faults {
+				t.Errorf("want %v faults, got %v", faults, n)
+			}
+		})
+	}
+}

@@ -96,6 +96,9 @@ var nothing = berth.Unschedulable("nobody to evict")
 // PostFilter implements berth.PostFilterPlugin: it tries each node, and reads why each
 // was turned down.
 func (p *spender) PostFilter(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+	if p.how == "panic in post_filter" {
+		panic("told to panic")
+	}
 	if p.how != "try" {
 		return nil, nothing
 	}
