@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -30,7 +31,7 @@ import (
 // The scheduler makes one attempt at a time. Limits bound each attempt, but not how many slow ones come in a row. So whole
 // attempts are timed, whatever makes them slow. After slowAttempts, the namespace's pods back off while others wait.
 // Within it, pods with other policies than the slow ones go first.
-// Pods that no policy matches never count and never back off.
+// Pods that no policy matches count and back off only while policies have them tried again: see vacated.go.
 const (
 	ordinaryAttempt = 20 * time.Millisecond  // doesn't count: by default 50 pods are bound in a second
 	ordinaryPlacing = 100 * time.Millisecond // nor does this, for each pod that is bound: a large gang shall get its nodes in one go
@@ -57,8 +58,9 @@ type way struct {
 	times  locked.Value[attemptTimes]
 	writes statusWrites
 
-	highest *cache.Expiring // priority of a namespace's slow attempts; see outranks
-	delays  *cache.Expiring // by class, until they reach slowPriority
+	vacated atomic.Pointer[vacated] // last
+	highest *cache.Expiring         // priority of a namespace's slow attempts; see outranks
+	delays  *cache.Expiring         // by class, until they reach slowPriority
 }
 
 type attemptTimes struct {
@@ -215,17 +217,15 @@ func (w *way) failed(uid types.UID, recurs bool) {
 // recurs says whether a policy may be why a pod comes first, or fails again. Such attempts could follow each other without
 // end, so all their time counts, with the write of the status. These writes may all fail, and leave no condition.
 func (w *way) recurs(p *framework.QueuedPodInfo) bool {
-	again := p.Attempts > 1 || slices.ContainsFunc(p.Pod.Status.Conditions, func(c v1.PodCondition) bool {
-		return c.Type == v1.PodScheduled && c.Reason != v1.PodReasonSchedulingGated
-	})
+	again := p.Attempts > 1 || hasFailed(p.Pod)
 	by := p.UnschedulablePlugins // none after an error, and if the pod's group fails
 	return again && (len(by) == 0 || by.Has(Name) || w.mayWake(p.Pod)) || w.cycles.Active.Load().KeyGiver() != nil
 }
 
-// mayWake says whether a policy can have a pod tried again that other plugins reject. The end of any wait in Permit does that.
+// mayWake says whether a policy can have a pod tried again that other plugins reject.
 // Without such a policy, a backlog keeps the order of priorities, as in kube-scheduler.
 func (w *way) mayWake(pod *v1.Pod) bool {
-	if len(w.desk.Rejections.By(pod.UID)) > 0 { // in preemption
+	if len(w.desk.Rejections.By(pod.UID)) > 0 || w.wokenBy(pod) != nil { // the former in preemption
 		return true
 	}
 	set := w.cycles.Active.Load()
@@ -326,12 +326,19 @@ func (w *way) charge(t *attemptTimes, note func(*pace.Slow, string, time.Duratio
 	}
 }
 
-// policies are those of the first pod that any policy matches.
-func (w *way) policies(pods ...*v1.Pod) (names []string) {
-	for i := 0; i < len(pods) && names == nil; i++ {
-		for _, e := range w.cycles.Active.Load().Matching(nil, pods[i].Spec.SchedulerName, pods[i]) {
-			names = append(names, e.Name)
+// policies are those of the first pod that any policy matches, or else those that have woken the pods.
+func (w *way) policies(pods ...*v1.Pod) []string {
+	for _, pod := range pods {
+		if names := w.matching(pod); names != nil {
+			return names
 		}
+	}
+	return w.wokenBy(pods[0])
+}
+
+func (w *way) matching(pod *v1.Pod) (names []string) {
+	for _, e := range w.cycles.Active.Load().Matching(nil, pod.Spec.SchedulerName, pod) {
+		names = append(names, e.Name)
 	}
 	return names
 }
@@ -344,7 +351,7 @@ func (w *way) tell(pods []*v1.Pod) {
 		}
 		if ok, _ := w.events.Take(pod.Namespace); ok {
 			w.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, delayedReason, world.EventAction, "%s", world.CutNote(
-				"other pods go first, because scheduling attempts in this namespace are slow. Policies for this pod: "+strings.Join(w.policies(pod), ", ")))
+				"other pods go first, because scheduling attempts in this namespace are slow. Policies involved: "+strings.Join(w.policies(pod), ", ")))
 		}
 	}
 }

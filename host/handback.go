@@ -129,8 +129,8 @@ func untried(p *framework.QueueingParams, earlier int) {
 
 // refresh brings a pod up to date, and says whether it is still pending. The queue ignores what happens to a pod that it has handed out.
 func (w *way) refresh(p *framework.QueuedPodInfo) bool {
-	pod, err := w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(p.Pod.Namespace).Get(p.Pod.Name)
-	if err != nil || pod.UID != p.Pod.UID || pod.Spec.NodeName != p.Pod.Spec.NodeName {
+	pod := w.current(p.Pod)
+	if pod == nil || pod.Spec.NodeName != p.Pod.Spec.NodeName {
 		return false
 	}
 	if pod.ResourceVersion != p.Pod.ResourceVersion {
@@ -138,4 +138,13 @@ func (w *way) refresh(p *framework.QueuedPodInfo) bool {
 		p.PodSignature = nil
 	}
 	return true
+}
+
+// current is the newest version of a pod, nil if it is deleted.
+func (w *way) current(pod *v1.Pod) *v1.Pod {
+	now, err := w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(pod.Namespace).Get(pod.Name)
+	if err != nil || now.UID != pod.UID {
+		return nil
+	}
+	return now
 }

@@ -53,6 +53,7 @@ type flight struct {
 
 func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
 	q.way.world.Aggregates.CatchUp(cmp.Or(before, after))
+	q.way.noteVacated(event, before)
 	q.move(logger, event, before, after, check)
 	f := q.flight.Lock()
 	defer q.flight.Unlock()

@@ -115,6 +115,7 @@ var callLimits = []limit{
 	{"time of an attempt that doesn't count as slow, with [exceptions](failures.md#slow-attempts)", ordinaryAttempt, "", "", "ordinaryAttempt", "host/giveway_test.go TestGiveWay"},
 	{"additional time that doesn't count as slow, for each pod that gets a node and keeps it", ordinaryPlacing, "", "", "ordinaryPlacing", "host/giveway_test.go TestAttemptTime"},
 	{"additional time that doesn't count as slow, in which the API server updates the status of a rejected pod", ordinaryWrite, "", "", "ordinaryWrite", "host/giveway_test.go TestSlowStatus"},
+	{"time after a policy's pending pod has lost its node or nomination, in which repeated attempts of all pods count in full", vacatedFor, "", "", "vacatedFor", "host/vacated_test.go TestVacatedRoom"},
 	{"time of slow attempts in one namespace, after which [other pods go first](failures.md#slow-attempts)", slowAttempts, "", noFault + `{limit="attempts"}`, "other pods go first", "host/giveway_test.go TestGiveWay"},
 	{"pods of such a namespace in a row that keep their places in the queue", keptPlaces, "", "", "keptPlaces", "host/giveway_test.go TestKeptPlacesBounded"},
 	{"share of the time for which slow attempts of a namespace are forgiven", slowShare, "", "", "Share", "host/pace/slow_test.go TestSlowForgives"},

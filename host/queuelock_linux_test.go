@@ -264,7 +264,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	defer stop()
 	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order)}, klog.Background()
 	bounded := boundQueue(x.host, timed)
-	x.host.world.Handle = lockingHandle{lock: lock, queue: timed}
+	x.host.world.Handle = lockingHandle{&hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}, lock, timed}
 	turnDown := func(pod *v1.Pod) {
 		x.host.desk.BeginAttempt(pod)
 		for _, e := range entries {
