@@ -77,6 +77,23 @@ func TestEvictionsEndWithPermission(t *testing.T) {
 	}
 }
 
+// A victim that isn't bound yet needs no request, but the permission.
+func TestRecallEndsWithPermission(t *testing.T) {
+	for _, inPermit := range []bool{true, false} {
+		s := newStage(t, testPod("a", "", 1))
+		if s.prebind = map[types.UID]bool{"a": true}; inPermit {
+			s.waiting, s.prebind = s.prebind, nil
+		}
+		s.evictor.Start(&Preemption{
+			Handle: s, Pods: []*v1.Pod{testPod("p", "", 10)}, Victims: []Victim{{Pod: testPod("a", "n1", 1), Node: "n1"}},
+			Permitted: func() error { return errors.New("taken back") },
+		})
+		if said := <-s.recorder.Events; !strings.Contains(said, "taken back") {
+			t.Errorf("in Permit %t: want the victim left alone, got the event %q", inPermit, said)
+		}
+	}
+}
+
 // Evictions that haven't begun end with their preemptor, or after ChoiceLasts. It may then choose again.
 func TestChoiceEnds(t *testing.T) {
 	for name, lasts := range map[string]time.Duration{"too late": time.Millisecond, "deleted": time.Hour} {

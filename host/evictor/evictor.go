@@ -85,7 +85,7 @@ type Preemption struct {
 	Nodes   []string
 	Victims []Victim
 	Logger  klog.Logger
-	// Permitted, if it is set, says why no further victim may be deleted.
+	// Permitted, if it is set, says why no further victim may be evicted.
 	Permitted func() error
 }
 

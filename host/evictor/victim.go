@@ -54,10 +54,17 @@ func (e *Evictor) evict(choice context.Context, p *Preemption, v Victim, b *batc
 	const why = "preempted by a pod of higher priority"
 	o := outcome{how: dropped}
 	_ = wait.PollUntilContextCancel(choice, assumedEvery, true, func(context.Context) (bool, error) {
-		if w := p.Handle.GetWaitingPod(v.Pod.UID); w != nil && w.Preempt(pluginName, why) {
+		waiting, binding := p.Handle.GetWaitingPod(v.Pod.UID), p.Handle.GetPodInPreBind(v.Pod.UID)
+		if (waiting != nil || binding != nil) && p.Permitted != nil {
+			if err := p.Permitted(); err != nil {
+				o = outcome{how: failed, err: err}
+				return true, nil
+			}
+		}
+		if waiting != nil && waiting.Preempt(pluginName, why) {
 			o = outcome{how: cancelled}
 			e.say(p, v, " (it was waiting to be bound)")
-		} else if w := p.Handle.GetPodInPreBind(v.Pod.UID); w != nil && w.CancelPod(why) {
+		} else if binding != nil && binding.CancelPod(why) {
 			o = outcome{how: cancelled}
 			e.say(p, v, " (it was about to be bound)")
 		} else if e.Assumed != nil && e.Assumed(v.Pod) {
