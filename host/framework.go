@@ -39,7 +39,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		}
 		plugins := f.ListPlugins()
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
-		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, way: q.way, requests: &h.requests, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
+		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, queue: q, way: q.way, requests: &h.requests, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
 	}
 }
 
@@ -47,6 +47,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 type wrapped struct {
 	framework.Framework
 	cycles   *run.Cycles
+	queue    *boundedQueue
 	way      *way
 	requests *requests
 	filters  bool // policies do, and no extender after them

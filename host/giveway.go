@@ -87,6 +87,9 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 
 // next ends an attempt, and begins that of the first pod or group that needn't give way.
 func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
+	w.times.Lock().resume()
+	w.times.Unlock()
+	w.cycles.EndAttempt()
 	w.end(w.times.Lock())
 	w.times.Unlock()
 	handedBack := map[string]int{} // pods, by namespace
@@ -270,9 +273,15 @@ func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleS
 // RunPermitPlugins notes that a pod has got its node.
 func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) (map[string]time.Duration, *fwk.Status) {
 	waits, status := f.Framework.RunPermitPlugins(ctx, state, pod, node)
+	if !status.IsSuccess() && !status.IsWait() {
+		return waits, status
+	}
+	if run.StateOf(state) != nil {
+		f.queue.placed(pod.UID)
+	}
 	t := f.way.times.Lock()
 	defer f.way.times.Unlock()
-	if t.pods != nil && (status.IsSuccess() || status.IsWait()) {
+	if t.pods != nil {
 		t.pause()
 		free := max(min(t.delay, ordinaryPlacing), 0)
 		t.delay -= free

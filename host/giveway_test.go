@@ -340,6 +340,31 @@ func TestAttemptTime(t *testing.T) {
 	}
 }
 
+// A policy frees its states after an attempt. That time doesn't count for the next pod.
+func TestEndOfCycleCounts(t *testing.T) {
+	inBubble(t, "for its own attempt", func(t *testing.T) {
+		l := newStreet(t, "abab")
+		cycles := l.way.cycles
+		set := cycles.Active.Load()
+		cycles.Init(l.way.world, cycles.Refused, func(c *run.Cycle) {
+			if c.Pod.Namespace == "a" {
+				time.Sleep(2 * slowAttempts)
+			}
+		})
+		cycles.Swap(set)
+		got := ""
+		for range l.pods {
+			p := l.next()
+			cycles.Begin(framework.NewCycleState(), "berth", p.Pod, nil)
+			p.UnschedulablePlugins, got = sets.New(Name), got+p.Pod.Namespace
+			l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+		}
+		if got != "abba" {
+			t.Errorf("want the order abba, got %s", got)
+		}
+	})
+}
+
 func TestRepeatedFailures(t *testing.T) {
 	for name, c := range map[string]struct {
 		by            string

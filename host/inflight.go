@@ -16,20 +16,19 @@ import (
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
-	"github.com/berth-scheduler/berth/host/hold"
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/queue"
 )
 
-// keptEvents is how many events the queue keeps at most for pods that wait in Permit. It keeps them with their
+// keptEvents is how many events the queue keeps at most for a policy's pods on their way to a node. It keeps them with their
 // objects, and goes through all under its lock for each pod that is rejected. One pod that waits for a
 // minute would let a tenant fill the scheduler's memory with old versions of another.
 const keptEvents = 32
 
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 	return &boundedQueue{
-		SchedulingQueue: q, holds: &h.holds, commit: &h.commit, desk: &h.desk, way: newWay(h, q),
-		events: h.events(), flight: locked.New(flight{ended: sets.New[types.UID]()}),
+		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, way: newWay(h, q),
+		events: h.events(), flight: locked.New(flight{placed: sets.New[types.UID](), ended: sets.New[types.UID]()}),
 	}
 }
 
@@ -37,7 +36,6 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 // tried again after its back-off, whatever happened.
 type boundedQueue struct {
 	upstream.SchedulingQueue
-	holds  *hold.Holds
 	commit *commit
 	desk   *queue.Desk
 	way    *way
@@ -47,8 +45,15 @@ type boundedQueue struct {
 
 // flight is what there is to know of pods that the queue takes to be in flight.
 type flight struct {
-	events int                 // since it was last ended for those that wait
-	ended  sets.Set[types.UID] // until their attempts end
+	placed sets.Set[types.UID] // have a node, and wait for pre_bind_pre_flight, their nomination or approval
+	events int                 // since there are any
+	ended  sets.Set[types.UID] // were placed for too long; until their attempts end
+}
+
+// placed notes that a pod has passed Permit, or waits there.
+func (q *boundedQueue) placed(uid types.UID) {
+	q.flight.Lock().placed.Insert(uid)
+	q.flight.Unlock()
 }
 
 func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
@@ -57,19 +62,18 @@ func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event f
 	q.move(logger, event, before, after, check)
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
-	if f.events++; !q.holds.Any() {
+	if f.events++; len(f.placed) == 0 {
 		f.events = 0
 	}
 	if f.events < keptEvents {
 		return
 	}
 	f.events = 0
-	for _, uid := range q.holds.Pods() {
-		if !f.ended.Has(uid) {
-			f.ended.Insert(uid)
-			q.SchedulingQueue.Done(uid)
-		}
+	for uid := range f.placed {
+		f.ended.Insert(uid)
+		q.SchedulingQueue.Done(uid)
 	}
+	clear(f.placed)
 }
 
 var crowds = sync.Pool{New: func() any { return queue.Crowd{} }}
@@ -146,5 +150,6 @@ func (q *boundedQueue) forget(uid types.UID) (ended bool) {
 	defer q.flight.Unlock()
 	ended = f.ended.Has(uid)
 	f.ended.Delete(uid)
+	f.placed.Delete(uid)
 	return ended
 }

@@ -24,21 +24,20 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/queue"
-	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
-// The queue keeps events as long as a pod is in flight. One that waits in Permit isn't for long, and loses no wake-up by that.
+// The queue keeps events as long as a pod is in flight. One of a policy that has its node isn't for long, and loses no wake-up by that.
 func TestKeptEvents(t *testing.T) {
 	schedulermetrics.Register()
 	for _, c := range []struct {
-		held     bool
+		matched  bool
 		events   int
 		inFlight bool
 	}{{true, keptEvents - 1, true}, {true, keptEvents, false}, {false, 2 * keptEvents, true}} {
 		e, pod, logger := runtest.Entry(runtest.Version(t, "p", "", abi.Permit)), hosttest.Pod("p"), klog.Background()
-		h, _, handle := testHost(e)
+		h, _, _ := testHost(e)
 		event := fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.Add}
 		q := boundQueue(h, upstream.NewTestQueue(t.Context(), (&QueueSort{host: h}).Less,
 			upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{pod.Spec.SchedulerName: {event: {{PluginName: "another"}}}})))
@@ -47,12 +46,11 @@ func TestKeptEvents(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if cycle := (&run.Cycle{Scene: world.Scene{Pod: pod, Profile: "berth"}}); c.held {
-			w := h.holds.Begin(cycle, handle, "n")
-			h.holds.Add(w, e, time.Hour, "", "waits")
-			h.holds.Wait(w)
-			t.Cleanup(func() { h.holds.Drop(cycle) })
+		state := framework.NewCycleState()
+		if c.matched {
+			h.cycles.Begin(state, "berth", pod, nil)
 		}
+		(&wrapped{Framework: permitting{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
 		for range c.events {
 			q.MoveAllToActiveOrBackoffQueue(logger, event, nil, hosttest.Nodes("n")[0].Node(), nil)
 		}
@@ -71,7 +69,8 @@ func TestKeptEvents(t *testing.T) {
 		if got := h.desk.Rejections.OfPolicy("p"); len(got) != 1 || got[0] != changed {
 			t.Errorf("%+v: want the policy asked about the pod as it is now", c)
 		}
-		if waits := len(q.UnschedulablePods()) == 1; waits != c.inFlight || len(q.flight.Lock().ended) > 0 {
+		left := q.flight.Lock()
+		if waits := len(q.UnschedulablePods()) == 1; waits != c.inFlight || len(left.ended)+len(left.placed) > 0 {
 			t.Errorf("%+v: want it to wait for an event only if none was dropped, and nothing kept; got waiting %t", c, waits)
 		}
 	}

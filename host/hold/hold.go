@@ -125,25 +125,6 @@ func (h *Holds) Add(w *Waiting, e *run.Entry, timeout time.Duration, name, reaso
 	t.named[key] = append(t.named[key], w)
 }
 
-// Any says whether any pod is held.
-func (h *Holds) Any() bool {
-	t := h.table.RLock()
-	defer h.table.RUnlock()
-	return len(t.named) > 0
-}
-
-// Pods are those that wait.
-func (h *Holds) Pods() (uids []types.UID) {
-	t := h.table.RLock()
-	defer h.table.RUnlock()
-	for uid, w := range t.pods {
-		if w.asked && w.settled == nil {
-			uids = append(uids, uid)
-		}
-	}
-	return uids
-}
-
 // Count is how many pods a policy holds under a name.
 func (h *Holds) Count(policy, name string) int {
 	t := h.table.Lock()

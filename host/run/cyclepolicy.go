@@ -3,6 +3,7 @@
 package run
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,7 +36,7 @@ type CyclePolicy struct {
 
 	asked   [2]atomic.Uint32 // see askedAt
 	slow    atomic.Int64     // time that it took for nodes: see tooSlow
-	inGroup *atomic.Int64    // all its time in the attempt of the pod's group, if there is one
+	inGroup *policyTime      // in the attempt of the pod's group, if there is one
 	ended   atomic.Uint32    // calls of Filter that ended at this policy
 	refused atomic.Bool      // Filter has told the queue
 	outlook *outlook         // the cycle's
@@ -162,12 +163,7 @@ func (n *chunkSize) grow(nodes int, times int32) {
 func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	t := Part{Cp: cp, scene: c}.with(cp.lock(), abi.Unreserve)
 	defer t.end()
-	if t.turn.states && t.lives(t.turn.gen) {
-		t.restarts.served = world.NamespaceOf(c.About())
-		if err := t.inst.EndCycle(c.ID); err != nil {
-			t.charge(err)
-		}
-	}
+	t.freeStates()
 	if t.turn.keeps != nil {
 		*t.turn.keeps--
 	}
@@ -178,6 +174,26 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	if (t.turn.started || known > 0) && t.turn.faults == 0 {
 		t.Health.okOf(InCycles, world.NamespaceOf(c.About()), c.World.Clock())
 		t.worked(InCycles)
+	}
+}
+
+var errSlowEnds = fmt.Errorf("want all calls of cycle_end for a pod group within %s, got more", LargeTime)
+
+// freeStates has the policy free what it keeps for the cycle. A group's attempt may end with thousands of
+// these calls in a row, and none can be left out. If they take too long, the states go with the instance.
+func (t *Talk) freeStates() {
+	if !t.turn.states || !t.lives(t.turn.gen) {
+		return
+	}
+	t.restarts.served = world.NamespaceOf(t.scene.About())
+	begun := time.Now()
+	err := t.inst.EndCycle(t.scene.ID)
+	if err == nil && !t.counted.IsZero() && t.Cp.inGroup.ends.Add(int64(time.Since(begun))) > int64(LargeTime) {
+		_ = t.inst.Close()
+		err = &guest.Fault{Cause: guest.Fuel, Err: errSlowEnds}
+	}
+	if err != nil {
+		t.charge(err)
 	}
 }
 

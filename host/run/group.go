@@ -162,6 +162,12 @@ func (s *stage) turn(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, 
 	return g
 }
 
+// EndAttempt ends what the scheduler is done with. The next cycle would do that, too, but in the time of another pod.
+func (x *Cycles) EndAttempt() {
+	defer x.mu.Unlock()
+	x.lock().turn(nil, "", nil, nil)
+}
+
 // BeginGroup is the cycle of a group's own points: all of them, of one group,
 // share it. Its policies are those that match all pods of the group that have no
 // node yet, and can run: of the others the pods themselves hear. It is nil if

@@ -38,12 +38,18 @@ const overranFor = 10 * time.Minute
 // groupTime is the time of a group's attempt.
 type groupTime struct {
 	tried    sets.Set[types.UID]
-	took     map[*Version]*atomic.Int64
+	took     map[*Version]*policyTime
 	out      sets.Set[*Version] // have no time left, however many pods follow
 	preempts bool               // it has come to look for victims
 	cut      *fwk.Status        // why a cycle began without a policy, if one did
 
 	proposal *proposal // the first of several sets of nodes
+}
+
+// policyTime is what a policy has taken of that, in nanoseconds.
+type policyTime struct {
+	all  atomic.Int64
+	ends atomic.Int64 // in cycle_end
 }
 
 // proposal is sets of nodes for a group. All time since then counts for the policy.
@@ -55,7 +61,7 @@ type proposal struct {
 }
 
 func newGroupTime() groupTime {
-	return groupTime{tried: sets.New[types.UID](), took: map[*Version]*atomic.Int64{}, out: sets.New[*Version]()}
+	return groupTime{tried: sets.New[types.UID](), took: map[*Version]*policyTime{}, out: sets.New[*Version]()}
 }
 
 func timeFor(pods int) time.Duration { return GroupTime + time.Duration(pods)*MemberTime }
@@ -64,9 +70,9 @@ func timeFor(pods int) time.Duration { return GroupTime + time.Duration(pods)*Me
 func (g *groupTime) admits(cp *CyclePolicy, pod *v1.Pod) bool {
 	v := cp.Version
 	if g.took[v] == nil {
-		g.took[v] = new(atomic.Int64)
+		g.took[v] = new(policyTime)
 	}
-	if cp.inGroup = g.took[v]; !g.out.Has(v) && time.Duration(cp.inGroup.Load()) > timeFor(len(g.tried)) {
+	if cp.inGroup = g.took[v]; !g.out.Has(v) && time.Duration(cp.inGroup.all.Load()) > timeFor(len(g.tried)) {
 		g.out.Insert(v)
 		g.cutShort(cp.Entry, pod, slowGroup)
 	}

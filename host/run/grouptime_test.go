@@ -36,11 +36,11 @@ func TestGroupTime(t *testing.T) {
 			}
 			group := framework.NewCycleState()
 			cs, _ := try(group, "first")
-			if cs.Filter(x.nodes[0]); cs.Policies[0].inGroup.Load() == 0 {
+			if cs.Filter(x.nodes[0]); cs.Policies[0].inGroup.all.Load() == 0 {
 				t.Fatal("want the policy's time counted")
 			}
 			cs.End()
-			if cs.Policies[0].inGroup.Store(int64(c.took)); c.preempts {
+			if cs.Policies[0].inGroup.all.Store(int64(c.took)); c.preempts {
 				x.host.cycles.StartSimulation()
 				group = framework.NewCycleState()
 			}
@@ -97,5 +97,42 @@ func TestProposedSets(t *testing.T) {
 		if h.cycles.End(); placed != c.want {
 			t.Errorf("%s: want %d pods placed, got %d", name, c.want, placed)
 		}
+	}
+}
+
+// A group's attempt ends with a call of cycle_end for each simulated pod. Those after the limit aren't made.
+func TestSlowEnds(t *testing.T) {
+	for took, faults := range map[time.Duration]int{0: 0, LargeTime: 1} {
+		x, group, got := newCluster(t, settings{nodes: 1, wasm: tolerantGuest}), framework.NewCycleState(), 0
+		var cycles []*CycleState
+		for range 3 {
+			state := groupState(group)
+			x.plugin.PreFilter(t.Context(), state, hosttest.Pod("p"), x.nodes)
+			StateOf(state).assumed.Store(true)
+			cycles = append(cycles, StateOf(state))
+		}
+		spent := &cycles[0].Policies[0].inGroup.ends
+		spent.Store(int64(took))
+		x.host.cycles.EndAttempt()
+		for _, cs := range cycles {
+			if got += cs.Policies[0].inSession.faults; !cs.Done.Load() {
+				t.Errorf("after %s: want each cycle ended with the attempt", took)
+			}
+		}
+		if dead := x.versions[0].own.inst.Dead(); got != faults || dead != (faults > 0) || spent.Load() == int64(took) {
+			t.Errorf("after %s: want the time counted and %d faults that end the instance, got %d and ended %t", took, faults, got, dead)
+		}
+		if _, status := x.plugin.PreFilter(t.Context(), framework.NewCycleState(), hosttest.Pod("next"), x.nodes); !status.IsSuccess() && !status.IsSkip() {
+			t.Errorf("after %s: want the next pod decided about, got %v", took, status)
+		}
+	}
+}
+
+// In mode Shadow each policy has its own time, which is that of Judge.
+func TestJudgeFreesStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest})
+	cs := x.host.cycles.Begin(framework.NewCycleState(), x.plugin.profile, hosttest.Pod("p"), x.nodes)
+	if said, _ := cs.Judge(0, x.nodes[0]); said != Agrees || cs.states[0] == 0 || cs.Policies[0].inSession.states {
+		t.Errorf("want the state that was set freed already, got the judgement %d and the handle %d", said, cs.states[0])
 	}
 }

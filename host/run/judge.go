@@ -29,6 +29,7 @@ func (cs *CycleState) Judge(i int, ni fwk.NodeInfo) (_ Judgement, reason string)
 	if len(cp.Counts) > 0 || cp.Points[abi.PreFilter] && cp.chunked[abi.PreFilter] {
 		return Blind, ""
 	}
+	defer cs.Part(i).finish()
 	cs.World.Unseen.Store(false)
 	status, nodes := cs.preFilter(i, []fwk.NodeInfo{ni})
 	said := RejectsPod
@@ -49,4 +50,12 @@ func (cs *CycleState) Judge(i int, ni fwk.NodeInfo) (_ Judgement, reason string)
 		return Agrees, ""
 	}
 	return said, status.Message()
+}
+
+// finish frees the policy's states before the cycle ends, so that this counts as its own time.
+func (x Part) finish() {
+	t := x.talk(abi.Unreserve)
+	defer t.end()
+	t.freeStates()
+	t.turn.states = false
 }

@@ -65,7 +65,7 @@ func (t *Talk) end() {
 	}
 	t.Cp.slow.Add(int64(t.delay.after(t.scene, t.binds)))
 	if !t.counted.IsZero() {
-		t.Cp.inGroup.Add(int64(time.Since(t.counted)))
+		t.Cp.inGroup.all.Add(int64(time.Since(t.counted)))
 	}
 	if t.former != nil {
 		t.former.swap(t.session)
