@@ -22,6 +22,7 @@ import (
 	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/simulator"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // otherObject is what a dump holds beside nodes and pods.
@@ -48,7 +49,7 @@ func wanted(desc *abi.Description, p *policy.Policy) (list []schema.GroupVersion
 			return nil, err
 		}
 		switch r.Name {
-		case "v1/nodes", "v1/pods": // the scheduler's own
+		case world.Nodes, world.Pods: // the scheduler's own
 		case "resource.k8s.io/v1/resourceclaims", "storage.k8s.io/v1/csinodes":
 			return nil, fmt.Errorf("resource %s: want what a dump can stand for, got what only a running scheduler has", r.Name)
 		default:

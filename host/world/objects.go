@@ -7,7 +7,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 
-	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/fuel"
 )
@@ -70,7 +69,7 @@ func (r *Reading) object(obj runtime.Object) readAnswer {
 
 // snapshotNode finds a node in the scheduler's snapshot.
 func (r *Reading) snapshotNode(name string) fwk.NodeInfo {
-	if len(name) > abi.MaxNameBytes { // the lister's error quotes it, which takes long
+	if overlong("", name) {
 		return nil
 	}
 	ni, err := r.World.Handle.SnapshotSharedLister().NodeInfos().Get(name)

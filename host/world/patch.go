@@ -75,6 +75,9 @@ func (m *Patch) Disputed(own, other *Patch) string {
 }
 
 func disputed(kind string, keys, own, other map[string]*string) string {
+	if len(other) == 0 { // as for most policies
+		return ""
+	}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		if value, changes := other[key]; changes && !reflect.DeepEqual(value, own[key]) {
 			return fmt.Sprintf("%s %q", kind, key)
