@@ -32,11 +32,26 @@ func (b *Berth) Bind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nod
 		if status != nil {
 			return status
 		}
-		if wants {
-			return fwk.AsStatus(b.bindPod(whilePermitted(ctx, &cp.Client, abi.IntentBind), pod, node, with))
+		if !wants {
+			continue
 		}
+		if err := keepsPromises(cs, i, with); err != nil {
+			return fwk.AsStatus(err)
+		}
+		return fwk.AsStatus(b.bindPod(whilePermitted(ctx, &cp.Client, abi.IntentBind), pod, node, with))
 	}
 	return fwk.NewStatus(fwk.Skip)
+}
+
+// keepsPromises checks the annotations of a policy's binding as a patch: the API server copies them to the pod.
+func keepsPromises(cs *run.CycleState, i int, annotations map[string]string) error {
+	wanted, patch := cs.Promised(), world.Patch{Annotations: map[string]*string{}}
+	for key, value := range annotations {
+		patch.Annotations[key] = &value
+	}
+	wanted[i].Merge(&patch)
+	_, err := cs.Join(wanted)
+	return err
 }
 
 // askBind asks one policy. A fault, or an error, that is to be ignored is as Skip:

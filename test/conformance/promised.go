@@ -80,4 +80,8 @@ func testDisputedPatch(t *testing.T, e Engine) {
 			t.Errorf("%s: want no patch, got %v", c.namespace, w.live(p).Annotations)
 		}
 	}
+	w.Load(binding(t, "bound", "{reserve: patch}", ""), Policy{Name: "bound-too", Module: goGuest(t, binder), Config: "{bind: overwrite, tag: x}", Fields: binding(t, "bound", "", "").Fields})
+	p := pod("bound").Namespace("bound").Obj()
+	w.Create(p)
+	w.Pending(p, `annotation "reserve": want one value`, w.Named("bound-too"))
 }

@@ -259,6 +259,8 @@ func (b *binder) Bind(c *berth.Cycle, pod berth.Pod, _ berth.Node) *berth.Status
 	switch b.bind {
 	case "bind":
 		c.BindPod("bound-by", b.tag)
+	case "overwrite":
+		c.BindPod("reserve", b.tag)
 	case "twice":
 		c.BindPod()
 		c.BindPod()
