@@ -31,6 +31,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		return assumed(pod) && err == nil && now.Spec.NodeName == pod.Spec.NodeName
 	}
 	for name, f := range s.Profiles {
+		f.SetPodActivator(q)
 		for _, p := range f.EnqueueExtensions() {
 			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}

@@ -181,6 +181,8 @@ type filtering struct {
 
 func (f *filtering) EnqueueExtensions() []fwk.EnqueueExtensions { return nil }
 
+func (*filtering) SetPodActivator(fwk.PodActivator) {}
+
 func (f *filtering) Extenders() []fwk.Extender { return f.extenders }
 
 func (f *filtering) ListPlugins() *config.Plugins {

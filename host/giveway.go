@@ -58,9 +58,10 @@ type way struct {
 	times  locked.Value[attemptTimes]
 	writes statusWrites
 
-	vacated atomic.Pointer[vacated] // last
-	highest *cache.Expiring         // priority of a namespace's slow attempts; see outranks
-	delays  *cache.Expiring         // by class, until they reach slowPriority
+	leftovers *leftovers
+	vacated   atomic.Pointer[vacated] // last
+	highest   *cache.Expiring         // priority of a namespace's slow attempts; see outranks
+	delays    *cache.Expiring         // by class, until they reach slowPriority
 }
 
 type attemptTimes struct {
@@ -77,7 +78,7 @@ type attemptTimes struct {
 func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	w := &way{
-		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys,
+		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers,
 		events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
 		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(),
 	}
@@ -109,10 +110,12 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		})
 		switch {
 		case slices.ContainsFunc(pods, w.writes.has):
+		case w.piledUp(pods):
+			w.tell(pods, "policies are still busy with deleted pods of this namespace")
 		case len(w.cycles.Active.Load().Entries) == 0 || w.begin(pods):
 			return entity, nil
 		default:
-			w.tell(pods)
+			w.tell(pods, "scheduling attempts in this namespace are slow")
 		}
 		namespace := entity.GetNamespace()
 		w.handBack(logger, entity, handedBack[namespace])
@@ -124,6 +127,8 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 func cohortOf(namespace string, policies []string) string {
 	return namespace + " " + strings.Join(policies, " ")
 }
+
+func (w *way) cohort(pod *v1.Pod) string { return cohortOf(pod.Namespace, w.matching(pod)) }
 
 // ranking is who goes first: among namespaces, or among the cohorts of each.
 type ranking struct {
@@ -278,19 +283,20 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	}
 	if run.StateOf(state) != nil {
 		f.queue.placed(pod.UID)
+		f.way.passPermit(pod)
 	}
 	t := f.way.times.Lock()
 	defer f.way.times.Unlock()
 	if t.pods != nil {
 		t.pause()
-		free := max(min(t.delay, ordinaryPlacing), 0)
-		t.delay -= free
-		state.Write(placingKey, placing(free))
+		used, more := t.free+min(t.delay, 0), max(min(t.delay, ordinaryPlacing), 0)
+		t.delay, t.free = t.delay-more, t.free-used
+		state.Write(placingKey, placing(used+more))
 	}
 	return waits, status
 }
 
-// placing is the time that didn't count because a pod got a node.
+// placing is the time that didn't count for a pod that got a node, with its part of ordinaryAttempt.
 type placing time.Duration
 
 const placingKey fwk.StateKey = "berth-placing"
@@ -304,6 +310,7 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	}
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
 	f.requests.victims.Delete(pod.UID)
+	f.way.leftovers.end(pod.UID)
 	if free, err := state.Read(placingKey); err == nil {
 		f.way.writes.expect(pod)
 		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, time.Duration(free.(placing)), pod)
@@ -353,14 +360,14 @@ func (w *way) matching(pod *v1.Pod) (names []string) {
 }
 
 // tell writes events about pods that give way.
-func (w *way) tell(pods []*v1.Pod) {
+func (w *way) tell(pods []*v1.Pod, why string) {
 	for _, pod := range pods {
 		if w.desk.Rejections.Gone(pod.UID) {
 			continue
 		}
 		if ok, _ := w.events.Take(pod.Namespace); ok {
 			w.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, delayedReason, world.EventAction, "%s", world.CutNote(
-				"other pods go first, because scheduling attempts in this namespace are slow. Policies involved: "+strings.Join(w.policies(pod), ", ")))
+				"other pods go first, because "+why+". Policies involved: "+strings.Join(w.policies(pod), ", ")))
 		}
 	}
 }

@@ -340,6 +340,27 @@ func TestAttemptTime(t *testing.T) {
 	}
 }
 
+// A pod that fails on its way to its node does so after its attempt has ended, however quick that was.
+func TestLateFailures(t *testing.T) {
+	for name, fails := range map[string]bool{"bound": false, "unreserved": true} {
+		inBubble(t, name, func(t *testing.T) {
+			const backlog = 1000
+			l, before := newStreet(t, strings.Repeat("a", backlog)+"b"), 0
+			f := l.wrap(permitting{takes: ordinaryAttempt / 2})
+			for p := l.next(); p.Pod.Namespace == "a"; before++ {
+				state, placed := framework.NewCycleState(), p.Pod
+				f.RunPermitPlugins(t.Context(), state, placed, "n")
+				if p = l.next(); fails {
+					f.RunReservePluginsUnreserve(t.Context(), state, placed, "n")
+				}
+			}
+			if before < backlog != fails {
+				t.Errorf("want the other namespace early %t, got it after %d pods", fails, before)
+			}
+		})
+	}
+}
+
 // A policy frees its states after an attempt. That time doesn't count for the next pod.
 func TestEndOfCycleCounts(t *testing.T) {
 	inBubble(t, "for its own attempt", func(t *testing.T) {

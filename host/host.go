@@ -102,6 +102,7 @@ type Host struct {
 	searches   sync.Map   // unfinished, by the UID of the pod
 	keys       sortKeys
 	places     places
+	leftovers  leftovers
 	awake      run.Awake
 	shadow     *shadow.Observer
 	ungated    ungated
@@ -226,6 +227,7 @@ func (h *Host) podGone(obj any) {
 	if pod, ok := obj.(*v1.Pod); ok {
 		h.desk.Gone(pod)
 		h.evictor.Gone(pod.UID)
+		h.leftovers.gone(pod.UID)
 		h.forgetPod(pod.UID)
 		deleted := h.deleted.Lock()
 		*deleted = append(*deleted, pod.UID)

@@ -60,9 +60,20 @@ func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event f
 	q.way.world.Aggregates.CatchUp(cmp.Or(before, after))
 	q.way.noteVacated(event, before)
 	q.move(logger, event, before, after, check)
+	q.kept(1)
+}
+
+// Activate is an event for each pod that is in flight.
+func (q *boundedQueue) Activate(logger klog.Logger, pods map[string]*v1.Pod) {
+	q.SchedulingQueue.Activate(logger, pods)
+	q.kept(len(pods))
+}
+
+// kept counts events that the queue may have kept.
+func (q *boundedQueue) kept(events int) {
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
-	if f.events++; len(f.placed) == 0 {
+	if f.events += events; len(f.placed) == 0 {
 		f.events = 0
 	}
 	if f.events < keptEvents {
@@ -135,6 +146,7 @@ func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
 	if q.flight.RUnlock(); !ended {
 		q.desk.Rejections.Updated(after)
 		q.SchedulingQueue.Update(ctx, before, after)
+		q.kept(1)
 	}
 }
 

@@ -35,9 +35,14 @@ func TestKeptEvents(t *testing.T) {
 		matched  bool
 		events   int
 		inFlight bool
-	}{{true, keptEvents - 1, true}, {true, keptEvents, false}, {false, 2 * keptEvents, true}} {
+		by       string
+	}{
+		{true, keptEvents - 2, true, "event"}, {true, keptEvents, false, "event"}, {false, 2 * keptEvents, true, "event"},
+		{true, keptEvents, false, "activation"}, {true, keptEvents, false, "update"},
+	} {
 		e, pod, logger := runtest.Entry(runtest.Version(t, "p", "", abi.Permit)), hosttest.Pod("p"), klog.Background()
-		h, _, _ := testHost(e)
+		h, _, handle := testHost(e)
+		handle.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
 		event := fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.Add}
 		q := boundQueue(h, upstream.NewTestQueue(t.Context(), (&QueueSort{host: h}).Less,
 			upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{pod.Spec.SchedulerName: {event: {{PluginName: "another"}}}})))
@@ -52,12 +57,19 @@ func TestKeptEvents(t *testing.T) {
 		}
 		(&wrapped{Framework: permitting{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
 		for range c.events {
-			q.MoveAllToActiveOrBackoffQueue(logger, event, nil, hosttest.Nodes("n")[0].Node(), nil)
+			switch c.by {
+			case "activation":
+				q.Activate(logger, map[string]*v1.Pod{pod.Name: pod})
+			case "update":
+				q.Update(t.Context(), pod, pod)
+			default:
+				q.MoveAllToActiveOrBackoffQueue(logger, event, nil, hosttest.Nodes("n")[0].Node(), nil)
+			}
 		}
 		if got := len(q.InFlightPods()) == 1; got != c.inFlight {
 			t.Errorf("%+v: got in flight %t", c, got)
 		}
-		changed := pod.DeepCopy()
+		changed := pod.DeepCopy() // one more event
 		changed.Labels = map[string]string{"changed": ""}
 		q.Update(t.Context(), pod, changed)
 		info := popped.(*framework.QueuedPodInfo)

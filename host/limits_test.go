@@ -119,6 +119,7 @@ var callLimits = []limit{
 	{"time after a policy's pending pod has lost its node or nomination, in which repeated attempts of all pods count in full", vacatedFor, "", "", "vacatedFor", "host/vacated_test.go TestVacatedRoom"},
 	{"time of slow attempts in one namespace, after which [other pods go first](failures.md#slow-attempts)", slowAttempts, "", noFault + `{limit="attempts"}`, "other pods go first", "host/giveway_test.go TestGiveWay"},
 	{"pods of such a namespace in a row that keep their places in the queue", keptPlaces, "", "", "keptPlaces", "host/giveway_test.go TestKeptPlacesBounded"},
+	{"deleted pods of a namespace that the same policies are still being called for. Its other pods with these policies wait meanwhile.", maxLeftovers, "", "", "still busy with deleted pods", "host/leftovers_test.go TestLeftovers"},
 	{"share of the time for which slow attempts of a namespace are forgiven", slowShare, "", "", "Share", "host/pace/slow_test.go TestSlowForgives"},
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},
 	{"comparisons in one check of PodDisruptionBudgets. Half is divided among the namespaces, and half among the pods to evict. Counting ready pods can take as many again.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/locked"
+)
+
+// A pod that is deleted after Permit stays in memory until its policies have heard of its end, and no quota counts it.
+// With a slow policy these leftovers would pile up. So while a cohort has maxLeftovers, its other pods aren't tried.
+const maxLeftovers = 32
+
+// leftovers counts them. It is safe for concurrent use.
+type leftovers struct{ book locked.Value[leftoverBook] }
+
+type leftoverBook struct {
+	pods    map[types.UID]passed // from Permit until the end of PostBind or Unreserve
+	deleted map[string]int       // by cohort
+}
+
+type passed struct {
+	cohort  string
+	deleted bool
+}
+
+func (l *leftovers) begin(uid types.UID, cohort string) {
+	b := l.book.Lock()
+	defer l.book.Unlock()
+	if b.pods == nil {
+		b.pods, b.deleted = map[types.UID]passed{}, map[string]int{}
+	}
+	b.drop(uid)
+	b.pods[uid] = passed{cohort: cohort}
+}
+
+// gone may be called for any pod, and more than once.
+func (l *leftovers) gone(uid types.UID) {
+	b := l.book.Lock()
+	defer l.book.Unlock()
+	if p, known := b.pods[uid]; known && !p.deleted {
+		b.pods[uid] = passed{p.cohort, true}
+		b.deleted[p.cohort]++
+	}
+}
+
+func (l *leftovers) end(uid types.UID) {
+	l.book.Lock().drop(uid)
+	l.book.Unlock()
+}
+
+func (b *leftoverBook) drop(uid types.UID) {
+	if p := b.pods[uid]; p.deleted {
+		if b.deleted[p.cohort]--; b.deleted[p.cohort] == 0 {
+			delete(b.deleted, p.cohort)
+		}
+	}
+	delete(b.pods, uid)
+}
+
+// piledUp says whether pods have to wait for the leftovers of their cohort.
+func (w *way) piledUp(pods []*v1.Pod) bool {
+	b := w.leftovers.book.RLock()
+	defer w.leftovers.book.RUnlock()
+	for i := 0; i < len(pods) && len(b.deleted) > 0; i++ {
+		if b.deleted[w.cohort(pods[i])] >= maxLeftovers {
+			return true
+		}
+	}
+	return false
+}
+
+// passPermit notes a pod of a policy that goes on beside the next attempt. It may have been deleted during its own.
+func (w *way) passPermit(pod *v1.Pod) {
+	if w.leftovers.begin(pod.UID, w.cohort(pod)); w.current(pod) == nil {
+		w.leftovers.gone(pod.UID)
+	}
+}
+
+// RunPostBindPlugins is the last that policies hear of a pod that is bound.
+func (f *wrapped) RunPostBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
+	defer f.way.leftovers.end(pod.UID)
+	f.Framework.RunPostBindPlugins(ctx, state, pod, node)
+}
+
+// AddWaitingPod ends the wait of a pod that was deleted during its attempt. The scheduler does that only for a pod that
+// waits already. This one would keep its node until its time is over.
+func (f *wrapped) AddWaitingPod(pod *v1.Pod, waits map[string]time.Duration) {
+	f.Framework.AddWaitingPod(pod, waits)
+	if _, byPolicy := waits[Name]; !byPolicy {
+		return
+	}
+	if now := f.way.current(pod); now == nil || now.DeletionTimestamp != nil {
+		f.RejectWaitingPod(pod.UID)
+	}
+}

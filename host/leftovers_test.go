@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+)
+
+func (permitting) RunPostBindPlugins(context.Context, fwk.CycleState, *v1.Pod, string) {}
+
+// Pods of "a" pass Permit, and their policy is slow to hear of their ends. One more pod of "a" is ahead of one of "b".
+func TestLeftovers(t *testing.T) {
+	for name, c := range map[string]struct {
+		deleted, early int // of these pods; early ones during their attempts
+		bound          bool
+		first          string
+	}{
+		"pods that exist":     {first: "a"},
+		"below the limit":     {deleted: maxLeftovers - 1, first: "a"},
+		"deleted":             {deleted: maxLeftovers, first: "b"},
+		"deleted in attempts": {deleted: maxLeftovers, early: maxLeftovers, first: "b"},
+		"bound and deleted":   {deleted: maxLeftovers, bound: true, first: "b"},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, strings.Repeat("a", maxLeftovers+1)+"b")
+			f, h := l.wrap(permitting{}), l.gates[Name].(*Berth).host
+			for i := range maxLeftovers {
+				pod, state := l.next().Pod, framework.NewCycleState()
+				if h.cycles.Begin(state, "berth", pod, nil); i < c.early {
+					l.must(l.store.Delete(pod))
+				}
+				if f.RunPermitPlugins(t.Context(), state, pod, "n"); c.early <= i && i < c.deleted {
+					h.podGone(pod)
+				}
+			}
+			if got := l.next().Pod.Namespace; got != c.first {
+				t.Errorf("want a pod of %s, got one of %s", c.first, got)
+			}
+			if events := strings.Join(l.handle.Events(), "\n"); strings.Contains(events, "still busy with deleted pods") != (c.first == "b") {
+				t.Errorf("want an event only if the pod waits, got %q", events)
+			}
+			end := f.RunReservePluginsUnreserve
+			if c.bound {
+				end = f.RunPostBindPlugins
+			}
+			for _, pod := range l.pods[:maxLeftovers] {
+				end(t.Context(), framework.NewCycleState(), pod, "n")
+			}
+			if b := h.leftovers.book.RLock(); len(b.pods)+len(b.deleted) > 0 {
+				t.Fatalf("want nothing kept, got %v", b)
+			}
+			h.leftovers.book.RUnlock()
+			if got := l.next().Pod.Namespace; got == c.first {
+				t.Errorf("want the other namespace next, got %s again", got)
+			}
+		})
+	}
+}
+
+// waitingRoom is a framework that notes whether its pod waits.
+type waitingRoom struct {
+	framework.Framework
+	waits bool
+}
+
+func (r *waitingRoom) AddWaitingPod(*v1.Pod, map[string]time.Duration) { r.waits = true }
+
+func (r *waitingRoom) RejectWaitingPod(types.UID) bool {
+	r.waits = false
+	return true
+}
+
+func TestDeletedDuringAttempt(t *testing.T) {
+	for name, c := range map[string]struct {
+		plugin string
+		change func(*v1.Pod)
+		waits  bool
+	}{
+		"it exists":            {Name, func(*v1.Pod) {}, true},
+		"it is replaced":       {Name, func(p *v1.Pod) { p.UID = "another" }, false},
+		"it has a finalizer":   {Name, func(p *v1.Pod) { p.DeletionTimestamp = &metav1.Time{} }, false},
+		"no policy is holding": {"another", func(p *v1.Pod) { p.UID = "another" }, true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, room := newStreet(t, "a"), &waitingRoom{}
+			now := l.pods[0].DeepCopy()
+			c.change(now)
+			l.must(l.store.Update(now))
+			if (&wrapped{Framework: room, way: l.way}).AddWaitingPod(l.pods[0], map[string]time.Duration{c.plugin: time.Minute}); room.waits != c.waits {
+				t.Errorf("want waiting %t, got %t", c.waits, room.waits)
+			}
+		})
+	}
+}
