@@ -111,7 +111,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		switch {
 		case slices.ContainsFunc(pods, w.writes.has):
 		case w.piledUp(pods):
-			w.tell(pods, "policies are still busy with deleted pods of this namespace")
+			w.tell(pods, "deleted pods of this namespace are still being cleaned up")
 		case len(w.cycles.Active.Load().Entries) == 0 || w.begin(pods):
 			return entity, nil
 		default:

@@ -45,7 +45,7 @@ func TestLeftovers(t *testing.T) {
 			if got := l.next().Pod.Namespace; got != c.first {
 				t.Errorf("want a pod of %s, got one of %s", c.first, got)
 			}
-			if events := strings.Join(l.handle.Events(), "\n"); strings.Contains(events, "still busy with deleted pods") != (c.first == "b") {
+			if events := strings.Join(l.handle.Events(), "\n"); strings.Contains(events, "still being cleaned up") != (c.first == "b") {
 				t.Errorf("want an event only if the pod waits, got %q", events)
 			}
 			end := f.RunReservePluginsUnreserve

@@ -3,10 +3,12 @@
 package host
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 )
@@ -21,8 +23,11 @@ const vacatedFor = 15 * time.Second
 // vacated is room that a pending pod has given up.
 type vacated struct {
 	policies []string // of that pod
+	upTo     int32    // the highest priority that is woken
 	at       time.Time
 }
+
+func (v *vacated) recent() bool { return v != nil && time.Since(v.at) < vacatedFor }
 
 // noteVacated looks for such room in an event of the queue.
 func (w *way) noteVacated(event fwk.ClusterEvent, before any) {
@@ -30,16 +35,24 @@ func (w *way) noteVacated(event fwk.ClusterEvent, before any) {
 	if !isPod || event != framework.EventAssignedPodDelete {
 		return
 	}
-	if names := w.matching(pod); len(names) > 0 {
-		if now := w.current(pod); now != nil && now.Spec.NodeName == "" {
-			w.vacated.Store(&vacated{names, time.Now()})
-		}
+	v := &vacated{w.matching(pod), math.MaxInt32, time.Now()}
+	if len(v.policies) == 0 {
+		return
+	}
+	if now := w.current(pod); now == nil || now.Spec.NodeName != "" {
+		return
+	}
+	if pod.Spec.NodeName == "" { // a nomination keeps no room from higher priorities
+		v.upTo = corev1.PodPriority(pod)
+	}
+	if last := w.vacated.Load(); !last.recent() || v.upTo >= last.upTo {
+		w.vacated.Store(v)
 	}
 }
 
 // wokenBy names the policies for whose vacated room a pod may be tried again.
 func (w *way) wokenBy(pod *v1.Pod) []string {
-	if v := w.vacated.Load(); v != nil && time.Since(v.at) < vacatedFor && hasFailed(pod) {
+	if v := w.vacated.Load(); v.recent() && corev1.PodPriority(pod) <= v.upTo && hasFailed(pod) {
 		return v.policies
 	}
 	return nil

@@ -17,7 +17,8 @@ import (
 func TestVacatedRoom(t *testing.T) {
 	const backlog = 500
 	for name, c := range map[string]struct {
-		unmatched, deleted, bound bool // the pod that leaves a node
+		unmatched, deleted, bound bool   // the pod that leaves a node
+		nominated                 *int32 // its priority, if it only had a nomination
 		since                     time.Duration
 		fresh, behind             bool
 	}{
@@ -25,6 +26,8 @@ func TestVacatedRoom(t *testing.T) {
 		"another pod loses its node":    {unmatched: true},
 		"the pod is deleted":            {deleted: true},
 		"the pod is bound elsewhere":    {bound: true},
+		"a nomination ends":             {nominated: new(int32(0)), behind: true},
+		"that of a lower priority":      {nominated: new(int32(-1))},
 		"long ago":                      {since: vacatedFor},
 		"first attempts":                {fresh: true},
 	} {
@@ -39,6 +42,9 @@ func TestVacatedRoom(t *testing.T) {
 			}
 			if leaves.Spec.NodeName = "n"; c.deleted {
 				leaves.UID = "deleted"
+			}
+			if c.nominated != nil {
+				leaves.Spec.NodeName, leaves.Spec.Priority = "", c.nominated
 			}
 			if c.bound {
 				l.must(l.store.Update(leaves))

@@ -177,8 +177,6 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	}
 }
 
-var errSlowEnds = fmt.Errorf("want all calls of cycle_end for a pod group within %s, got more", LargeTime)
-
 // freeStates has the policy free what it keeps for the cycle. A group's attempt may end with thousands of
 // these calls in a row, and none can be left out. If they take too long, the states go with the instance.
 func (t *Talk) freeStates() {
@@ -188,9 +186,9 @@ func (t *Talk) freeStates() {
 	t.restarts.served = world.NamespaceOf(t.scene.About())
 	begun := time.Now()
 	err := t.inst.EndCycle(t.scene.ID)
-	if err == nil && !t.counted.IsZero() && t.Cp.inGroup.ends.Add(int64(time.Since(begun))) > int64(LargeTime) {
+	if g := t.Cp.inGroup; err == nil && !t.counted.IsZero() && g.ends.Add(int64(time.Since(begun))) > g.most.Load() {
 		_ = t.inst.Close()
-		err = &guest.Fault{Cause: guest.Fuel, Err: errSlowEnds}
+		err = &guest.Fault{Cause: guest.Fuel, Err: fmt.Errorf("want all calls of cycle_end for this pod group within %s, got more", time.Duration(g.most.Load()))}
 	}
 	if err != nil {
 		t.charge(err)

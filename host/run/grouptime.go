@@ -50,6 +50,7 @@ type groupTime struct {
 type policyTime struct {
 	all  atomic.Int64
 	ends atomic.Int64 // in cycle_end
+	most atomic.Int64 // of each, for the pods that were tried so far
 }
 
 // proposal is sets of nodes for a group. All time since then counts for the policy.
@@ -72,7 +73,8 @@ func (g *groupTime) admits(cp *CyclePolicy, pod *v1.Pod) bool {
 	if g.took[v] == nil {
 		g.took[v] = new(policyTime)
 	}
-	if cp.inGroup = g.took[v]; !g.out.Has(v) && time.Duration(cp.inGroup.all.Load()) > timeFor(len(g.tried)) {
+	cp.inGroup = g.took[v]
+	if cp.inGroup.most.Store(int64(timeFor(len(g.tried)))); !g.out.Has(v) && cp.inGroup.all.Load() > cp.inGroup.most.Load() {
 		g.out.Insert(v)
 		g.cutShort(cp.Entry, pod, slowGroup)
 	}

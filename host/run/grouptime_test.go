@@ -102,7 +102,7 @@ func TestProposedSets(t *testing.T) {
 
 // A group's attempt ends with a call of cycle_end for each simulated pod. Those after the limit aren't made.
 func TestSlowEnds(t *testing.T) {
-	for took, faults := range map[time.Duration]int{0: 0, LargeTime: 1} {
+	for took, faults := range map[time.Duration]int{GroupTime - time.Second: 0, timeFor(1): 1} {
 		x, group, got := newCluster(t, settings{nodes: 1, wasm: tolerantGuest}), framework.NewCycleState(), 0
 		var cycles []*CycleState
 		for range 3 {

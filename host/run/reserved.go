@@ -145,7 +145,7 @@ func (c *Cycle) Join(wanted []world.Patch) (all world.Patch, _ error) {
 		}
 		for j, other := range c.Policies {
 			if key := cp.Promised.Disputed(&wanted[i], &wanted[j]); key != "" {
-				return all, fmt.Errorf("patch pod: %s: want one value, got different ones from the policies %s and %s; let only one of them set it", key, cp.Name, other.Name)
+				return all, fmt.Errorf("%s: want one value, got different ones from the policies %s and %s; let only one of them set it", key, cp.Name, other.Name)
 			}
 		}
 	}
