@@ -58,6 +58,7 @@ type CyclePolicy struct {
 
 	left    atomic.Pointer[string] // why the policy was ignored, if it was
 	binding atomic.Bool            // only the pod's own goroutine asks from now on
+	place   place                  // in the line of such pods
 	undo    atomic.Bool            // Unreserve is owed for a Reserve
 	Idle    bool                   // PreBind has no work
 
@@ -76,14 +77,17 @@ type turn struct {
 	keeps    *int // session.kept that it is counted in, which may be a former's by now
 }
 
-// lock waits for the version's instance. Pods that are being bound wait for each other first: a thousand
-// may be allowed at once, and the scheduler itself would be the last in line.
+// lock waits for the version's instance. Pods that are being bound wait for each other first.
 func (cp *CyclePolicy) lock() *session {
-	if cp.binding.Load() {
-		cp.bindings.Lock()
-		defer cp.bindings.Unlock()
+	if !cp.binding.Load() {
+		cp.bindings.attempts.Add(1)
+		defer cp.bindings.attempts.Add(-1)
+		return cp.Version.lock()
 	}
-	return cp.Version.lock()
+	cp.bindings.take(&cp.place)
+	s := cp.Version.lock()
+	s.inLine = time.Now()
+	return s
 }
 
 // turn is for who has the session, since the same lock guards it.
@@ -91,6 +95,7 @@ func (cp *CyclePolicy) turn(*session) *turn { return &cp.inSession }
 
 // open makes the policy ready for a cycle that nobody else knows yet.
 func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
+	cp.place.party = world.NamespaceOf(c.About())
 	if cp.group != nil { // where the group's state is
 		cp.beganIsolated = cp.group.cp.beganIsolated
 	} else {

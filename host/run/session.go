@@ -88,7 +88,17 @@ func (v *Version) tryLock() *session {
 	return &v.own
 }
 
-func (s *session) unlock() { s.mu.Unlock() }
+func (s *session) unlock() {
+	if !s.inLine.IsZero() {
+		var delay time.Duration
+		if s.bindings.attempts.Load() > 0 {
+			delay = time.Since(s.inLine)
+		}
+		s.inLine = time.Time{}
+		defer s.bindings.give(delay)
+	}
+	s.mu.Unlock()
+}
 
 // pendingNode is a node of the chunk that is being evaluated.
 type pendingNode struct {

@@ -77,7 +77,8 @@ type Version struct {
 	audit  audit
 	pool   pool
 
-	bindings      sync.Mutex // see CyclePolicy.lock
+	bindings      bindingLine
+	inLine        time.Time // since when a pod of that line has mu, which guards it
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
 	delay         delay            // of who has mu
