@@ -28,11 +28,6 @@ var (
 // Leads says whether this process may write.
 func (a around) Leads() bool { return a.h.leads() }
 
-// Has says whether there is a policy of the name.
-func (a around) Has(policy string) bool {
-	return slices.ContainsFunc(a.h.cycles.Active.Load().Entries, func(e *run.Entry) bool { return e.Name == policy })
-}
-
 // Decides says whether this version is the one that decides for its policy.
 func (a around) Decides(c *world.Client) bool {
 	return slices.ContainsFunc(a.h.cycles.Active.Load().Entries, func(e *run.Entry) bool { return e.Version != nil && &e.Version.Client == c && !e.Suspend })

@@ -68,6 +68,29 @@ func TestDeletedLosesRights(t *testing.T) {
 	})
 }
 
+// The name of a deleted or renamed policy may be given to another one.
+func TestOrphans(t *testing.T) {
+	for name, c := range map[string]struct {
+		effects
+		stores bool
+	}{
+		"updated": {effects{standing: &standing{name: "p"}}, true},
+		"renamed": {effects{standing: &standing{name: "q"}}, false},
+		"deleted": {effects{standing: &standing{name: "p"}, removed: "p"}, false},
+	} {
+		m, _ := testManager(t, klog.Logger{})
+		v := testVersion(t, "p", "")
+		v.Desc.Intents = []string{abi.IntentState}
+		c.standing.earlier = []weak.Pointer[run.Version]{weak.Make(v)}
+		m.change(func(*policies) effects { return c.effects })
+		asks := world.Asking{World: v.World, Client: &v.Client}
+		err := asks.CarryOut(&guest.Result{Intents: []guest.Intent{{Kind: abi.IntentState, Value: hosttest.Value(t, map[string]any{"key": "k", "value": "v"})}}})
+		if stored, _ := v.World.State.Put("p", "k", nil, 0, time.Now(), 0); err != nil || stored != c.stores {
+			t.Errorf("%s: want a value stored: %t, got %t and %v", name, c.stores, stored, err)
+		}
+	}
+}
+
 func TestExcluded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, v, after := preBinding(t)

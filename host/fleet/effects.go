@@ -45,6 +45,11 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	if e.standing != nil {
 		earlier = e.standing.enforce(e.replaced, e.forbidden)
 	}
+	for _, v := range earlier {
+		if e.removed != "" || v.Name != e.standing.name {
+			v.Orphan()
+		}
+	}
 	if len(e.changed) > 0 {
 		m.publish(p)
 	}

@@ -111,7 +111,6 @@ func testHost(entries ...*Entry) (*host, *plugin, *hosttest.Handle) {
 type quiet struct{}
 
 func (quiet) Leads() bool                              { return true }
-func (quiet) Has(string) bool                          { return true }
 func (quiet) Decides(*world.Client) bool               { return true }
 func (quiet) Changed(string, any, any)                 {}
 func (quiet) Wake(string, string, []string)            {}

@@ -208,7 +208,6 @@ type nobody struct{}
 var _ world.Scheduler = nobody{}
 
 func (nobody) Leads() bool                              { return false }
-func (nobody) Has(string) bool                          { return false }
 func (nobody) Decides(*world.Client) bool               { return false }
 func (nobody) Changed(string, any, any)                 {}
 func (nobody) Wake(string, string, []string)            {}

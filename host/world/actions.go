@@ -66,7 +66,7 @@ func (a *Asking) CarryOut(r *guest.Result) error {
 			}
 		}
 	}
-	if r.Code == abi.Error || a.World.Shadow {
+	if r.Code == abi.Error || a.World.Shadow || a.Client.orphaned.Load() {
 		return nil
 	}
 	for _, in := range r.Intents {

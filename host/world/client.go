@@ -23,6 +23,7 @@ type Client struct {
 	Rules  atomic.Pointer[policy.Policy]                     // the newest policy.yaml; nil is policy
 
 	stopped  atomic.Bool
+	orphaned atomic.Bool
 	Counts   []abi.PodCount
 	own      map[string]*ownResource // declared resources that the scheduler has itself
 	queries  queries                 // for lists of them
@@ -49,6 +50,10 @@ func (c *Client) LetGo() {
 
 // Stop ends a version's rights for good: its last cycles may still be under way.
 func (c *Client) Stop() { c.stopped.Store(true) }
+
+// Orphan is for a version whose policy is deleted or renamed. Its last calls do nothing under the name, and read no
+// stored values: both may be another policy's by then.
+func (c *Client) Orphan() { c.orphaned.Store(true) }
 
 // granted says whether a version still has a right that its own policy.yaml gave it.
 func (c *Client) granted(g policy.Permission) bool {

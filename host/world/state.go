@@ -238,17 +238,13 @@ func checkState(_ *Asking, v abi.Value) error {
 	return nil
 }
 
-// keepState keeps what an intent state asks for. A version that doesn't decide
-// any more because its policy is gone leaves nothing behind. What is kept while
+// keepState keeps what an intent state asks for. What is kept while
 // a pod is being decided on wakes no other pod: two that turn each other's state
 // over would never rest. When a pod was bound, the others are tried again.
 func keepState(a *Asking, v abi.Value) {
 	key, _ := v.Get("key")
 	if n := len(key.Text()); n == 0 || n > abi.MaxStateKeyBytes {
 		a.Client.Log(a.Namespace, abi.LogError, fmt.Sprintf("action state: key: want 1 to %d bytes, got %d", abi.MaxStateKeyBytes, n))
-		return
-	}
-	if !a.World.scheduler.Has(a.Client.Name) {
 		return
 	}
 	var record []byte
@@ -271,7 +267,7 @@ func keepState(a *Asking, v abi.Value) {
 // readState is what an intent state kept.
 func readState(r *Reading) readAnswer {
 	record := r.World.State.get(r.Client.Name, r.part(0), r.now())
-	if record == nil {
+	if record == nil || r.Client.orphaned.Load() {
 		return absent
 	}
 	return readAnswer{record: record}

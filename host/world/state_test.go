@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -181,11 +182,14 @@ func TestKeepState(t *testing.T) {
 	c := testClient(t, "p", "")
 	var said []string
 	c.Log = func(_ string, _ uint32, line string) { said = append(said, line) }
-	w, scheduler := testWorld(nil)
+	w, _ := testWorld(nil)
+	c.Desc.Intents = []string{abi.IntentState}
 	a := &Asking{World: w, Client: c, Point: abi.PreFilter}
 	keep := func(tree map[string]any) {
 		t.Helper()
-		actions[abi.IntentState].do(a, hosttest.Value(t, tree))
+		if err := a.CarryOut(&guest.Result{Intents: []guest.Intent{{Kind: abi.IntentState, Value: hosttest.Value(t, tree)}}}); err != nil {
+			t.Fatal(err)
+		}
 	}
 	read := func() any {
 		t.Helper()
@@ -213,10 +217,11 @@ func TestKeepState(t *testing.T) {
 			t.Errorf("key of %d bytes: want it refused, got %q", len(key), said)
 		}
 	}
-	scheduler.gone = true
 	keep(map[string]any{"key": "k", "value": int64(1)})
-	if read() != nil {
-		t.Error("want nothing kept for a policy that is gone")
+	c.Orphan()
+	keep(map[string]any{"key": "k", "value": int64(2)})
+	if tree, _ := (&Reading{World: w, Client: next}).treeOf(t, abi.ReadState, "k"); tree != int64(1) || read() != nil {
+		t.Errorf("want a namesake's value neither changed nor read, got %v and %v", tree, read())
 	}
 }
 

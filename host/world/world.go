@@ -56,8 +56,6 @@ type World struct {
 type Scheduler interface {
 	// Leads says whether this process may write.
 	Leads() bool
-	// Has says whether there is a policy of the name.
-	Has(policy string) bool
 	// Decides says whether this version is the one that decides for its policy.
 	Decides(c *Client) bool
 	// Changed tells of something that a policy reads: what it was and what it is, either of

@@ -16,12 +16,10 @@ import (
 // quiet is a scheduler to which nothing happens.
 type quiet struct {
 	follows bool // another process leads
-	gone    bool // no policy decides
 }
 
 func (q *quiet) Leads() bool                         { return !q.follows }
-func (q *quiet) Has(string) bool                     { return !q.gone }
-func (q *quiet) Decides(*Client) bool                { return !q.gone }
+func (q *quiet) Decides(*Client) bool                { return true }
 func (q *quiet) Changed(string, any, any)            {}
 func (q *quiet) Wake(string, string, []string)       {}
 func (q *quiet) Held(string, string, int) []HeldPod  { return nil }
