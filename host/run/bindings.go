@@ -21,6 +21,7 @@ import (
 type bindingLine struct {
 	attempts atomic.Int32 // that wait for the instance
 	turns    locked.Value[bindingTurns]
+	served   time.Time // since when a pod of the line has the instance, whose lock guards this
 }
 
 type bindingTurns struct {
@@ -61,6 +62,18 @@ func (l *bindingLine) take(p *place) {
 	}
 	l.turns.Unlock()
 	time.Sleep(rest)
+}
+
+// leave says whether the instance has served a pod of the line until now, and how long attempts may have waited for that.
+func (l *bindingLine) leave() (delay time.Duration, served bool) {
+	if l.served.IsZero() {
+		return 0, false
+	}
+	if l.attempts.Load() > 0 {
+		delay = time.Since(l.served)
+	}
+	l.served = time.Time{}
+	return delay, true
 }
 
 // give ends a turn that has kept attempts waiting for some time.

@@ -86,7 +86,7 @@ func (cp *CyclePolicy) lock() *session {
 	}
 	cp.bindings.take(&cp.place)
 	s := cp.Version.lock()
-	s.inLine = time.Now()
+	s.bindings.served = time.Now()
 	return s
 }
 

@@ -13,6 +13,7 @@ import (
 	"weak"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -39,6 +40,7 @@ type records struct {
 	strings     *intern.Table
 	encoder     *view.Encoder
 	nodes       []nodeView        // by slot
+	gone        sets.Set[uint32]  // slots whose views an instance may still have
 	versions    *answers.Versions // of nodes
 	packer      *view.Packer      // of nodes
 	buf, spare  []byte
@@ -67,7 +69,7 @@ func (x *views) begin(reads []string) *intern.Table {
 	defer x.mu.Unlock()
 	r.strings = newStrings(r.memory)
 	r.encoder, r.counts = view.NewEncoder(r.strings, reads), abi.ParseReads(reads).Counts
-	r.nodes, r.packer, r.podCycle = nil, new(view.Packer), 0
+	r.nodes, r.gone, r.packer, r.podCycle = nil, nil, new(view.Packer), 0
 	return r.strings
 }
 
@@ -116,8 +118,25 @@ func (x *views) drop(slots []uint32) {
 	for _, slot := range slots {
 		if int(slot) < len(r.nodes) {
 			r.nodes[slot] = nodeView{}
+			if r.gone == nil {
+				r.gone = sets.New[uint32]()
+			}
+			r.gone.Insert(slot)
 		}
 	}
+}
+
+// dropFrom has an instance forget them, too.
+func (x *views) dropFrom(in *guest.Instance) {
+	r := x.lock()
+	defer x.mu.Unlock()
+	if len(r.gone) == 0 {
+		return
+	}
+	for _, slot := range sets.List(r.gone) { // in order, so that each run gives the same addresses
+		in.DropNode(slot)
+	}
+	r.gone = nil
 }
 
 // simulatedGeneration stands for a node's generation in the cycle of a pod group, where the scheduler puts

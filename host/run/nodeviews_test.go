@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -47,6 +48,25 @@ func TestPodRecordAfterLargePod(t *testing.T) {
 	got, err := record(1000, victim)
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("victim's record: want as before, got another one (err %v)\n%x\n%x", err, want, got)
+	}
+}
+
+// The attempt that notices a deleted node waits for no policy that doesn't match its pod.
+func TestGoneNodes(t *testing.T) {
+	x := newCluster(t, settings{nodes: 3, wasm: purePools, fields: "match: {podSelector: {matchExpressions: [{key: other, operator: DoesNotExist}]}}"})
+	v, other := x.versions[0], hosttest.ClusterPod("a", "other")
+	other.Labels["other"] = "yes"
+	x.mustSchedule(hosttest.ClusterPod("a", "a"), 3, 1)
+	x.host.cycles.EndAttempt()
+	slot, _ := x.host.world.Index.SlotOf(x.nodes[0])
+	x.nodes = x.nodes[1:]
+	busy := v.lock()
+	x.host.cycles.Begin(framework.NewCycleState(), "berth", other, x.nodes)
+	had := busy.inst.Ref(slot)
+	busy.unlock()
+	x.mustSchedule(hosttest.ClusterPod("a", "b"), 2, 1)
+	if has := v.own.inst.Ref(slot); has == had {
+		t.Errorf("want the node's view dropped by the policy's next cycle, got %+v before and %+v after it", had, has)
 	}
 }
 

@@ -39,7 +39,6 @@ type session struct {
 	kept       *int      // cycles past Reserve whose states inst holds, unless it was lost
 	formers    []*former // instances for such cycles alone
 	group      uint64    // that the version last began a cycle of; 0 if that was of a pod by itself
-	gone       []uint32  // slots of nodes that are gone, to be dropped
 	users      users     // of inst
 	culprit    string    // the namespace whose pod ended the last instance
 	closed     bool
@@ -71,7 +70,7 @@ func (s *session) vacate() {
 	s.gen++ // states died with it
 	s.shown.rest(s.Desc.Reads)
 	s.inst, s.Result, s.reading = nil, guest.Result{}, world.Reading{}
-	s.refBuf, s.pending, s.nodes, s.gone = nil, nil, nil, nil
+	s.refBuf, s.pending, s.nodes = nil, nil, nil
 }
 
 // lock waits for the version's own instance.
@@ -89,12 +88,7 @@ func (v *Version) tryLock() *session {
 }
 
 func (s *session) unlock() {
-	if !s.inLine.IsZero() {
-		var delay time.Duration
-		if s.bindings.attempts.Load() > 0 {
-			delay = time.Since(s.inLine)
-		}
-		s.inLine = time.Time{}
+	if delay, served := s.bindings.leave(); served {
 		defer s.bindings.give(delay)
 	}
 	s.mu.Unlock()
@@ -122,7 +116,7 @@ func (s *session) newInstance(ctx context.Context) error {
 		_ = s.inst.Close()
 		s.inst = nil
 	}
-	s.podCycle, s.age, s.gone, s.users = 0, 0, nil, newUsers()
+	s.podCycle, s.age, s.users = 0, 0, newUsers()
 	s.gen++
 	begun := time.Now()
 	inst, err := s.startInstance(ctx, guest.Options{
@@ -224,10 +218,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 	if err := s.live(namespace); err != nil {
 		return err
 	}
-	for _, slot := range s.gone {
-		s.inst.DropNode(slot)
-	}
-	s.gone = s.gone[:0]
+	s.shown.dropFrom(s.inst)
 	s.cycles++
 	if s.cycles >= gcEvery || s.inst.Litters() {
 		s.cycles = 0

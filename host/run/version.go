@@ -78,7 +78,6 @@ type Version struct {
 	pool   pool
 
 	bindings      bindingLine
-	inLine        time.Time // since when a pod of that line has mu, which guards it
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
 	delay         delay            // of who has mu
@@ -182,16 +181,11 @@ func (v *Version) hidden(pod *v1.Pod, what string) {
 	v.Log(world.NamespaceOf(pod), abi.LogWarning, "not shown to the policy: "+what)
 }
 
-// noteGone remembers slots whose nodes are gone; the next cycle of the version
-// drops them.
+// noteGone remembers slots whose nodes are gone; the next cycle of the version drops them.
+// Any pod's attempt calls it, so it doesn't wait for the instance.
 func (v *Version) noteGone(slots []uint32) {
-	s := v.lock()
-	defer s.unlock()
-	for _, s := range s.both() {
-		if s.shown.drop(slots); s.inst != nil {
-			s.gone = append(s.gone, slots...)
-		}
-	}
+	v.views.drop(slots)
+	v.isolatedViews.drop(slots)
 }
 
 // Retain holds the version for a cycle. It is false if the version is closed:
