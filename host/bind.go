@@ -45,6 +45,9 @@ func (b *Berth) Bind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nod
 
 // keepsPromises checks the annotations of a policy's binding as a patch: the API server copies them to the pod.
 func keepsPromises(cs *run.CycleState, i int, annotations map[string]string) error {
+	if !cs.Promises() {
+		return nil
+	}
 	wanted, patch := cs.Promised(), world.Patch{Annotations: map[string]*string{}}
 	for key, value := range annotations {
 		patch.Annotations[key] = &value

@@ -138,7 +138,7 @@ func New(options Options) *Host {
 	h.making.Shares = pace.Shares{Most: run.StepTime, Share: run.MakingShare}
 	h.evictor = evictor.New(h.desk.Activate)
 	h.places.resting, h.places.failures = utilcache.NewExpiring(), utilcache.NewExpiring()
-	h.requests.victims, h.requests.queued = utilcache.NewExpiring(), utilcache.NewExpiring()
+	h.requests.cycles, h.requests.victims, h.requests.queued = &h.cycles, utilcache.NewExpiring(), utilcache.NewExpiring()
 	return h
 }
 

@@ -91,7 +91,6 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 			return preempt(ctx, c, by, victim, plugin)
 		}
 		q.hurry(victim, by.GetNamespace())
-		q.cycles.Running.Hurry(victim.UID, by.GetNamespace())
 		gone := podNotFound(victim.Name) // any other error would stop the other victims half way
 		if _, further := evicting.LoadOrStore(victim.UID, nil); further {
 			ctx = q.whileExists(ctx, gone, slices.Collect(maps.Values(pods))...)

@@ -55,7 +55,7 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 	}
 	config := rest.CopyConfig(handle.KubeConfig())
 	q := &h.requests
-	q.cycles, q.pods = &h.cycles, handle.SharedInformerFactory().Core().V1().Pods().Lister()
+	q.pods = handle.SharedInformerFactory().Core().V1().Pods().Lister()
 	if q.lanes.Rate = flowcontrol.NewFakeAlwaysRateLimiter(); config.QPS > 0 { // otherwise there is no limit
 		q.lanes.Rate = flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
 	}
@@ -158,8 +158,9 @@ func (q *requests) waitInLane(ctx context.Context, r *http.Request, to target) e
 }
 
 // hurry gives a victim the turns of its preemptor's namespace. One that isn't bound yet keeps its node until its
-// own request is sent, which may be the last of thousands.
+// own request is sent and its policies are called, and may be the last of thousands.
 func (q *requests) hurry(victim *v1.Pod, preemptor string) {
+	q.cycles.Running.Hurry(victim.UID, preemptor)
 	if victim.Namespace != preemptor {
 		q.victims.Set(victim.UID, preemptor+" waits for victims", evictor.LongestWait)
 	}

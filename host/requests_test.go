@@ -363,9 +363,9 @@ func TestRateOfRequests(t *testing.T) {
 	for qps, want := range map[float32]time.Duration{1: 4 * time.Second, -1: 0} {
 		inBubble(t, fmt.Sprint(qps), func(t *testing.T) {
 			l, h, begun := newStreet(t, "a"), &Host{options: Options{OwnsClient: true}}, time.Now()
+			h.requests.cycles = l.way.cycles
 			config := &rest.Config{QPS: qps, Burst: 1, Transport: echo{}}
 			l.handle.Client = kubernetes.NewForConfigOrDie(config)
-			h.cycles.Active.Store(l.way.cycles.Active.Load())
 			l.must(h.shareRequests(configured{l.handle, config}))
 			for range 5 {
 				l.must(l.handle.Client.CoreV1().Nodes().Delete(t.Context(), "n", metav1.DeleteOptions{}))

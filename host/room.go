@@ -196,7 +196,6 @@ func (h *Host) evict(plan *evictor.Preemption) {
 	if h.options.Evict == nil {
 		for _, v := range plan.Victims {
 			h.requests.hurry(v.Pod, plan.Pods[0].Namespace)
-			h.cycles.Running.Hurry(v.Pod.UID, plan.Pods[0].Namespace)
 		}
 		h.evictor.Start(plan)
 		return
