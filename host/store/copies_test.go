@@ -362,6 +362,7 @@ func TestLoadLeavesOutDamage(t *testing.T) {
 		},
 		"module cut short": func(cm *v1.ConfigMap) { cm.BinaryData[source.ModuleFileGz] = cm.BinaryData[source.ModuleFileGz][:9] },
 		"module gone":      func(cm *v1.ConfigMap) { cm.BinaryData = nil },
+		"only a rest":      func(cm *v1.ConfigMap) { cm.BinaryData, cm.Annotations[annotationRest] = nil, cm.Name },
 		"policy changed":   func(cm *v1.ConfigMap) { cm.Data[source.PolicyFile] += "weight: 100\n" },
 		"policy refused": func(cm *v1.ConfigMap) {
 			cm.Data[source.PolicyFile] = "kind: Other\n"

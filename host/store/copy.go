@@ -190,7 +190,9 @@ func (s *Store) read(ctx context.Context, cm *v1.ConfigMap) (*Copy, error) {
 		s.mu.Lock()
 		s.rest = true
 		s.mu.Unlock()
-		cm = cm.DeepCopy()
+		if cm = cm.DeepCopy(); cm.BinaryData == nil {
+			cm.BinaryData = map[string][]byte{}
+		}
 		for _, name := range names {
 			part, err := s.client.Get(ctx, name, metav1.GetOptions{})
 			if err != nil {
