@@ -281,7 +281,8 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	if !status.IsSuccess() && !status.IsWait() {
 		return waits, status
 	}
-	if run.StateOf(state) != nil {
+	if cs := run.StateOf(state); cs != nil {
+		cs.PassPermit()
 		f.queue.placed(pod.UID)
 		f.way.passPermit(pod)
 	}
@@ -319,6 +320,10 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 }
 
 func (w *way) end(t *attemptTimes) {
+	for _, d := range w.world.Delays.Take() {
+		t.delay -= d.Took
+		w.charge(t, (*pace.Slow).Took, d.Took, d.Pod)
+	}
 	pods := t.pods
 	if t.pods = nil; len(pods) == 0 {
 		return

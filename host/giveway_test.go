@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -359,6 +360,45 @@ func TestLateFailures(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The attempts of "b" wait for a policy that is busy with a pod of "a".
+func TestDelaysCount(t *testing.T) {
+	inBubble(t, "for the pod past Permit", func(t *testing.T) {
+		l, got := newStreet(t, "abab"), ""
+		for i := range l.pods {
+			if got += l.next().Pod.Namespace; i == 1 {
+				time.Sleep(2 * slowAttempts)
+				l.way.world.Delays.Add(l.pods[0], 2*slowAttempts)
+			}
+		}
+		if got != "abba" || l.way.times.Lock().namespaces.Behind("b") {
+			t.Errorf("want the order abba and no blame for b, got %s", got)
+		}
+	})
+}
+
+// The pods of a group can be rejected in Permit before its attempt has ended. They are past Permit all the same.
+func TestDelaysSincePermit(t *testing.T) {
+	x := newCluster(t, settings{wasm: queueingGuest})
+	q, pod, state := boundQueue(x.host, nil), hosttest.ClusterPod("a", "p"), framework.NewCycleState()
+	x.host.world.Handle = &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}
+	cs := x.host.cycles.Begin(state, "berth", pod, hosttest.Nodes("n"))
+	cs.Reserved.Store(true)
+	(&wrapped{Framework: permitting{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
+	next := x.host.cycles.Begin(framework.NewCycleState(), "berth", hosttest.ClusterPod("a", "next"), hosttest.Nodes("n"))
+	for range 100 { // until an attempt has had to wait
+		var wg sync.WaitGroup
+		cs.Ask(0, abi.Filter, func(*run.Talk) (*fwk.Status, error) {
+			wg.Go(func() { next.Ask(0, abi.Filter, func(*run.Talk) (*fwk.Status, error) { return nil, nil }) })
+			time.Sleep(20 * time.Millisecond) // as a call takes
+			return nil, nil
+		})
+		if wg.Wait(); x.host.world.Delays.Take()[pod.Namespace].Pod == pod {
+			return
+		}
+	}
+	t.Error("want a delay by the pod past Permit, got none")
 }
 
 // A policy frees its states after an attempt. That time doesn't count for the next pod.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/locked"
@@ -14,20 +15,24 @@ import (
 )
 
 // bindingLine is where pods past Permit wait for a version's instance. A thousand may be allowed or rejected at once,
-// and the scheduler itself would be the last in line. Namespaces take turns.
+// and the scheduler itself would be the last in line. Namespaces get equal time.
 //
 // An attempt has thousands of calls, and one of these could come between any two. So the line rests for as long as
-// it has kept attempts waiting.
+// it has kept attempts waiting. That time counts as a slow attempt of the pod that was served: see world.Delays.
 type bindingLine struct {
-	attempts atomic.Int32 // that wait for the instance
+	attempts atomic.Int32              // that wait for the instance
+	wanted   atomic.Pointer[time.Time] // since when any do
 	turns    locked.Value[bindingTurns]
-	served   time.Time // since when a pod of the line has the instance, whose lock guards this
+
+	// The instance's lock guards which of the line's pods has it, and since when.
+	served *v1.Pod
+	since  time.Time
 }
 
 type bindingTurns struct {
 	taken bool
-	order pace.Line[*waiter] // a victim is in it twice
-	owed  time.Duration      // to attempts
+	order pace.TimedLine[*waiter] // a victim is in it twice
+	owed  time.Duration           // to attempts
 }
 
 // waiter is a call in that line.
@@ -44,51 +49,82 @@ type place struct {
 // shortestRest is what is worth a timer.
 const shortestRest = time.Millisecond
 
+// PassPermit says that only the pod's own goroutine asks its policies from now on.
+func (c *Cycle) PassPermit() {
+	for _, cp := range c.Policies {
+		cp.binding.Store(true)
+	}
+}
+
+// lock waits for the version's instance. Pods that are being bound wait for each other first.
+func (cp *CyclePolicy) lock(pod *v1.Pod) *session {
+	l := &cp.bindings
+	if cp.binding.Load() {
+		l.take(&cp.place)
+		s := cp.Version.lock()
+		l.served, l.since = pod, time.Now()
+		return s
+	}
+	if s := cp.tryLock(); s != nil {
+		return s
+	}
+	if l.attempts.Add(1) == 1 {
+		l.wanted.Store(new(time.Now()))
+	}
+	defer l.attempts.Add(-1)
+	return cp.Version.lock()
+}
+
+func (s *session) unlock() {
+	if l := &s.bindings; l.served != nil {
+		took, delay := time.Since(l.since), time.Duration(0)
+		if wanted := l.wanted.Load(); wanted != nil && l.attempts.Load() > 0 {
+			delay = min(took, time.Since(*wanted))
+		}
+		if delay >= shortestRest {
+			s.World.Delays.Add(l.served, delay)
+		}
+		l.served = nil
+		defer l.give(took, delay)
+	}
+	s.mu.Unlock()
+}
+
 // take waits for the turn of a pod.
 func (l *bindingLine) take(p *place) {
-	t := l.turns.Lock()
-	if t.taken {
-		called := make(chan struct{})
-		p.last = &waiter{called}
-		t.order.Put(p.party, p.last)
-		l.turns.Unlock()
-		<-called
-		t = l.turns.Lock()
+	t, called := l.turns.Lock(), make(chan struct{})
+	p.last = &waiter{called}
+	if t.order.Put(p.party, p.last); !t.taken {
+		t.callNext()
 	}
-	t.taken = true
+	l.turns.Unlock()
+	<-called
 	var rest time.Duration
-	if t.owed >= shortestRest {
+	if t = l.turns.Lock(); t.owed >= shortestRest {
 		rest, t.owed = t.owed, 0
 	}
 	l.turns.Unlock()
 	time.Sleep(rest)
 }
 
-// leave says whether the instance has served a pod of the line until now, and how long attempts may have waited for that.
-func (l *bindingLine) leave() (delay time.Duration, served bool) {
-	if l.served.IsZero() {
-		return 0, false
-	}
-	if l.attempts.Load() > 0 {
-		delay = time.Since(l.served)
-	}
-	l.served = time.Time{}
-	return delay, true
-}
-
-// give ends a turn that has kept attempts waiting for some time.
-func (l *bindingLine) give(delay time.Duration) {
+// give ends a turn that has kept attempts waiting for some of its time.
+func (l *bindingLine) give(took, delay time.Duration) {
 	t := l.turns.Lock()
 	defer l.turns.Unlock()
+	t.order.Took(took)
 	t.owed += delay
-	for w, ok := t.order.Take(); ok; w, ok = t.order.Take() {
+	t.callNext()
+}
+
+func (t *bindingTurns) callNext() {
+	var w *waiter
+	for w, t.taken = t.order.Take(); t.taken; w, t.taken = t.order.Take() {
 		if w.called != nil {
 			close(w.called)
 			w.called = nil
 			return
 		}
 	}
-	t.taken = false
 }
 
 // move has a pod take the turns of another party, also if it is in line already.

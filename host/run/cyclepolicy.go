@@ -77,19 +77,6 @@ type turn struct {
 	keeps    *int // session.kept that it is counted in, which may be a former's by now
 }
 
-// lock waits for the version's instance. Pods that are being bound wait for each other first.
-func (cp *CyclePolicy) lock() *session {
-	if !cp.binding.Load() {
-		cp.bindings.attempts.Add(1)
-		defer cp.bindings.attempts.Add(-1)
-		return cp.Version.lock()
-	}
-	cp.bindings.take(&cp.place)
-	s := cp.Version.lock()
-	s.bindings.served = time.Now()
-	return s
-}
-
 // turn is for who has the session, since the same lock guards it.
 func (cp *CyclePolicy) turn(*session) *turn { return &cp.inSession }
 
@@ -166,7 +153,7 @@ func (n *chunkSize) grow(nodes int, times int32) {
 
 // end ends the policy's part in a cycle, in which so many nodes were known.
 func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
-	t := Part{Cp: cp, scene: c}.with(cp.lock(), abi.Unreserve)
+	t := Part{Cp: cp, scene: c}.with(cp.lock(c.Pod), abi.Unreserve)
 	defer t.end()
 	t.freeStates()
 	if t.turn.keeps != nil {

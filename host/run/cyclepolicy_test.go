@@ -44,7 +44,7 @@ func TestBindingsInLine(t *testing.T) {
 	second := make(chan struct{})
 	for _, cp := range bound {
 		wg.Go(func() {
-			defer cp.lock().unlock()
+			defer cp.lock(hosttest.Pod("p")).unlock()
 			if calls.Add(1) == 2 { // all are in line by now
 				close(second)
 			}
@@ -53,7 +53,7 @@ func TestBindingsInLine(t *testing.T) {
 	}
 	<-second
 	before := calls.Load()
-	s := next.lock()
+	s := next.lock(nil)
 	ahead := calls.Load() - before
 	s.unlock()
 	if wg.Wait(); ahead > pods/2 {

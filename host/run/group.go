@@ -148,10 +148,6 @@ func (s *stage) turn(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, 
 	for _, c := range s.open {
 		if c.MoveOn(); !c.Reserved.Load() {
 			c.End()
-			continue
-		}
-		for _, cp := range c.Policies {
-			cp.binding.Store(true)
 		}
 	}
 	s.open = nil

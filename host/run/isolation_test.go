@@ -159,6 +159,7 @@ func (x *cluster) reserve(pod *v1.Pod) *CycleState {
 	if s := x.plugin.Reserve(x.tb.Context(), state, pod, x.nodes[0].Node().Name); !s.IsSuccess() {
 		x.tb.Fatal(s)
 	}
+	StateOf(state).PassPermit()
 	return StateOf(state)
 }
 

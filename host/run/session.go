@@ -87,13 +87,6 @@ func (v *Version) tryLock() *session {
 	return &v.own
 }
 
-func (s *session) unlock() {
-	if delay, served := s.bindings.leave(); served {
-		defer s.bindings.give(delay)
-	}
-	s.mu.Unlock()
-}
-
 // pendingNode is a node of the chunk that is being evaluated.
 type pendingNode struct {
 	slot uint32

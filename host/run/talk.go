@@ -4,7 +4,6 @@ package run
 
 import (
 	"fmt"
-	"runtime"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -43,7 +42,7 @@ type Talk struct {
 }
 
 // talk waits for the policy's instance.
-func (x Part) talk(p abi.Point) *Talk { return x.with(x.Cp.lock(), p) }
+func (x Part) talk(p abi.Point) *Talk { return x.with(x.Cp.lock(x.scene.Pod), p) }
 
 // with is talk for who has the session.
 func (x Part) with(s *session, p abi.Point) *Talk {
@@ -87,12 +86,6 @@ func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Stat
 	if f := x.Cp.failed.Load(); f != nil && !Rules[p].told { // without waiting for the instance
 		return x.Cp.OnFault(p, f)
 	}
-	if Rules[p].Outside && p != abi.Unreserve {
-		x.Cp.binding.Store(true)
-	}
-	if Rules[p].Outside && x.scene.Node != nil {
-		defer runtime.KeepAlive(x.scene.Node.Info()) // made before others have to wait for the instance
-	}
 	t := x.talk(p)
 	defer t.end()
 	f := t.enter()
@@ -122,7 +115,7 @@ func (x Part) byNode(p abi.Point, anywhere bool, known func() bool, chunk func(t
 			cp.askedAt(p).Add(1)
 			return nil
 		}
-		s = cp.lock()
+		s = cp.lock(x.scene.Pod)
 	}
 	t := x.with(s, p)
 	defer t.end()

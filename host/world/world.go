@@ -48,6 +48,7 @@ type World struct {
 	Searcher atomic.Pointer[string]
 
 	Aggregates aggregates
+	Delays     Delays
 	State      policyState
 	Events     pace.Rates // that policies ask for
 }
