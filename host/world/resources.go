@@ -3,13 +3,13 @@
 package world
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/resourceversion"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -95,6 +95,22 @@ func (o *ownResource) shown(obj runtime.Object) *data.Object {
 		return nil
 	}
 	return x
+}
+
+// newest is a watched object as the scheduler has it, unless the watch is ahead. The watch wakes pods, and
+// no further event would come for one that read an older state.
+func (o *ownResource) newest(h fwk.Handle, watched *data.Object) *data.Object {
+	if o == nil || o.get == nil || watched == nil {
+		return watched
+	}
+	own := o.shown(o.get(h, watched.Meta().GetNamespace(), watched.Meta().GetName()))
+	if own == nil {
+		return watched
+	}
+	if order, err := resourceversion.CompareResourceVersion(own.Meta().GetResourceVersion(), watched.Meta().GetResourceVersion()); err == nil && order < 0 {
+		return watched
+	}
+	return own
 }
 
 // MaxSelector is how many bytes a declared selector may have. It is compared with each object, and no fuel pays for that.
@@ -197,10 +213,8 @@ func readObject(r *Reading) readAnswer {
 	case overlong(namespace, name):
 	case own.inSnapshot():
 		o = own.listed(r).Find(namespace, name)
-	case own != nil:
-		o = own.shown(own.get(r.World.Handle, namespace, name))
 	default:
-		o = r.Client.Lease.Get(resource, namespace, name)
+		o = own.newest(r.World.Handle, r.Client.Lease.Get(resource, namespace, name))
 	}
 	if o == nil {
 		return r.missing()
@@ -249,14 +263,8 @@ func readObjects(r *Reading) readAnswer {
 	}
 	l := &view.List{
 		Len: len(list), AllNamespaces: namespace == "",
-		Meta: func(i int) metav1.Object { return list[i].Meta() },
-		Object: func(i int) view.Object {
-			o := list[i]
-			if own != nil && own.get != nil {
-				o = cmp.Or(own.shown(own.get(r.World.Handle, o.Meta().GetNamespace(), o.Meta().GetName())), o)
-			}
-			return o.Object
-		},
+		Meta:   func(i int) metav1.Object { return list[i].Meta() },
+		Object: func(i int) view.Object { return own.newest(r.World.Handle, list[i]).Object },
 	}
 	if !q.Empty() {
 		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return q.Matches(labels.Set(o.GetLabels())) }

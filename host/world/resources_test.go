@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"testing"
+
+	resourcev1 "k8s.io/api/resource/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	fwk "k8s.io/kube-scheduler/framework"
+)
+
+// The watch has version 10 of a claim, and has woken pods for it.
+func TestNewest(t *testing.T) {
+	claim := func(version string) runtime.Object {
+		return &resourcev1.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Name: "c", ResourceVersion: version}}
+	}
+	for name, c := range map[string]struct {
+		scheduler runtime.Object
+		want      string
+	}{
+		"the scheduler is ahead":  {claim("11"), "11"},
+		"the scheduler is behind": {claim("9"), "10"},
+		"the scheduler has none":  {nil, "10"},
+	} {
+		own := &ownResource{selector: labels.Everything()}
+		own.get = func(fwk.Handle, string, string) runtime.Object { return c.scheduler }
+		if got := own.newest(nil, own.shown(claim("10"))).Meta().GetResourceVersion(); got != c.want {
+			t.Errorf("%s: want version %s, got %s", name, c.want, got)
+		}
+	}
+}
