@@ -72,11 +72,12 @@ func TestDeletedLosesRights(t *testing.T) {
 func TestOrphans(t *testing.T) {
 	for name, c := range map[string]struct {
 		effects
-		stores bool
+		stores, off bool
 	}{
-		"updated": {effects{standing: &standing{name: "p"}}, true},
-		"renamed": {effects{standing: &standing{name: "q"}}, false},
-		"deleted": {effects{standing: &standing{name: "p"}, removed: "p"}, false},
+		"updated":   {effects{standing: &standing{name: "p"}}, true, false},
+		"suspended": {effects{standing: &standing{name: "p", off: true}}, true, true},
+		"renamed":   {effects{standing: &standing{name: "q"}}, false, true},
+		"deleted":   {effects{standing: &standing{name: "p"}, removed: "p"}, false, true},
 	} {
 		m, _ := testManager(t, klog.Logger{})
 		v := testVersion(t, "p", "")
@@ -85,8 +86,8 @@ func TestOrphans(t *testing.T) {
 		m.change(func(*policies) effects { return c.effects })
 		asks := world.Asking{World: v.World, Client: &v.Client}
 		err := asks.CarryOut(&guest.Result{Intents: []guest.Intent{{Kind: abi.IntentState, Value: hosttest.Value(t, map[string]any{"key": "k", "value": "v"})}}})
-		if stored, _ := v.World.State.Put("p", "k", nil, 0, time.Now(), 0); err != nil || stored != c.stores {
-			t.Errorf("%s: want a value stored: %t, got %t and %v", name, c.stores, stored, err)
+		if stored, _ := v.World.State.Put("p", "k", nil, 0, time.Now(), 0); err != nil || stored != c.stores || v.Off() != c.off {
+			t.Errorf("%s: want stored %t and off %t, got %t, %t and %v", name, c.stores, c.off, stored, v.Off(), err)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 		e.changed = []string{p.add(d).name}
 	case s == nil:
 	case s.deletedBy(d): // other policies may keep the loaders busy for minutes
-		s.off, e.changed = true, []string{s.name}
+		s.off, e.standing, e.changed = true, s, []string{s.name}
 	default:
 		e.standing = s
 		off, narrow, shadow := s.off, s.narrow, s.shadow()

@@ -54,8 +54,10 @@ func (s *standing) bind() {
 // that its attempt began with. If the replaced one is forbidden, so are all before it. It returns the
 // replaced versions, the oldest first. One that no attempt holds may still have requests that wait.
 func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier []*run.Version) {
+	off := s.off || s.shadow()
 	if s.current != nil {
 		s.current.Rules.Store(s.rules)
+		s.current.Suspended.Store(off)
 	}
 	if replaced != nil {
 		s.earlier = append(s.earlier, weak.Make(replaced))
@@ -65,6 +67,7 @@ func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier []*ru
 		if v == nil {
 			return true
 		}
+		v.Suspended.Store(off)
 		if v.Rules.Store(s.rules); forbidden {
 			v.Stop()
 		}

@@ -12,32 +12,36 @@ import (
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // bindingLine is where pods past Permit wait for a version's instance. A thousand may be allowed or rejected at once,
 // and the scheduler itself would be the last in line. Namespaces get equal time.
 //
-// An attempt has thousands of calls, and one of these could come between any two. So the line rests for as long as
-// it has kept attempts waiting. That time counts as a slow attempt of the pod that was served: see world.Delays.
+// So do the line and the attempts, however long the calls of each are. If the line has waited for the instance, its
+// pods hand it on for as long. If it has kept attempts waiting beyond that, it rests: see world.Delays.
 type bindingLine struct {
 	attempts atomic.Int32              // that wait for the instance
 	wanted   atomic.Pointer[time.Time] // since when any do
 	turns    locked.Value[bindingTurns]
 
-	// The instance's lock guards which of the line's pods has it, and since when.
-	served *v1.Pod
+	// The instance's lock guards what follows.
+	served *v1.Pod // of the line, if one has the instance
 	since  time.Time
+	credit time.Duration // that is left of the line's wait
+	off    time.Duration // that it has taken of OffTime
 }
 
 type bindingTurns struct {
 	taken bool
 	order pace.TimedLine[*waiter] // a victim is in it twice
-	owed  time.Duration           // to attempts
+	owed  time.Duration           // to attempts, and too little for a rest
+	rests bool                    // before the next call
 }
 
 // waiter is a call in that line.
 type waiter struct {
-	called chan struct{} // nil after that
+	called chan bool // says whether the instance comes with the turn; nil after that
 }
 
 // place is where a pod lines up. The line's lock guards it.
@@ -48,6 +52,10 @@ type place struct {
 
 // shortestRest is what is worth a timer.
 const shortestRest = time.Millisecond
+
+// OffTime is how long a version's calls after Permit may still take once its policy is off, or the scheduler ends. That is
+// enough for an ordinary policy to undo what it has reserved. A slow one would else keep its pods for hours.
+const OffTime = 5 * time.Second
 
 // PassPermit says that only the pod's own goroutine asks its policies from now on.
 func (c *Cycle) PassPermit() {
@@ -60,10 +68,14 @@ func (c *Cycle) PassPermit() {
 func (cp *CyclePolicy) lock(pod *v1.Pod) *session {
 	l := &cp.bindings
 	if cp.binding.Load() {
-		l.take(&cp.place)
-		s := cp.Version.lock()
-		l.served, l.since = pod, time.Now()
-		return s
+		if handed := l.take(&cp.place, &cp.World.Delays); !handed {
+			begun := time.Now()
+			cp.Version.lock()
+			l.since = time.Now()
+			l.credit = l.since.Sub(begun)
+		}
+		l.served = pod
+		return &cp.own
 	}
 	if s := cp.tryLock(); s != nil {
 		return s
@@ -76,55 +88,75 @@ func (cp *CyclePolicy) lock(pod *v1.Pod) *session {
 }
 
 func (s *session) unlock() {
-	if l := &s.bindings; l.served != nil {
-		took, delay := time.Since(l.since), time.Duration(0)
-		if wanted := l.wanted.Load(); wanted != nil && l.attempts.Load() > 0 {
-			delay = min(took, time.Since(*wanted))
-		}
-		if delay >= shortestRest {
-			s.World.Delays.Add(l.served, delay)
-		}
-		l.served = nil
-		defer l.give(took, delay)
+	if s.bindings.served == nil || !s.endTurn() {
+		s.mu.Unlock()
 	}
-	s.mu.Unlock()
 }
 
-// take waits for the turn of a pod.
-func (l *bindingLine) take(p *place) {
-	t, called := l.turns.Lock(), make(chan struct{})
-	p.last = &waiter{called}
-	if t.order.Put(p.party, p.last); !t.taken {
-		t.callNext()
+// endTurn settles the accounts of a pod of the line, and says whether the next one has got the instance.
+func (s *session) endTurn() (handed bool) {
+	l, now := &s.bindings, time.Now()
+	pod, took, delay := l.served, now.Sub(l.since), time.Duration(0)
+	paid := min(took, l.credit)
+	if wanted := l.wanted.Load(); wanted != nil && l.attempts.Load() > 0 {
+		delay = min(took-paid, now.Sub(*wanted))
 	}
-	l.turns.Unlock()
-	<-called
-	var rest time.Duration
-	if t = l.turns.Lock(); t.owed >= shortestRest {
-		rest, t.owed = t.owed, 0
+	if l.off += took; !s.ending() {
+		l.off = 0
 	}
-	l.turns.Unlock()
-	time.Sleep(rest)
-}
+	l.served, l.since, l.credit = nil, now, l.credit-paid
 
-// give ends a turn that has kept attempts waiting for some of its time.
-func (l *bindingLine) give(took, delay time.Duration) {
 	t := l.turns.Lock()
 	defer l.turns.Unlock()
 	t.order.Took(took)
-	t.owed += delay
-	t.callNext()
+	if delay >= shortestRest {
+		s.World.Delays.Blame(pod, delay)
+	}
+	if t.owed += delay; t.owed >= shortestRest {
+		s.World.Delays.Owe(t.owed)
+		t.owed, t.rests = 0, true
+	}
+	return t.callNext(l.credit > 0)
 }
 
-func (t *bindingTurns) callNext() {
+// overdue says whether a pod of the line goes on without the policy: see OffTime.
+func (s *session) overdue() bool {
+	return s.bindings.served != nil && s.bindings.off > OffTime && s.ending()
+}
+
+func (v *Version) ending() bool { return v.Off() || v.World.Closed.Load() }
+
+// take waits for the turn of a pod, and says whether it has got the instance with it.
+func (l *bindingLine) take(p *place, delays *world.Delays) (handed bool) {
+	t, called := l.turns.Lock(), make(chan bool, 1)
+	p.last = &waiter{called}
+	if t.order.Put(p.party, p.last); !t.taken {
+		t.callNext(false)
+	}
+	l.turns.Unlock()
+	if <-called {
+		return true
+	}
+	t = l.turns.Lock()
+	rests := t.rests
+	t.rests = false
+	if l.turns.Unlock(); rests {
+		delays.Rest()
+	}
+	return false
+}
+
+// callNext says whether somebody has got the instance.
+func (t *bindingTurns) callNext(handOn bool) (handed bool) {
 	var w *waiter
 	for w, t.taken = t.order.Take(); t.taken; w, t.taken = t.order.Take() {
 		if w.called != nil {
-			close(w.called)
+			w.called <- handOn
 			w.called = nil
-			return
+			return handOn
 		}
 	}
+	return false
 }
 
 // move has a pod take the turns of another party, also if it is in line already.

@@ -20,6 +20,12 @@ import (
 	"github.com/berth-scheduler/berth/host/world"
 )
 
+func bindingOf(v *Version) *CyclePolicy {
+	cp := &CyclePolicy{Version: v}
+	cp.binding.Store(true)
+	return cp
+}
+
 // Each letter is a pod of that namespace. "A" is one of "a" that another namespace preempts while it is in line.
 // Calls about the pods of "s" are slow.
 func TestBindingsTakeTurns(t *testing.T) {
@@ -29,7 +35,7 @@ func TestBindingsTakeTurns(t *testing.T) {
 			var running runningCycles
 			var wg sync.WaitGroup
 			got := ""
-			v.bindings.take(&place{})
+			first := bindingOf(v).lock(hosttest.Pod("first"))
 			for _, letter := range strings.Split(queued, "") {
 				cp := &CyclePolicy{Version: v, place: place{party: strings.ToLower(letter)}}
 				c := &Cycle{Scene: world.Scene{Pod: hosttest.Pod(letter)}, Policies: []*CyclePolicy{cp}}
@@ -46,7 +52,7 @@ func TestBindingsTakeTurns(t *testing.T) {
 				synctest.Wait()
 			}
 			running.Hurry("A", "b")
-			v.bindings.give(0, 0)
+			first.unlock()
 			if wg.Wait(); got != want || v.bindings.turns.Lock().taken {
 				t.Errorf("want the order %s and a free line, got %s", want, got)
 			}
@@ -57,8 +63,7 @@ func TestBindingsTakeTurns(t *testing.T) {
 // A call takes three seconds, and an attempt waits for the last one.
 func TestBindingsRest(t *testing.T) {
 	for attempts, want := range map[int32]time.Duration{0: 0, 1: time.Second} {
-		cp, pod := &CyclePolicy{Version: testVersion(t, "p", "", abi.Unreserve)}, hosttest.Pod("p")
-		cp.binding.Store(true)
+		cp, pod := bindingOf(testVersion(t, "p", "", abi.Unreserve)), hosttest.Pod("p")
 		synctest.Test(t, func(t *testing.T) {
 			s := cp.lock(pod)
 			time.Sleep(2 * time.Second)
@@ -77,17 +82,69 @@ func TestBindingsRest(t *testing.T) {
 
 func TestAttemptWaitsForBinding(t *testing.T) {
 	v, pod := testVersion(t, "p", "", abi.Unreserve), hosttest.Pod("p")
-	binding, attempt := &CyclePolicy{Version: v}, &CyclePolicy{Version: v}
-	binding.binding.Store(true)
-	s := binding.lock(pod)
+	s, attempt := bindingOf(v).lock(pod), &CyclePolicy{Version: v}
 	var wg sync.WaitGroup
 	wg.Go(func() { attempt.lock(nil).unlock() })
-	for v.bindings.wanted.Load() == nil || time.Since(*v.bindings.wanted.Load()) < shortestRest {
+	for v.bindings.wanted.Load() == nil || time.Since(*v.bindings.wanted.Load()) < shortestRest+v.bindings.credit {
 		runtime.Gosched()
 	}
 	s.unlock()
 	if wg.Wait(); v.World.Delays.Take()[pod.Namespace].Pod != pod {
 		t.Error("want the wait noted for the pod that is being bound, got nothing")
+	}
+}
+
+// The line has waited three seconds for the instance, and each of its calls takes one.
+func TestBindingsHandOn(t *testing.T) {
+	v := testVersion(t, "p", "", abi.Unreserve)
+	synctest.Test(t, func(t *testing.T) {
+		first := bindingOf(v).lock(hosttest.Pod("first"))
+		v.bindings.credit = 3 * time.Second // a wait for a mutex would stop the bubble's clock
+		v.bindings.attempts.Store(1)
+		v.bindings.wanted.Store(new(time.Now()))
+		var wg sync.WaitGroup
+		for range 4 {
+			wg.Go(func() {
+				defer bindingOf(v).lock(hosttest.Pod("p")).unlock()
+				time.Sleep(time.Second)
+			})
+		}
+		synctest.Wait()
+		first.unlock()
+		begun := time.Now()
+		for v.tryLock() == nil {
+			time.Sleep(100 * time.Millisecond)
+		}
+		if free := time.Since(begun).Truncate(time.Second); free != 4*time.Second || v.World.Delays.Take()["default"].Took != time.Second {
+			t.Errorf("want a rest after the first call without credit, and blame for it alone; got one after %s", free)
+		}
+		v.mu.Unlock()
+		wg.Wait()
+	})
+}
+
+func TestOffTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		suspended, closed bool
+		calls             int
+	}{"active": {calls: 5}, "suspended": {suspended: true, calls: 2}, "the scheduler ends": {closed: true, calls: 2}} {
+		x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
+		v, calls := x.versions[0], 0
+		v.Points[abi.PreBind] = true
+		cs := x.reserve(hosttest.ClusterPod("a", "p"))
+		v.Suspended.Store(c.suspended)
+		v.World.Closed.Store(c.closed)
+		var last *fwk.Status
+		for range 5 {
+			last = cs.Ask(0, abi.PreBind, func(*Talk) (*fwk.Status, error) {
+				calls++
+				v.bindings.since = v.bindings.since.Add(-OffTime * 2 / 3)
+				return nil, nil
+			})
+		}
+		if calls != c.calls || last.IsSuccess() == c.closed {
+			t.Errorf("%s: want %d calls and a failure %t, got %d and %v", name, c.calls, c.closed, calls, last)
+		}
 	}
 }
 
@@ -99,7 +156,7 @@ func TestLineKeepsNoPods(t *testing.T) {
 	hosttest.AddPod(t, x.nodes[0], "old", "1")
 	placed := x.nodes[0].GetPods()
 	old, cs := weak.Make(placed[len(placed)-1].GetPod()), x.reserve(hosttest.ClusterPod("a", "p"))
-	v.bindings.take(&place{})
+	first := bindingOf(v).lock(hosttest.Pod("first"))
 	var wg sync.WaitGroup
 	wg.Go(func() { cs.Ask(0, abi.PostBind, func(*Talk) (*fwk.Status, error) { return nil, nil }) })
 	for inLine := false; !inLine; v.bindings.turns.Unlock() {
@@ -113,6 +170,6 @@ func TestLineKeepsNoPods(t *testing.T) {
 	if runtime.GC(); old.Value() != nil {
 		t.Error("want the node's former pod freed, got it kept")
 	}
-	v.bindings.give(0, 0)
+	first.unlock()
 	wg.Wait()
 }

@@ -175,6 +175,10 @@ func (t *Talk) freeStates() {
 	if !t.turn.states || !t.lives(t.turn.gen) {
 		return
 	}
+	if t.overdue() {
+		_ = t.inst.Close()
+		return
+	}
 	t.restarts.served = world.NamespaceOf(t.scene.About())
 	begun := time.Now()
 	err := t.inst.EndCycle(t.scene.ID)

@@ -88,6 +88,13 @@ func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Stat
 	}
 	t := x.talk(p)
 	defer t.end()
+	if t.overdue() {
+		if t.World.Closed.Load() {
+			return fwk.AsStatus(ErrClosed)
+		}
+		t.Log(x.scene.Pod.Namespace, abi.LogWarning, p.String()+" is left out: the policy is off, and its last calls took too long")
+		return nil
+	}
 	f := t.enter()
 	if f == nil {
 		status, err := say(t)

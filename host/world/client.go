@@ -22,6 +22,8 @@ type Client struct {
 	Log    func(namespace string, level uint32, line string) // for the sake of a namespace's pod; "" for none
 	Rules  atomic.Pointer[policy.Policy]                     // the newest policy.yaml; nil is policy
 
+	Suspended atomic.Bool // its policy is
+
 	stopped  atomic.Bool
 	orphaned atomic.Bool
 	Counts   []abi.PodCount
@@ -54,6 +56,9 @@ func (c *Client) Stop() { c.stopped.Store(true) }
 // Orphan is for a version whose policy is deleted or renamed. Its last calls do nothing under the name, and read no
 // stored values: both may be another policy's by then.
 func (c *Client) Orphan() { c.orphaned.Store(true) }
+
+// Off says whether the version's policy is suspended or gone.
+func (c *Client) Off() bool { return c.Suspended.Load() || c.orphaned.Load() }
 
 // granted says whether a version still has a right that its own policy.yaml gave it.
 func (c *Client) granted(g policy.Permission) bool {
