@@ -369,7 +369,7 @@ func TestDelaysCount(t *testing.T) {
 		for i := range l.pods {
 			if got += l.next().Pod.Namespace; i == 1 {
 				time.Sleep(2 * slowAttempts)
-				l.way.world.Delays.Blame(l.pods[0], 2*slowAttempts)
+				l.way.world.Delays.Add(l.pods[0], 2*slowAttempts, 0)
 			}
 		}
 		if got != "abba" || l.way.times.Lock().namespaces.Behind("b") {

@@ -119,7 +119,7 @@ var callLimits = []limit{
 	{"time after a policy's pending pod has lost its node or nomination, in which repeated attempts of all pods count in full", vacatedFor, "", "", "vacatedFor", "host/vacated_test.go TestVacatedRoom"},
 	{"time of slow attempts in one namespace, after which [other pods go first](failures.md#slow-attempts)", slowAttempts, "", noFault + `{limit="attempts"}`, "other pods go first", "host/giveway_test.go TestGiveWay"},
 	{"pods of such a namespace in a row that keep their places in the queue", keptPlaces, "", "", "keptPlaces", "host/giveway_test.go TestKeptPlacesBounded"},
-	{"time of a version's calls after `permit`, once its policy is suspended or deleted. Further pods are bound without these calls.", run.OffTime, "", "", "OffTime", "host/run/bindings_test.go TestOffTime"},
+	{"time of a version's calls after `permit`, once its policy is suspended, deleted, renamed or set to mode Shadow. Further calls are [left out](failures.md#last-calls).", run.OffTime, "", "", "OffTime", "host/run/bindings_test.go TestOffTime"},
 	{"deleted pods that are still being cleaned up, per namespace and set of policies. At this limit, other pods of that namespace with the same policies wait.", maxLeftovers, "", "", "still being cleaned up", "host/leftovers_test.go TestLeftovers"},
 	{"share of the time for which slow attempts of a namespace are forgiven", slowShare, "", "", "Share", "host/pace/slow_test.go TestSlowForgives"},
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},

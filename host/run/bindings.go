@@ -50,9 +50,6 @@ type place struct {
 	last  *waiter
 }
 
-// shortestRest is what is worth a timer.
-const shortestRest = time.Millisecond
-
 // OffTime is how long a version's calls after Permit may still take once its policy is off, or the scheduler ends. That is
 // enough for an ordinary policy to undo what it has reserved. A slow one would else keep its pods for hours.
 const OffTime = 5 * time.Second
@@ -96,10 +93,12 @@ func (s *session) unlock() {
 // endTurn settles the accounts of a pod of the line, and says whether the next one has got the instance.
 func (s *session) endTurn() (handed bool) {
 	l, now := &s.bindings, time.Now()
-	pod, took, delay := l.served, now.Sub(l.since), time.Duration(0)
+	took, owed := now.Sub(l.since), time.Duration(0)
 	paid := min(took, l.credit)
 	if wanted := l.wanted.Load(); wanted != nil && l.attempts.Load() > 0 {
-		delay = min(took-paid, now.Sub(*wanted))
+		delay := max(min(took, now.Sub(*wanted)), 0)
+		owed = min(delay, took-paid)
+		s.World.Delays.Add(l.served, delay, owed)
 	}
 	if l.off += took; !s.ending() {
 		l.off = 0
@@ -109,19 +108,23 @@ func (s *session) endTurn() (handed bool) {
 	t := l.turns.Lock()
 	defer l.turns.Unlock()
 	t.order.Took(took)
-	if delay >= shortestRest {
-		s.World.Delays.Blame(pod, delay)
-	}
-	if t.owed += delay; t.owed >= shortestRest {
-		s.World.Delays.Owe(t.owed)
+	if t.owed += owed; t.owed >= world.ShortestDelay {
 		t.owed, t.rests = 0, true
 	}
 	return t.callNext(l.credit > 0)
 }
 
-// overdue says whether a pod of the line goes on without the policy: see OffTime.
+// overdue says whether a pod of the line goes on without the policy: see OffTime. The policy then forgets all, as in a
+// restart. It may be turned on again, and would keep reservations of which it hasn't heard the end.
 func (s *session) overdue() bool {
-	return s.bindings.served != nil && s.bindings.off > OffTime && s.ending()
+	if s.bindings.served == nil || s.bindings.off <= OffTime || !s.ending() {
+		return false
+	}
+	if s.inst != nil {
+		_ = s.inst.Close()
+	}
+	s.World.DropState(&s.Client)
+	return true
 }
 
 func (v *Version) ending() bool { return v.Off() || v.World.Closed.Load() }

@@ -85,7 +85,7 @@ func TestAttemptWaitsForBinding(t *testing.T) {
 	s, attempt := bindingOf(v).lock(pod), &CyclePolicy{Version: v}
 	var wg sync.WaitGroup
 	wg.Go(func() { attempt.lock(nil).unlock() })
-	for v.bindings.wanted.Load() == nil || time.Since(*v.bindings.wanted.Load()) < shortestRest+v.bindings.credit {
+	for v.bindings.wanted.Load() == nil || time.Since(*v.bindings.wanted.Load()) < world.ShortestDelay+v.bindings.credit {
 		runtime.Gosched()
 	}
 	s.unlock()
@@ -103,7 +103,7 @@ func TestBindingsHandOn(t *testing.T) {
 		v.bindings.attempts.Store(1)
 		v.bindings.wanted.Store(new(time.Now()))
 		var wg sync.WaitGroup
-		for range 4 {
+		for range 5 {
 			wg.Go(func() {
 				defer bindingOf(v).lock(hosttest.Pod("p")).unlock()
 				time.Sleep(time.Second)
@@ -115,8 +115,8 @@ func TestBindingsHandOn(t *testing.T) {
 		for v.tryLock() == nil {
 			time.Sleep(100 * time.Millisecond)
 		}
-		if free := time.Since(begun).Truncate(time.Second); free != 4*time.Second || v.World.Delays.Take()["default"].Took != time.Second {
-			t.Errorf("want a rest after the first call without credit, and blame for it alone; got one after %s", free)
+		if free := time.Since(begun).Truncate(time.Second); free != 4*time.Second {
+			t.Errorf("want a rest after the first call without credit, got one after %s", free)
 		}
 		v.mu.Unlock()
 		wg.Wait()
@@ -134,6 +134,7 @@ func TestOffTime(t *testing.T) {
 		cs := x.reserve(hosttest.ClusterPod("a", "p"))
 		v.Suspended.Store(c.suspended)
 		v.World.Closed.Store(c.closed)
+		_, _ = v.World.State.Put(v.Name, "reserved", []byte("x"), 0, time.Now(), 100)
 		var last *fwk.Status
 		for range 5 {
 			last = cs.Ask(0, abi.PreBind, func(*Talk) (*fwk.Status, error) {
@@ -141,6 +142,9 @@ func TestOffTime(t *testing.T) {
 				v.bindings.since = v.bindings.since.Add(-OffTime * 2 / 3)
 				return nil, nil
 			})
+		}
+		if stored, _ := v.World.State.Put(v.Name, "reserved", nil, 0, time.Now(), 100); stored != (calls == 5) || stored == v.own.inst.Dead() {
+			t.Errorf("%s: want values and instance gone if calls are left out, got a value: %t", name, stored)
 		}
 		if calls != c.calls || last.IsSuccess() == c.closed {
 			t.Errorf("%s: want %d calls and a failure %t, got %d and %v", name, c.calls, c.closed, calls, last)

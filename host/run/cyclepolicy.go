@@ -172,11 +172,7 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 // freeStates has the policy free what it keeps for the cycle. A group's attempt may end with thousands of
 // these calls in a row, and none can be left out. If they take too long, the states go with the instance.
 func (t *Talk) freeStates() {
-	if !t.turn.states || !t.lives(t.turn.gen) {
-		return
-	}
-	if t.overdue() {
-		_ = t.inst.Close()
+	if !t.turn.states || !t.lives(t.turn.gen) || t.overdue() {
 		return
 	}
 	t.restarts.served = world.NamespaceOf(t.scene.About())

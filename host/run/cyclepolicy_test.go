@@ -70,24 +70,6 @@ func TestFaultKeepsLittle(t *testing.T) {
 	}
 }
 
-// The calls for pods that are being bound count for an attempt that waits for them, if it is of their namespace.
-func TestBindingsCount(t *testing.T) {
-	const call = 100 * time.Millisecond
-	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
-	bound := x.reserve(hosttest.PodOn("", "evil", "bound", nil))
-	for namespace, counts := range map[string]bool{"evil": true, "other": false} {
-		next := x.host.cycles.Begin(framework.NewCycleState(), "berth", hosttest.PodOn("", namespace, "next", nil), x.nodes)
-		next.Part(0).talk(abi.Filter).end()
-		talk := bound.Part(0).talk(abi.PreBind)
-		talk.binds = talk.binds.Add(-call)
-		talk.end()
-		next.Part(0).talk(abi.Filter).end()
-		if got := time.Duration(next.Policies[0].slow.Load()); got >= call != counts {
-			t.Errorf("%s: want the call counted %t, got %v", namespace, counts, got)
-		}
-	}
-}
-
 // An audit may take minutes, and has an instance of its own.
 func TestOneAuditAtATime(t *testing.T) {
 	var a audit

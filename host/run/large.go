@@ -50,29 +50,6 @@ func (t *Talk) countChores() {
 	t.chores = 0
 }
 
-// delay is how long pods that are being bound have had the instance during an attempt in their own namespace.
-type delay struct {
-	cycle     uint64
-	namespace string
-	took      time.Duration
-}
-
-// after is what to add to an attempt's time as one of its talks ends, or a module could have slow calls between those
-// about each node. binds is when the talk began, if it is that of a pod which is being bound.
-func (d *delay) after(c *world.Scene, binds time.Time) (took time.Duration) {
-	switch namespace := world.NamespaceOf(c.About()); {
-	case !binds.IsZero():
-		if namespace == d.namespace {
-			d.took += time.Since(binds)
-		}
-	case d.cycle != c.ID:
-		*d = delay{cycle: c.ID, namespace: namespace}
-	default:
-		took, d.took = d.took, 0
-	}
-	return took
-}
-
 // largePods is the time that a session has taken for them.
 type largePods struct {
 	pace.Shares

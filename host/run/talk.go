@@ -34,7 +34,6 @@ type Talk struct {
 	turn     *turn // nil on a worker
 	point    abi.Point
 	lost     bool                     // the state is gone, which a point that is only told of something gets to know
-	binds    time.Time                // when the talk began, if the pod is being bound
 	counted  time.Time                // when it began, if that counts for a group's attempt
 	trying   bool                     // the calls count as time for preemption
 	former   *former                  // the instance that the state is in, if that isn't the one of new cycles
@@ -49,9 +48,7 @@ func (x Part) with(s *session, p abi.Point) *Talk {
 	s = x.session(s, p)
 	turn := x.Cp.turn(s)
 	s.talking = Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
-	if x.Cp.binding.Load() {
-		s.talking.binds = time.Now()
-	} else if x.Cp.inGroup != nil {
+	if x.Cp.inGroup != nil && !x.Cp.binding.Load() {
 		s.talking.counted = time.Now()
 	}
 	return &s.talking
@@ -62,7 +59,6 @@ func (t *Talk) end() {
 	if t.countChores(); t.inst != nil {
 		t.inst.EndTurn()
 	}
-	t.Cp.slow.Add(int64(t.delay.after(t.scene, t.binds)))
 	if !t.counted.IsZero() {
 		t.Cp.inGroup.all.Add(int64(time.Since(t.counted)))
 	}

@@ -80,7 +80,6 @@ type Version struct {
 	bindings      bindingLine
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
-	delay         delay            // of who has mu
 	isolation     expiring[string] // namespaces; see isolationTime
 	avoided       expiring[neighbour]
 	isolatedViews views

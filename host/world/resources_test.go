@@ -19,16 +19,17 @@ func TestNewest(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		scheduler runtime.Object
-		want      string
+		watched   bool
 	}{
-		"the scheduler is ahead":  {claim("11"), "11"},
-		"the scheduler is behind": {claim("9"), "10"},
-		"the scheduler has none":  {nil, "10"},
+		"the scheduler is ahead":     {claim("11"), false},
+		"the scheduler assumes more": {claim("10"), false},
+		"the scheduler is behind":    {claim("9"), true},
+		"the scheduler has none":     {nil, true},
 	} {
 		own := &ownResource{selector: labels.Everything()}
 		own.get = func(fwk.Handle, string, string) runtime.Object { return c.scheduler }
-		if got := own.newest(nil, own.shown(claim("10"))).Meta().GetResourceVersion(); got != c.want {
-			t.Errorf("%s: want version %s, got %s", name, c.want, got)
+		if watched := own.shown(claim("10")); (own.newest(nil, watched) == watched) != c.watched {
+			t.Errorf("%s: want the watch's claim: %t, got the other one", name, c.watched)
 		}
 	}
 }

@@ -231,6 +231,13 @@ func (s *policyState) Drop(policy string) {
 	}
 }
 
+// DropState forgets the values of a version's policy, unless the name may be another's.
+func (w *World) DropState(c *Client) {
+	if !c.orphaned.Load() {
+		w.State.Drop(c.Name)
+	}
+}
+
 func checkState(_ *Asking, v abi.Value) error {
 	if ttl, _ := v.Get("ttl_ns"); ttl.Int() < 0 { // kept for ever it would be the opposite of what was meant
 		return fmt.Errorf("ttl_ns: want 0 or more, got %d", ttl.Int())
