@@ -9,6 +9,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
+	"k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
@@ -40,7 +41,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		}
 		plugins := f.ListPlugins()
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
-		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, queue: q, way: q.way, requests: &h.requests, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
+		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, cache: s.Cache, queue: q, way: q.way, requests: &h.requests, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
 	}
 }
 
@@ -48,6 +49,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 type wrapped struct {
 	framework.Framework
 	cycles   *run.Cycles
+	cache    cache.Cache
 	queue    *boundedQueue
 	way      *way
 	requests *requests

@@ -284,7 +284,7 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	if cs := run.StateOf(state); cs != nil {
 		cs.PassPermit()
 		f.queue.placed(pod.UID)
-		f.way.passPermit(pod)
+		f.passPermit(pod)
 	}
 	t := f.way.times.Lock()
 	defer f.way.times.Unlock()

@@ -385,7 +385,7 @@ func TestDelaysSincePermit(t *testing.T) {
 	x.host.world.Handle = &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}
 	cs := x.host.cycles.Begin(state, "berth", pod, hosttest.Nodes("n"))
 	cs.Reserved.Store(true)
-	(&wrapped{Framework: permitting{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
+	(&wrapped{Framework: permitting{}, cache: &freeing{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
 	next := x.host.cycles.Begin(framework.NewCycleState(), "berth", hosttest.ClusterPod("a", "next"), hosttest.Nodes("n"))
 	for range 100 { // until an attempt has had to wait
 		var wg sync.WaitGroup

@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/locked"
@@ -77,10 +78,25 @@ func (w *way) piledUp(pods []*v1.Pod) bool {
 }
 
 // passPermit notes a pod of a policy that goes on beside the next attempt. It may have been deleted during its own.
-func (w *way) passPermit(pod *v1.Pod) {
-	if w.leftovers.begin(pod.UID, w.cohort(pod)); w.current(pod) == nil {
-		w.leftovers.gone(pod.UID)
+func (f *wrapped) passPermit(pod *v1.Pod) {
+	f.way.leftovers.begin(pod.UID, f.way.cohort(pod))
+	now := f.way.current(pod)
+	if now == nil {
+		f.way.leftovers.gone(pod.UID)
 	}
+	if now == nil || now.DeletionTimestamp != nil {
+		if err := f.cache.RemoveAssumedPod(f.way.world.Logger, pod); err != nil {
+			f.way.world.Logger.Error(err, "A deleted pod keeps its node for now", "pod", klog.KObj(pod))
+		}
+	}
+}
+
+// RejectWaitingPod is called for a deleted pod. With false the scheduler frees its node at once. With true it counts on
+// a quick Unreserve, for which a policy's pod may wait in line for minutes.
+func (f *wrapped) RejectWaitingPod(uid types.UID) bool {
+	_, ofPolicy := f.way.leftovers.book.RLock().pods[uid]
+	f.way.leftovers.book.RUnlock()
+	return f.Framework.RejectWaitingPod(uid) && !ofPolicy
 }
 
 // RunPostBindPlugins is the last that policies hear of a pod that is bound.
@@ -90,7 +106,7 @@ func (f *wrapped) RunPostBindPlugins(ctx context.Context, state fwk.CycleState, 
 }
 
 // AddWaitingPod ends the wait of a pod that was deleted during its attempt. The scheduler does that only for a pod that
-// waits already. This one would keep its node until its time is over.
+// waits already. This one would count for its policies until its time is over.
 func (f *wrapped) AddWaitingPod(pod *v1.Pod, waits map[string]time.Duration) {
 	f.Framework.AddWaitingPod(pod, waits)
 	if _, byPolicy := waits[Name]; !byPolicy {

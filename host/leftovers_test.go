@@ -11,11 +11,24 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 )
 
 func (permitting) RunPostBindPlugins(context.Context, fwk.CycleState, *v1.Pod, string) {}
+
+// freeing is a scheduler's cache that counts the pods whose nodes are freed.
+type freeing struct {
+	cache.Cache
+	freed int
+}
+
+func (c *freeing) RemoveAssumedPod(klog.Logger, *v1.Pod) error {
+	c.freed++
+	return nil
+}
 
 // Pods of "a" pass Permit, and their policy is slow to hear of their ends. One more pod of "a" is ahead of one of "b".
 func TestLeftovers(t *testing.T) {
@@ -41,6 +54,9 @@ func TestLeftovers(t *testing.T) {
 				if f.RunPermitPlugins(t.Context(), state, pod, "n"); c.early <= i && i < c.deleted {
 					h.podGone(pod)
 				}
+			}
+			if got := f.cache.(*freeing).freed; got != c.early {
+				t.Errorf("want the nodes of %d pods freed, got %d", c.early, got)
 			}
 			if got := l.next().Pod.Namespace; got != c.first {
 				t.Errorf("want a pod of %s, got one of %s", c.first, got)
@@ -97,6 +113,22 @@ func TestDeletedDuringAttempt(t *testing.T) {
 			l.must(l.store.Update(now))
 			if (&wrapped{Framework: room, way: l.way}).AddWaitingPod(l.pods[0], map[string]time.Duration{c.plugin: time.Minute}); room.waits != c.waits {
 				t.Errorf("want waiting %t, got %t", c.waits, room.waits)
+			}
+		})
+	}
+}
+
+// The scheduler frees the node itself if it is told that the pod wasn't waiting.
+func TestDeletedWhileWaiting(t *testing.T) {
+	for name, ofPolicy := range map[string]bool{"a policy's pod": true, "another pod": false} {
+		inBubble(t, name, func(t *testing.T) {
+			l, room := newStreet(t, "a"), &waitingRoom{waits: true}
+			f := &wrapped{Framework: room, way: l.way}
+			if ofPolicy {
+				f.passPermit(l.pods[0])
+			}
+			if freed := !f.RejectWaitingPod(l.pods[0].UID); freed != ofPolicy || room.waits {
+				t.Errorf("want the wait ended and the node freed at once: %t, got %t and %t", ofPolicy, !room.waits, freed)
 			}
 		})
 	}

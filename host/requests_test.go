@@ -48,7 +48,7 @@ const (
 )
 
 func (l *street) wrap(f permitting) *wrapped {
-	return &wrapped{Framework: f, queue: l.boundedQueue, way: l.way, requests: &requests{victims: cache.NewExpiring()}}
+	return &wrapped{Framework: f, cache: &freeing{}, queue: l.boundedQueue, way: l.way, requests: &requests{victims: cache.NewExpiring()}}
 }
 
 // jammed is a limit at which the requests for a waiting pod take a minute.

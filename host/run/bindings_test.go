@@ -152,6 +152,28 @@ func TestOffTime(t *testing.T) {
 	}
 }
 
+// The pod keeps its node while it waits for the end of its cycle.
+func TestHurryAtTheEnd(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
+	cs := x.reserve(hosttest.ClusterPod("a", "victim"))
+	first := bindingOf(x.versions[0]).lock(hosttest.Pod("first"))
+	var wg sync.WaitGroup
+	wg.Go(cs.End)
+	awaitLine(cs.Policies[0])
+	x.host.cycles.Running.Hurry(cs.Pod.UID, "b")
+	first.unlock()
+	if wg.Wait(); cs.Policies[0].place.party != "b preempts" {
+		t.Errorf("want the turns of its preemptor, got those of %q", cs.Policies[0].place.party)
+	}
+}
+
+func awaitLine(cp *CyclePolicy) {
+	for inLine := false; !inLine; cp.bindings.turns.Unlock() {
+		cp.bindings.turns.Lock()
+		inLine = cp.place.last != nil
+	}
+}
+
 // Thousands may be in line for minutes, while the pods of their nodes are updated.
 func TestLineKeepsNoPods(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
@@ -163,10 +185,7 @@ func TestLineKeepsNoPods(t *testing.T) {
 	first := bindingOf(v).lock(hosttest.Pod("first"))
 	var wg sync.WaitGroup
 	wg.Go(func() { cs.Ask(0, abi.PostBind, func(*Talk) (*fwk.Status, error) { return nil, nil }) })
-	for inLine := false; !inLine; v.bindings.turns.Unlock() {
-		v.bindings.turns.Lock()
-		inLine = cs.Policies[0].place.last != nil
-	}
+	awaitLine(cs.Policies[0])
 	if err := x.nodes[0].RemovePod(klog.Background(), old.Value()); err != nil {
 		t.Fatal(err)
 	}

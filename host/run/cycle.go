@@ -348,7 +348,7 @@ func Begun(state fwk.CycleState) bool {
 func (c *Cycle) End() {
 	c.ended.Do(func() {
 		c.Done.Store(true)
-		c.Cycles.Running.remove(c)
+		defer c.Cycles.Running.remove(c) // the pod has its node until then: see Hurry
 		c.Cycles.over(c)
 		filtered := c.filtered.Sum()
 		for _, cp := range c.Policies {
