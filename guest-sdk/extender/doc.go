@@ -14,5 +14,6 @@
 // scheduler's filters, this one about every node of the cluster, before them: a
 // verdict about one node mustn't depend on which others are in the list.
 // Nodes are [berth.Node], of which the policy declares the parts it reads. And a
-// list has at most 12 MiB of them: each further node comes in a list of its own.
+// list has at most 4 MiB of them, or 8 MiB for prioritize: each further node comes
+// in a list of its own.
 package extender

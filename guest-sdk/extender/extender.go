@@ -79,9 +79,13 @@ func (c config) Configured() error {
 	return nil
 }
 
-// maxGathered is how many bytes the nodes of one list may take. Users decide how large nodes are,
-// and could otherwise fill the policy's memory.
-const maxGathered = 12 << 20
+// How many bytes the nodes of one list may take. Users decide how large nodes are, and could otherwise fill the
+// policy's memory. A cycle has both lists before any garbage is collected, and of the default 64 MiB only a quarter
+// is sure to be free. Prioritize gets more, because it may compare nodes.
+const (
+	maxFiltered    = 4 << 20
+	maxPrioritized = 8 << 20
+)
 
 // gathered is the list of nodes that a verb gets, filled chunk by chunk.
 type gathered struct {
@@ -100,9 +104,9 @@ type question func(*gathered, *Args) *berth.Status
 
 // add takes a node. Views go with their call, so the node is copied. If the list has no
 // room for it, the verb is asked about this node alone.
-func add(c *berth.Cycle, pod berth.Pod, node berth.Node, ask question) *berth.Status {
+func add(c *berth.Cycle, pod berth.Pod, node berth.Node, most int, ask question) *berth.Status {
 	g, _ := berth.StateOf[*gathered](c)
-	if g.size+node.Size() > maxGathered {
+	if g.size+node.Size() > most {
 		return ask(g, &Args{Pod: pod, NodeNames: []string{node.Name()}, Nodes: []berth.Node{node}})
 	}
 	copied := node.Clone()
@@ -138,7 +142,7 @@ func (filter) PreFilterBegin(c *berth.Cycle, _ berth.Pod) *berth.Status {
 
 // PreFilterNode adds a node to it.
 func (f filter) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	return add(c, pod, node, f.ask)
+	return add(c, pod, node, maxFiltered, f.ask)
 }
 
 // PreFilterEnd asks the extender about all of them.
@@ -186,7 +190,7 @@ func (prioritize) PreScoreBegin(c *berth.Cycle, _ berth.Pod) *berth.Status {
 
 // PreScoreNode adds a node to it.
 func (p prioritize) PreScoreNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	return add(c, pod, node, p.ask)
+	return add(c, pod, node, maxPrioritized, p.ask)
 }
 
 // PreScoreEnd asks the extender about all of them.

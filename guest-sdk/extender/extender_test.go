@@ -173,11 +173,14 @@ func TestLargeNodes(t *testing.T) {
 			t.Errorf("node %d: want success, got %v", i, v)
 		}
 	}
+	if most := slices.Max(e.sizes); most < 3<<20 || most > 4<<20 {
+		t.Errorf("filter: want lists of up to 4 MiB, got %v", e.sizes)
+	}
 	if scores := h.Score(pod, list...); slices.Min(scores) != 10 {
 		t.Errorf("want each node scored, got %v", scores)
 	}
-	if most := slices.Max(e.sizes); most < 11<<20 || most > 12<<20 {
-		t.Errorf("want lists of up to 12 MiB, got %v", e.sizes)
+	if most := slices.Max(e.sizes); most < 7<<20 || most > 8<<20 {
+		t.Errorf("prioritize: want lists of up to 8 MiB, got %v", e.sizes)
 	}
 }
 
