@@ -182,6 +182,8 @@ func (m *module) dataSection(r *reader) {
 		n := len(r.bytes(r.u32()))
 		if flags == 1 { // memory.init copies it without a safepoint
 			r.limit(within("module", "bytes of a passive data segment", chunkBytes, uint64(n)))
+		} else if n > chunkBytes {
+			m.longDatas = append(m.longDatas, m.datas)
 		}
 		if r.err != nil {
 			return

@@ -39,6 +39,7 @@ func TestIndices(t *testing.T) {
 		"elem.drop":               {v.body("\xfc\x0d\x01\x41\x00"), "element segment: want less than 1, got 1"},
 		"data.drop":               {v.body("\xfc\x09\x01\x41\x00"), "data segment: want less than 1, got 1"},
 		"memory.init":             {v.body("\x41\x00\x41\x00\x41\x00\xfc\x08\x01\x00\x41\x00"), "data segment: want less than 1, got 1"},
+		"memory.init length":      {v.body("\x41\x00\x41\x00\x41\x00\xfc\x08\x00\x00\x41\x00").with(secData, vec("\x00\x41\x00\x0b"+str(strings.Repeat("x", 1<<20+1)))), "want a data segment of at most 1048576 bytes"},
 		"memory.init memory":      {v.body("\x41\x00\x41\x00\x41\x00\xfc\x08\x00\x01\x41\x00"), "memory index: want 0, got 1"},
 		"memory.copy from":        {v.body("\x41\x00\x41\x00\x41\x00\xfc\x0a\x00\x01\x41\x00"), "memory index: want 0, got 1"},
 		"memory.fill":             {v.body("\x41\x00\x41\x00\x41\x00\xfc\x0b\x01\x41\x00"), "memory index: want 0, got 1"},

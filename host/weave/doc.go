@@ -41,8 +41,8 @@
 // While a guest runs in wazero, Go's garbage collector cannot stop that thread,
 // and with it waits the whole process. memory.grow(0) lets it. A module without
 // a memory gets an empty one for that. memory.fill and memory.copy of more than
-// 1 MiB go in pieces with a safepoint between them; no passive data segment, which
-// memory.init copies, is longer.
+// 1 MiB go in pieces with a safepoint between them; no data segment that
+// memory.init copies is longer.
 //
 // # Stack
 //

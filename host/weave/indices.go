@@ -2,6 +2,8 @@
 
 package weave
 
+import "slices"
+
 // indices compares an instruction's indices with the module as given.
 func (p *planner) indices(in *instruction) {
 	m, r := p.m, p.r
@@ -33,6 +35,9 @@ func (p *planner) indices(in *instruction) {
 		switch in.sub {
 		case miscMemoryInit, miscDataDrop:
 			m.checkData(r, in.index)
+			if in.sub == miscMemoryInit && slices.Contains(m.longDatas, in.index) { // by the standard it traps, but wazero copies
+				r.fail("memory.init: want a data segment of at most %d bytes, got a longer one", chunkBytes)
+			}
 		case miscMemoryCopy:
 			m.checkMemory(r, in.index2)
 		case miscTableInit:

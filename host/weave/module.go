@@ -86,6 +86,7 @@ type module struct {
 	elements  uint32
 	dataCount int64 // -1 without a data count section
 	datas     uint32
+	longDatas []uint32 // active segments of more than chunkBytes
 	bodies    [][]byte
 
 	globalTypes []byte
