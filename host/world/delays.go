@@ -19,8 +19,15 @@ type Delays struct{ book locked.Value[delayBook] }
 
 type delayBook struct {
 	blamed map[string]Delay // by namespace
-	ended  time.Time        // the last delay
+	spans  []span           // of this attempt, in order and apart
 	repaid time.Time        // when all will be
+}
+
+// span is a time in which the attempt has waited for one pod or another.
+type span struct {
+	begun, ended time.Time
+	owed         time.Duration
+	repaid       time.Time // what was owed before it
 }
 
 // Delay is that of one namespace.
@@ -34,9 +41,17 @@ type Delay struct {
 func (d *Delays) Add(pod *v1.Pod, took, owed time.Duration) {
 	b, now := d.book.Lock(), time.Now()
 	defer d.book.Unlock()
-	took = min(took, now.Sub(b.ended))
-	left := max(b.repaid.Sub(now.Add(-took)), 0) // nothing was repaid meanwhile
-	b.ended, b.repaid = now, now.Add(left+min(owed, took))
+	s := span{now.Add(-took), now, owed, b.repaid}
+	for n := len(b.spans) - 1; n >= 0 && b.spans[n].ended.After(s.begun); n-- {
+		last := b.spans[n]
+		took -= min(last.ended.Sub(last.begun), last.ended.Sub(s.begun))
+		if last.begun.Before(s.begun) {
+			s.begun = last.begun
+		}
+		b.spans, s.owed, s.repaid = b.spans[:n], s.owed+last.owed, last.repaid
+	}
+	s.owed = min(s.owed, now.Sub(s.begun))
+	b.spans, b.repaid = append(b.spans, s), now.Add(max(s.repaid.Sub(s.begun), 0)+s.owed) // nothing was repaid meanwhile
 	if took < ShortestDelay {
 		return
 	}
@@ -46,11 +61,11 @@ func (d *Delays) Add(pod *v1.Pod, took, owed time.Duration) {
 	b.blamed[pod.Namespace] = Delay{pod, b.blamed[pod.Namespace].Took + took}
 }
 
-// Take returns the delays since it was last called.
+// Take ends an attempt, and returns the delays since it was last called.
 func (d *Delays) Take() (taken map[string]Delay) {
 	b := d.book.Lock()
 	defer d.book.Unlock()
-	taken, b.blamed = b.blamed, nil
+	taken, b.blamed, b.spans = b.blamed, nil, nil
 	return taken
 }
 
