@@ -140,11 +140,6 @@ func (w *way) refresh(p *framework.QueuedPodInfo) bool {
 	return true
 }
 
-// current is the newest version of a pod, nil if it is deleted.
 func (w *way) current(pod *v1.Pod) *v1.Pod {
-	now, err := w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister().Pods(pod.Namespace).Get(pod.Name)
-	if err != nil || now.UID != pod.UID {
-		return nil
-	}
-	return now
+	return current(w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister(), pod)
 }

@@ -84,7 +84,7 @@ func (f *wrapped) passPermit(pod *v1.Pod) {
 	if now == nil {
 		f.way.leftovers.gone(pod.UID)
 	}
-	if now == nil || now.DeletionTimestamp != nil {
+	if deleted(now) {
 		if err := f.cache.RemoveAssumedPod(f.way.world.Logger, pod); err != nil {
 			f.way.world.Logger.Error(err, "A deleted pod keeps its node for now", "pod", klog.KObj(pod))
 		}
@@ -109,10 +109,10 @@ func (f *wrapped) RunPostBindPlugins(ctx context.Context, state fwk.CycleState, 
 // waits already. This one would count for its policies until its time is over.
 func (f *wrapped) AddWaitingPod(pod *v1.Pod, waits map[string]time.Duration) {
 	f.Framework.AddWaitingPod(pod, waits)
-	if _, byPolicy := waits[Name]; !byPolicy {
-		return
-	}
-	if now := f.way.current(pod); now == nil || now.DeletionTimestamp != nil {
+	if _, byPolicy := waits[Name]; byPolicy && deleted(f.way.current(pod)) {
 		f.RejectWaitingPod(pod.UID)
 	}
 }
+
+// deleted says whether the newest version of a pod is missing, or waits only for its finalizers.
+func deleted(now *v1.Pod) bool { return now == nil || now.DeletionTimestamp != nil }

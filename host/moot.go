@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
@@ -60,11 +61,11 @@ func (q *requests) whileExists(ctx context.Context, gone error, pods ...*v1.Pod)
 	})
 }
 
-func (q *requests) exists(pod *v1.Pod) bool { return q.current(pod) != nil }
+func (q *requests) exists(pod *v1.Pod) bool { return current(q.pods, pod) != nil }
 
 // current is the newest version of a pod, nil if it is gone.
-func (q *requests) current(pod *v1.Pod) *v1.Pod {
-	if now, err := q.pods.Pods(pod.Namespace).Get(pod.Name); err == nil && now.UID == pod.UID {
+func current(pods corelisters.PodLister, pod *v1.Pod) *v1.Pod {
+	if now, err := pods.Pods(pod.Namespace).Get(pod.Name); err == nil && now.UID == pod.UID {
 		return now
 	}
 	return nil
@@ -101,7 +102,7 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
 		// A victim that isn't bound can give its node back while its deletion waits. No later event would wake the preemptor.
-		known := q.current(victim)
+		known := current(q.pods, victim)
 		unbound := known != nil && known.Spec.NodeName == ""
 		wake, err := preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
 		return wake || unbound, err

@@ -43,12 +43,7 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	before := m.Cycles.Active.Load()
 	var earlier []*run.Version
 	if e.standing != nil {
-		earlier = e.standing.enforce(e.replaced, e.forbidden)
-	}
-	for _, v := range earlier {
-		if e.removed != "" || v.Name != e.standing.name {
-			v.Orphan()
-		}
+		earlier = e.enforce()
 	}
 	if len(e.changed) > 0 {
 		m.publish(p)

@@ -125,7 +125,7 @@ func TestDecisions(t *testing.T) {
 			carryOut := func(in input) effects { // as far as the next decision sees it
 				e := in(&p)
 				if e.standing != nil {
-					e.standing.enforce(e.replaced, e.forbidden)
+					e.enforce()
 				}
 				return e
 			}

@@ -53,14 +53,15 @@ func (s *standing) bind() {
 // enforce has the rules hold for each version that may still be asked: a pod that waits keeps the version
 // that its attempt began with. If the replaced one is forbidden, so are all before it. It returns the
 // replaced versions, the oldest first. One that no attempt holds may still have requests that wait.
-func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier []*run.Version) {
+func (e *effects) enforce() (earlier []*run.Version) {
+	s := e.standing
 	off := s.off || s.shadow()
 	if s.current != nil {
 		s.current.Rules.Store(s.rules)
 		s.current.Suspended.Store(off)
 	}
-	if replaced != nil {
-		s.earlier = append(s.earlier, weak.Make(replaced))
+	if e.replaced != nil {
+		s.earlier = append(s.earlier, weak.Make(e.replaced))
 	}
 	s.earlier = slices.DeleteFunc(s.earlier, func(p weak.Pointer[run.Version]) bool {
 		v := p.Value()
@@ -68,8 +69,11 @@ func (s *standing) enforce(replaced *run.Version, forbidden bool) (earlier []*ru
 			return true
 		}
 		v.Suspended.Store(off)
-		if v.Rules.Store(s.rules); forbidden {
+		if v.Rules.Store(s.rules); e.forbidden {
 			v.Stop()
+		}
+		if e.removed != "" || v.Name != s.name {
+			v.Orphan()
 		}
 		earlier = append(earlier, v)
 		return false

@@ -3,7 +3,6 @@
 package run
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -57,14 +56,14 @@ const OffTime = 5 * time.Second
 // PassPermit says that only the pod's own goroutine asks its policies from now on.
 func (c *Cycle) PassPermit() {
 	for _, cp := range c.Policies {
-		cp.binding.Store(true)
+		cp.binding.Store(c.Pod)
 	}
 }
 
 // lock waits for the version's instance. Pods that are being bound wait for each other first.
-func (cp *CyclePolicy) lock(pod *v1.Pod) *session {
+func (cp *CyclePolicy) lock() *session {
 	l := &cp.bindings
-	if cp.binding.Load() {
+	if pod := cp.binding.Load(); pod != nil {
 		if handed := l.take(&cp.place, &cp.World.Delays); !handed {
 			begun := time.Now()
 			cp.Version.lock()
@@ -114,9 +113,9 @@ func (s *session) endTurn() (handed bool) {
 	return t.callNext(l.credit > 0)
 }
 
-// overdue says whether a pod of the line goes on without the policy: see OffTime. The policy then forgets all, as in a
-// restart. It may be turned on again, and would keep reservations of which it hasn't heard the end.
-func (s *session) overdue() bool {
+// giveUp has a pod of the line go on without the policy if OffTime is over, and says whether it is. The policy forgets all,
+// as in a restart. It may be turned on again, and would keep reservations of which it hasn't heard the end.
+func (s *session) giveUp() bool {
 	if s.bindings.served == nil || s.bindings.off <= OffTime || !s.ending() {
 		return false
 	}
@@ -173,14 +172,16 @@ func (l *bindingLine) move(p *place, party string) {
 
 // Hurry gives a victim that isn't bound yet the turns of its preemptor's namespace. It keeps its node until its policies have been called.
 func (r *runningCycles) Hurry(victim types.UID, preemptor string) {
-	all := r.all()
-	i := slices.IndexFunc(all, func(c *Cycle) bool { return c.Pod.UID == victim && c.Reserved.Load() })
-	if i < 0 {
-		return
-	}
-	for _, cp := range all[i].Policies {
-		if cp.Version != nil {
-			cp.bindings.move(&cp.place, preemptor+" preempts")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for c := range r.set {
+		if c.Pod.UID != victim || !c.Reserved.Load() {
+			continue
+		}
+		for _, cp := range c.Policies {
+			if cp.Version != nil {
+				cp.bindings.move(&cp.place, preemptor+" preempts")
+			}
 		}
 	}
 }

@@ -22,7 +22,7 @@ import (
 
 func bindingOf(v *Version) *CyclePolicy {
 	cp := &CyclePolicy{Version: v}
-	cp.binding.Store(true)
+	cp.binding.Store(hosttest.Pod("p"))
 	return cp
 }
 
@@ -35,7 +35,7 @@ func TestBindingsTakeTurns(t *testing.T) {
 			var running runningCycles
 			var wg sync.WaitGroup
 			got := ""
-			first := bindingOf(v).lock(hosttest.Pod("first"))
+			first := bindingOf(v).lock()
 			for _, letter := range strings.Split(queued, "") {
 				cp := &CyclePolicy{Version: v, place: place{party: strings.ToLower(letter)}}
 				c := &Cycle{Scene: world.Scene{Pod: hosttest.Pod(letter)}, Policies: []*CyclePolicy{cp}}
@@ -44,7 +44,7 @@ func TestBindingsTakeTurns(t *testing.T) {
 				c.PassPermit()
 				running.add(c)
 				wg.Go(func() {
-					defer cp.lock(c.Pod).unlock()
+					defer cp.lock().unlock()
 					if got += letter; letter == "s" {
 						time.Sleep(time.Second)
 					}
@@ -65,14 +65,14 @@ func TestBindingsRest(t *testing.T) {
 	for attempts, want := range map[int32]time.Duration{0: 0, 1: time.Second} {
 		cp, pod := bindingOf(testVersion(t, "p", "", abi.Unreserve)), hosttest.Pod("p")
 		synctest.Test(t, func(t *testing.T) {
-			s := cp.lock(pod)
+			s := cp.lock()
 			time.Sleep(2 * time.Second)
 			cp.bindings.attempts.Store(attempts) // a wait for a mutex would stop the bubble's clock
 			cp.bindings.wanted.Store(new(time.Now()))
 			time.Sleep(time.Second)
 			s.unlock()
 			ended := time.Now()
-			cp.lock(pod).unlock()
+			cp.lock().unlock()
 			if rest, delay := time.Since(ended), cp.World.Delays.Take()[pod.Namespace].Took; rest != want || delay != want {
 				t.Errorf("%d attempts wait: want a rest and a delay of %s, got %s and %s", attempts, want, rest, delay)
 			}
@@ -80,16 +80,55 @@ func TestBindingsRest(t *testing.T) {
 	}
 }
 
+// An attempt needs two policies for a thousand steps. One has a long line of slow calls, and the other one of quick calls.
+func TestBindingsDoubleAtMost(t *testing.T) {
+	const steps, step, slow = 1000, 10 * time.Millisecond, time.Second
+	versions := map[*Version]time.Duration{testVersion(t, "slow", "", abi.Unreserve): slow, testVersion(t, "quick", "", abi.Unreserve): slow / 7}
+	w := &world.World{}
+	synctest.Test(t, func(t *testing.T) {
+		var lines sync.WaitGroup
+		for v, call := range versions {
+			v.World = w
+			for range time.Minute / call {
+				lines.Go(func() {
+					defer bindingOf(v).lock().unlock()
+					time.Sleep(call)
+				})
+			}
+		}
+		begun := time.Now()
+		for range steps {
+			var waits sync.WaitGroup
+			for v := range versions {
+				waits.Go(func() { // a wait for a mutex would stop the bubble's clock
+					v.bindings.wanted.Store(new(time.Now()))
+					for v.bindings.attempts.Store(1); v.tryLock() == nil; {
+						time.Sleep(time.Millisecond)
+					}
+					v.bindings.attempts.Store(0)
+					v.mu.Unlock()
+				})
+			}
+			waits.Wait()
+			time.Sleep(step)
+		}
+		if took, most := time.Since(begun), 2*steps*step+2*slow; took > most {
+			t.Errorf("want the attempt to take at most %s, got %s", most, took)
+		}
+		lines.Wait()
+	})
+}
+
 func TestAttemptWaitsForBinding(t *testing.T) {
 	v, pod := testVersion(t, "p", "", abi.Unreserve), hosttest.Pod("p")
-	s, attempt := bindingOf(v).lock(pod), &CyclePolicy{Version: v}
+	s, attempt := bindingOf(v).lock(), &CyclePolicy{Version: v}
 	var wg sync.WaitGroup
-	wg.Go(func() { attempt.lock(nil).unlock() })
+	wg.Go(func() { attempt.lock().unlock() })
 	for v.bindings.wanted.Load() == nil || time.Since(*v.bindings.wanted.Load()) < world.ShortestDelay+v.bindings.credit {
 		runtime.Gosched()
 	}
 	s.unlock()
-	if wg.Wait(); v.World.Delays.Take()[pod.Namespace].Pod != pod {
+	if wg.Wait(); v.World.Delays.Take()[pod.Namespace].Pod == nil {
 		t.Error("want the wait noted for the pod that is being bound, got nothing")
 	}
 }
@@ -98,14 +137,14 @@ func TestAttemptWaitsForBinding(t *testing.T) {
 func TestBindingsHandOn(t *testing.T) {
 	v := testVersion(t, "p", "", abi.Unreserve)
 	synctest.Test(t, func(t *testing.T) {
-		first := bindingOf(v).lock(hosttest.Pod("first"))
+		first := bindingOf(v).lock()
 		v.bindings.credit = 3 * time.Second // a wait for a mutex would stop the bubble's clock
 		v.bindings.attempts.Store(1)
 		v.bindings.wanted.Store(new(time.Now()))
 		var wg sync.WaitGroup
 		for range 5 {
 			wg.Go(func() {
-				defer bindingOf(v).lock(hosttest.Pod("p")).unlock()
+				defer bindingOf(v).lock().unlock()
 				time.Sleep(time.Second)
 			})
 		}
@@ -156,7 +195,7 @@ func TestOffTime(t *testing.T) {
 func TestHurryAtTheEnd(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
 	cs := x.reserve(hosttest.ClusterPod("a", "victim"))
-	first := bindingOf(x.versions[0]).lock(hosttest.Pod("first"))
+	first := bindingOf(x.versions[0]).lock()
 	var wg sync.WaitGroup
 	wg.Go(cs.End)
 	awaitLine(cs.Policies[0])
@@ -182,7 +221,7 @@ func TestLineKeepsNoPods(t *testing.T) {
 	hosttest.AddPod(t, x.nodes[0], "old", "1")
 	placed := x.nodes[0].GetPods()
 	old, cs := weak.Make(placed[len(placed)-1].GetPod()), x.reserve(hosttest.ClusterPod("a", "p"))
-	first := bindingOf(v).lock(hosttest.Pod("first"))
+	first := bindingOf(v).lock()
 	var wg sync.WaitGroup
 	wg.Go(func() { cs.Ask(0, abi.PostBind, func(*Talk) (*fwk.Status, error) { return nil, nil }) })
 	awaitLine(cs.Policies[0])

@@ -10,6 +10,7 @@ import (
 	"time"
 	"weak"
 
+	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -57,7 +58,7 @@ type CyclePolicy struct {
 	alone  atomic.Bool                 // after a fault in a chunk each node is asked alone
 
 	left    atomic.Pointer[string] // why the policy was ignored, if it was
-	binding atomic.Bool            // only the pod's own goroutine asks from now on
+	binding atomic.Pointer[v1.Pod] // the pod, once only its own goroutine asks
 	place   place                  // in the line of such pods
 	undo    atomic.Bool            // Unreserve is owed for a Reserve
 	Idle    bool                   // PreBind has no work
@@ -153,7 +154,7 @@ func (n *chunkSize) grow(nodes int, times int32) {
 
 // end ends the policy's part in a cycle, in which so many nodes were known.
 func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
-	t := Part{Cp: cp, scene: c}.with(cp.lock(c.Pod), abi.Unreserve)
+	t := Part{Cp: cp, scene: c}.with(cp.lock(), abi.Unreserve)
 	defer t.end()
 	t.freeStates()
 	if t.turn.keeps != nil {
@@ -172,7 +173,7 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 // freeStates has the policy free what it keeps for the cycle. A group's attempt may end with thousands of
 // these calls in a row, and none can be left out. If they take too long, the states go with the instance.
 func (t *Talk) freeStates() {
-	if !t.turn.states || !t.lives(t.turn.gen) || t.overdue() {
+	if !t.turn.states || !t.lives(t.turn.gen) || t.giveUp() {
 		return
 	}
 	t.restarts.served = world.NamespaceOf(t.scene.About())

@@ -44,7 +44,7 @@ func TestBindingsInLine(t *testing.T) {
 	second := make(chan struct{})
 	for _, cp := range bound {
 		wg.Go(func() {
-			defer cp.lock(hosttest.Pod("p")).unlock()
+			defer cp.lock().unlock()
 			if calls.Add(1) == 2 { // all are in line by now
 				close(second)
 			}
@@ -53,7 +53,7 @@ func TestBindingsInLine(t *testing.T) {
 	}
 	<-second
 	before := calls.Load()
-	s := next.lock(nil)
+	s := next.lock()
 	ahead := calls.Load() - before
 	s.unlock()
 	if wg.Wait(); ahead > pods/2 {

@@ -119,7 +119,7 @@ func (cp *CyclePolicy) openMemo(c *world.Scene, shown *views, likely *row) {
 		cp.memo.open(&cp.known, c, shown, likely, true)
 		return
 	}
-	s, begun := cp.lock(c.Pod), time.Now()
+	s, begun := cp.lock(), time.Now()
 	defer s.unlock()
 	account := s.account(c)
 	cp.memo.open(&cp.known, c, shown, likely, account.admits(c))

@@ -41,14 +41,14 @@ type Talk struct {
 }
 
 // talk waits for the policy's instance.
-func (x Part) talk(p abi.Point) *Talk { return x.with(x.Cp.lock(x.scene.Pod), p) }
+func (x Part) talk(p abi.Point) *Talk { return x.with(x.Cp.lock(), p) }
 
 // with is talk for who has the session.
 func (x Part) with(s *session, p abi.Point) *Talk {
 	s = x.session(s, p)
 	turn := x.Cp.turn(s)
 	s.talking = Talk{session: s, Part: x, turn: turn, point: p, former: s.visit(turn.gen)}
-	if x.Cp.inGroup != nil && !x.Cp.binding.Load() {
+	if x.Cp.inGroup != nil && x.Cp.binding.Load() == nil {
 		s.talking.counted = time.Now()
 	}
 	return &s.talking
@@ -84,7 +84,7 @@ func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Stat
 	}
 	t := x.talk(p)
 	defer t.end()
-	if t.overdue() {
+	if t.giveUp() {
 		if t.World.Closed.Load() {
 			return fwk.AsStatus(ErrClosed)
 		}
@@ -118,7 +118,7 @@ func (x Part) byNode(p abi.Point, anywhere bool, known func() bool, chunk func(t
 			cp.askedAt(p).Add(1)
 			return nil
 		}
-		s = cp.lock(x.scene.Pod)
+		s = cp.lock()
 	}
 	t := x.with(s, p)
 	defer t.end()

@@ -22,7 +22,7 @@ type Client struct {
 	Log    func(namespace string, level uint32, line string) // for the sake of a namespace's pod; "" for none
 	Rules  atomic.Pointer[policy.Policy]                     // the newest policy.yaml; nil is policy
 
-	Suspended atomic.Bool // its policy is
+	Suspended atomic.Bool // its policy is, or is in mode Shadow
 
 	stopped  atomic.Bool
 	orphaned atomic.Bool
