@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -149,12 +150,13 @@ func TestCheckFiles(t *testing.T) {
 		}
 	}
 	empty := t.TempDir()
-	alone := filepath.Dir(writeTemp(t, "policy.yaml", []byte(policyHead+"spec:\n  config: {key: pool}\n")))
+	const spec = "spec:\n  config: {key: pool}\n"
+	alone := filepath.Dir(writeTemp(t, "policy.yaml", []byte(policyHead+spec)))
 	berth(t, "", "check", alone).want(t, exitProblem).
 		wantOut(t, alone+": want policy.wasm or policy.wasm.gz, got policy.yaml; one elsewhere is given by --module\n")
 	berth(t, "", "check", alone, "--module", module).want(t, exitOK)
 	berth(t, "", "check", alone, "--module", filepath.Join(alone, "policy.yaml")).want(t, exitProblem).
-		wantOut(t, alone+": "+filepath.Join(alone, "policy.yaml")+": want a wasm module, got text that begins with \"apiVersion: berth.dev/v1alpha1\\nk\"\n")
+		wantOut(t, alone+": "+filepath.Join(alone, "policy.yaml")+": want a wasm module, got "+strconv.Itoa(len(policyHead+spec))+" bytes of text\n")
 	odd := filepath.Join(t.TempDir(), "My_Policy")
 	if err := os.CopyFS(odd, os.DirFS(dir)); err != nil {
 		t.Fatal(err)

@@ -238,7 +238,7 @@ func TestPackProblems(t *testing.T) {
 		{"policy", policyHead + "spec:\n  wait: 5\n", path, nil, `policy.yaml: line 4: spec: unknown field "wait"`},
 		{"digest", policyHead + "spec: {module: {digest: sha256:" + strings.Repeat("0", 64) + "}}\n", path, nil, "want digest sha256:000"},
 		{"pin in braces", policyHead + "spec: {weight: 1}\n", path, []string{"--pin"}, "want one field per line under spec, got braces; write module: {digest: sha256:"},
-		{"module", policyHead, writeTemp(t, "x.wasm", []byte("hello")), nil, "want a wasm module, got text that begins with \"hello\""},
+		{"module", policyHead, writeTemp(t, "x.wasm", []byte("hello")), nil, "want a wasm module, got 5 bytes of text"},
 		{"not a guest", policyHead, writeTemp(t, "x.wasm", []byte("\x00asm\x01\x00\x00\x00")), nil, `export "abi_version": want a function () -> (i32), got none`},
 		{"name", policyHead, path, []string{"--name", "A_b"}, `name: want a DNS subdomain (lower case letters, digits, '-' and '.'), got "A_b"`},
 		{"namespace", policyHead, path, []string{"-n", "a.b"}, `namespace: want the name of a namespace, got "a.b"`},

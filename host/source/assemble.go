@@ -149,7 +149,7 @@ func Digest(module []byte) string {
 }
 
 // CheckWasm catches what isn't a module at all, where the message can be
-// clearer than the compiler's.
+// clearer than the compiler's. It quotes nothing: a link may lead to a secret, and the error reaches pods' events.
 func CheckWasm(data []byte) error {
 	switch {
 	case bytes.HasPrefix(data, []byte{0x1f, 0x8b}):
@@ -158,10 +158,12 @@ func CheckWasm(data []byte) error {
 		return errors.New("want a wasm module, got its base64 text")
 	case bytes.HasPrefix(data, []byte("\x00asm\x0d\x00\x01\x00")):
 		return errors.New("want a core wasm module, got a component")
+	case bytes.HasPrefix(data, []byte("version https://git-lfs")):
+		return errors.New("want a wasm module, got a pointer of Git LFS")
 	case len(data) > 0 && utf8.Valid(data) && !bytes.ContainsRune(data, 0):
-		return fmt.Errorf("want a wasm module, got text that begins with %.32q", data)
+		return fmt.Errorf("want a wasm module, got %d bytes of text", len(data))
 	case !bytes.HasPrefix(data, []byte("\x00asm\x01\x00\x00\x00")):
-		return fmt.Errorf("want a wasm module, got %d bytes that begin with %q", len(data), data[:min(len(data), 8)])
+		return fmt.Errorf("want a wasm module, got %d bytes without its header", len(data))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func TestFromConfigMap(t *testing.T) {
 		{name: "named module missing", data: data{PolicyFile: policyHead + "spec:\n  module: {file: m.wasm}\n"}, binary: binary{ModuleFile: raw}, wantErr: "module: want m.wasm, got policy.wasm, policy.yaml"},
 		{name: "both", data: text, binary: binary{ModuleFile: raw, ModuleFileGz: gz}, wantErr: "want policy.wasm or policy.wasm.gz, got both; choose one by spec.module.file in policy.yaml"},
 		{name: "module in data", data: data{PolicyFile: policyHead, ModuleFile: base64.StdEncoding.EncodeToString(raw)}, wantErr: "policy.wasm: want it under binaryData, got its base64 text under data"},
-		{name: "text in place of a module", data: data{PolicyFile: policyHead, ModuleFile: "version https://git-lfs"}, wantErr: `policy.wasm: want a wasm module, got text that begins with "version https://git-lfs"`},
+		{name: "text in place of a module", data: data{PolicyFile: policyHead, ModuleFile: "version https://git-lfs"}, wantErr: `policy.wasm: want a wasm module, got a pointer of Git LFS`},
 		{name: "module that is text to kubectl", data: data{PolicyFile: policyHead, ModuleFile: string(raw)}},
 		{name: "base64 twice", data: text, binary: binary{ModuleFile: []byte(base64.StdEncoding.EncodeToString(raw))}, wantErr: "policy.wasm: want a wasm module, got its base64 text"},
 		{name: "gzip cut short", data: text, binary: binary{ModuleFileGz: gz[:len(gz)-9]}, wantErr: "policy.wasm.gz: gunzip: unexpected EOF"},
@@ -58,7 +58,7 @@ func TestFromConfigMap(t *testing.T) {
 		{name: "larger than its policy.yaml allows", data: data{PolicyFile: policyHead + "spec:\n  limits: {module: 4}\n"}, binary: binary{ModuleFile: raw}, wantErr: "want at most 4 bytes, got "},
 		{name: "gzip without its ending", data: text, binary: binary{ModuleFile: gz}, wantErr: "policy.wasm: want a wasm module, got gzip; name it with .gz at the end"},
 		{name: "empty module", data: text, binary: binary{ModuleFile: {}}, wantErr: `policy.wasm: want a wasm module, got 0 bytes`},
-		{name: "an ELF file", data: text, binary: binary{ModuleFile: []byte("\x7fELF----")}, wantErr: `want a wasm module, got text that begins with "\x7fELF----"`},
+		{name: "an ELF file", data: text, binary: binary{ModuleFile: []byte("\x7fELF----")}, wantErr: `want a wasm module, got 8 bytes of text`},
 		{name: "a component", data: text, binary: binary{ModuleFile: []byte("\x00asm\x0d\x00\x01\x00")}, wantErr: "want a core wasm module, got a component"},
 		{name: "other digest", data: data{PolicyFile: policyHead + "spec: {module: {digest: " + Digest(nil) + "}}"}, binary: binary{ModuleFile: raw}, wantErr: "policy.wasm: want digest " + Digest(nil) + ", got " + Digest(raw)},
 	} {

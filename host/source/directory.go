@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -306,21 +307,20 @@ func (dir directoryFiles) Names() []string {
 }
 
 func (dir directoryFiles) Read(name string, limit int) ([]byte, error) {
-	path := filepath.Join(string(dir), name)
-	info, err := os.Stat(path)
+	f, err := os.OpenFile(filepath.Join(string(dir), name), os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait for a writer
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fs.ErrNotExist
 	case err != nil:
 		return nil, err
-	case !info.Mode().IsRegular(): // opening a pipe would wait for a writer
-		return nil, fmt.Errorf("%s: want a file, got %s", name, info.Mode())
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
 	}
 	defer f.Close()
+	switch info, err := f.Stat(); { // not by name, which may be another file's by now
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s: want a file, got %s", name, info.Mode())
+	}
 	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
 	switch {
 	case err != nil:

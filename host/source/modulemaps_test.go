@@ -67,7 +67,7 @@ func TestModuleMaps(t *testing.T) {
 		{configMap: "name: raw, parts: 2", wantErr: "configmap/raw-1: want policy.wasm.gz for a module in parts, got policy.wasm"},
 		{configMap: "name: empty", wantErr: "configmap/empty: want policy.wasm or policy.wasm.gz, got README"},
 		{configMap: "name: large", wantErr: "configmap/large: policy.wasm: want at most 1048576 bytes, got 1048577"},
-		{configMap: "name: text", wantErr: `want a wasm module, got text that begins with "# module"`},
+		{configMap: "name: text", wantErr: `want a wasm module, got 8 bytes of text`},
 	} {
 		t.Run(test.configMap, func(t *testing.T) {
 			d := apart(t, test.configMap)
