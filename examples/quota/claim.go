@@ -102,25 +102,36 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 	}
 }
 
-// aheadOf are the borrowers whose room a pod must not take. Otherwise the replacements
-// of their victims would take it, and be evicted in turn.
-func (p *elastic) aheadOf(pod berth.Pod, now berth.Time) (ahead []*claim) {
+// aheadOf are the claims whose room a pod must not take, although the scheduler would let it: those of its namespace's
+// borrowers, and for a borrower the nominations of a lower priority. Otherwise the replacements
+// of their victims would take the room, and be evicted in turn.
+func (p *elastic) aheadOf(pod berth.Pod, own quota, now berth.Time) map[string][]*claim {
+	ahead := map[string][]*claim{}
 	p.kept.forget(func(x *claim) bool { return now.Sub(x.at) >= keepTime })
 	for _, x := range p.kept {
-		if x.namespace == pod.Namespace() && x.priority >= pod.Priority() && x.uid != pod.UID() {
-			ahead = append(ahead, x)
+		if x.namespace == own.namespace && x.priority >= pod.Priority() && x.uid != pod.UID() {
+			ahead[x.node] = append(ahead[x.node], x)
+		}
+	}
+	borrower := !p.entitled(own, pod)
+	for _, x := range p.claims {
+		if borrower && x.namespace != own.namespace && x.priority < pod.Priority() {
+			ahead[x.node] = append(ahead[x.node], x)
 		}
 	}
 	return ahead
 }
 
-func (u *usage) keptOn(node berth.Node, resource berth.ID) (sum int64) {
-	for _, x := range u.ahead {
-		if x.node == node.Name() {
-			sum += x.requests[resource]
+// keptOn sums them up, for the pod's namespace and for others.
+func (u *usage) keptOn(node berth.Node, resource berth.ID) (own, others int64) {
+	for _, x := range u.ahead[node.Name()] {
+		if x.namespace == u.quotas[u.own].namespace {
+			own += x.requests[resource]
+		} else {
+			others += x.requests[resource]
 		}
 	}
-	return sum
+	return own, others
 }
 
 // entitled says whether the namespace stays within its minimum with the pod, and with those that have claims.

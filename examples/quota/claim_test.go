@@ -126,6 +126,28 @@ func TestBorrowerIsNotNominated(t *testing.T) {
 	}
 }
 
+// The scheduler keeps nominated room only from pods of the same or a lower priority.
+func TestClaimOutranksBorrowers(t *testing.T) {
+	for namespace, want := range map[string]berthtest.Code{"blue": berthtest.Unschedulable, "green": berthtest.Success} {
+		h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", ""), "green": spec("1", "")})
+		preempt(h, pod("red", "owner"), node("n", pods("blue", 4)))
+		c, n, other := h.Cycle(pod(namespace, "higher").Priority(1)), node("n", pods("blue", 3)), node("m", nil)
+		c.PreFilter(n, other)
+		if got := c.Filter(n, other); got[0].Code != want || got[1].Code != berthtest.Success {
+			t.Errorf("pod of %s: want %v for the claimed node and the other one free, got %v", namespace, want, got)
+		}
+	}
+}
+
+// The host would refuse the whole choice, each time.
+func TestCriticalBorrowerStays(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", "")})
+	critical := node("n", nil).Allocatable("cpu", 1000).Pod(pod("blue", "critical").Priority(2_000_000_000))
+	if got := preempt(h, pod("red", "owner"), critical); len(got.Victims) != 0 {
+		t.Errorf("want no victims, got %v", got.Victims)
+	}
+}
+
 // A gang takes loans back only if all its pods fit the minimum.
 func TestGangWithinMinimum(t *testing.T) {
 	for size, want := range map[string]int{"3": 1, "4": 0} {

@@ -43,6 +43,7 @@ var (
 	usedUp  = berth.Unschedulable("the namespace's quota is used up")
 	noLoan  = berth.Unschedulable("the namespace's minimum is used up, and no other leaves anything to borrow")
 	isKept  = berth.Unschedulable("the room is kept for another pod of the namespace")
+	isOwed  = berth.Unschedulable("the room is kept for another namespace's minimum")
 	borrows = berth.UnschedulableAndUnresolvable("the pod loses its nominated node, because it would now borrow")
 	badSpec = berth.UnschedulableAndUnresolvable("the namespace's quota is too large or has an invalid amount")
 	noQuota = berth.Unschedulable("the namespace has no valid quota")
@@ -69,7 +70,7 @@ type quota struct {
 type usage struct {
 	own    int // place of the pod's quota in quotas
 	quotas []quota
-	ahead  []*claim // kept for borrowers of the namespace that come before the pod
+	ahead  map[string][]*claim // by node, see aheadOf
 	gang   gang
 }
 
@@ -216,7 +217,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
 	p.countClaims(c, u, pod)
-	u.ahead = p.aheadOf(pod, c.Now())
+	u.ahead = p.aheadOf(pod, u.quotas[u.own], c.Now())
 	for _, a := range u.quotas[u.own].amounts {
 		if s := u.check(a, pod.Resource(a.resource).Request()); s != nil {
 			return s
@@ -226,13 +227,17 @@ func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 }
 
 // Filter asks the quotas again: while preemption is tried out, pods are taken off
-// them. It also leaves borrowers of the namespace the room that they made.
+// them. It also leaves others the room that they made.
 func (p *elastic) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
 	for _, a := range u.quotas[u.own].amounts {
-		want, kept := pod.Resource(a.resource).Request(), u.keptOn(node, a.resource)
-		if kept > 0 && want+kept > node.Resource(a.resource).Free() {
+		want, free := pod.Resource(a.resource).Request(), node.Resource(a.resource).Free()
+		kept, claimed := u.keptOn(node, a.resource)
+		switch {
+		case kept > 0 && want+kept > free:
 			return isKept
+		case claimed > 0 && want+kept+claimed > free:
+			return isOwed
 		}
 		if s := u.check(a, want+kept); s != nil {
 			return s

@@ -39,10 +39,15 @@ func (c *PostFilterCycle) SelectVictims(node Node, eligible func(NodePod) bool) 
 
 // ReclaimVictims is SelectVictims among eligible pods of any priority, for a
 // policy by which other things count more: what was borrowed is given back. Its
-// victims need Nomination.AnyPriority.
+// victims need Nomination.AnyPriority. System-critical pods are eligible only for a pod of a higher priority.
 func (c *PostFilterCycle) ReclaimVictims(node Node, eligible func(NodePod) bool) ([]Victim, *Status) {
-	return c.FewestVictims(eligibleOn(node, eligible))
+	return c.FewestVictims(eligibleOn(node, func(p NodePod) bool {
+		return (p.Priority() < criticalPriority || p.Priority() < c.pod.Priority()) && eligible(p)
+	}))
 }
+
+// criticalPriority is where system-critical pods begin. The host refuses to reclaim from them.
+const criticalPriority = 2_000_000_000
 
 // eligibleOn are a node's name and the pods on it that may be victims.
 func eligibleOn(node Node, eligible func(NodePod) bool) (name string, pods []Victim) {
