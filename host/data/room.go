@@ -14,6 +14,13 @@ import (
 // server holds some gigabytes of them, and the scheduler would end without memory.
 const MaxBytes = 128 << 20
 
+// A few namespaces together can take nearly all of it. So a namespace can have Reserve all the same, while
+// all objects are less than an eighth beyond MaxBytes.
+const (
+	Reserve      = MaxBytes / reserveShare
+	reserveShare = 512
+)
+
 // incomplete is the key of an object that is kept by its name only.
 const incomplete = "incomplete"
 
@@ -50,7 +57,7 @@ func (r *room) resize(o metav1.Object, size int) bool {
 	}
 	others, own := r.all-last.size, r.by[object.Namespace]-last.size
 	fits := size <= last.size || own+size <= times*(r.most-others-size) // what it has stays writable
-	if !fits {
+	if fits = fits || own+size <= r.most/reserveShare && others+size <= r.most+r.most/8; !fits {
 		size = 0
 	}
 	r.all, r.by[object.Namespace], r.sizes[object] = others+size, own+size, taken{size, o.GetResourceVersion()}

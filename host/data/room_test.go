@@ -97,6 +97,20 @@ func TestRoomStaysWritable(t *testing.T) {
 	}
 }
 
+// Each namespace takes what it may.
+func TestRoomReserve(t *testing.T) {
+	r, size := newRoom(MaxBytes), Reserve/4
+	for namespace := range 100 {
+		n := 0
+		for r.resize(quota(fmt.Sprint("ns-", namespace), fmt.Sprint("o-", n), 1, nil), size) {
+			n++
+		}
+		if namespace < 64 && n*size < Reserve || r.all > MaxBytes+MaxBytes/8 {
+			t.Fatalf("namespace %d: want its reserve and the sum bounded, got %d of %d bytes", namespace, n*size, r.all)
+		}
+	}
+}
+
 // Whatever shape a tenant gives an object, it takes about the memory that is counted.
 func TestSizeOfShapes(t *testing.T) {
 	heap := func() int {
