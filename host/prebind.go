@@ -76,6 +76,7 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 	if cs.Done.Load() {
 		return fwk.AsStatus(run.ErrClosed)
 	}
+	cs.DropExcluded()
 	wanted := cs.Promised()
 	for i, cp := range cs.Policies {
 		if err := ctx.Err(); err != nil {

@@ -90,9 +90,20 @@ func (cs *CycleState) Part(i int) Part {
 	return Part{Cp: cs.Policies[i], scene: &cs.Scene, state: &cs.states[i], owned: &cs.owned[i], moves: cs.moves, preempts: cs.preempts}
 }
 
-// Ask asks a policy at a point; see part.ask.
+// Ask asks a policy at a point; see part.ask. A policy that is excluded is only told how the attempt has ended.
 func (cs *CycleState) Ask(i int, p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Status {
-	return cs.Part(i).ask(p, say)
+	if !Rules[p].Outside || Rules[p].told {
+		return cs.Part(i).ask(p, say)
+	}
+	if cs.excludes(cs.Policies[i]) {
+		return nil
+	}
+	return cs.Part(i).ask(p, func(t *Talk) (*fwk.Status, error) {
+		if cs.excludes(t.Cp) { // since the pod has lined up
+			return nil, nil
+		}
+		return say(t)
+	})
 }
 
 // Clone is called concurrently; the guest isn't asked before AddPod or

@@ -30,6 +30,21 @@ func testEarlierVersions(t *testing.T, e Engine) {
 			t.Errorf("want only the first pod tried again, got %s", w.Events.all())
 		}
 	})
+	t.Run("match excludes the pod", func(t *testing.T) {
+		narrowed := binding(t, "narrow", "{reserve: patch, preBind: patch, bind: bind, tag: narrow}", "")
+		gate := binding(t, "gate", "{permit: wait}", "")
+		gate.Fields = narrowed.Fields
+		w.Load(narrowed, gate)
+		p := pod("narrow").Namespace("narrow").Obj()
+		w.Waiting(p)
+		narrowed.Fields = binding(t, "elsewhere", "", "").Fields
+		w.Load(narrowed)
+		w.Create(pod("opener").Namespace("narrow").Label("opens", "").Obj())
+		w.Bound(p)
+		if got := w.live(p); len(got.Labels)+len(got.Annotations) > 0 {
+			t.Errorf("want the pod untouched, got labels %v and annotations %v", got.Labels, got.Annotations)
+		}
+	})
 	t.Run("another module is pinned", func(t *testing.T) {
 		w.Load(version("pin", "wait", 1))
 		p := pod("pin").Namespace("pin").Obj()
