@@ -305,11 +305,16 @@ const placingKey fwk.StateKey = "berth-placing"
 func (p placing) Clone() fwk.StateData { return p }
 
 // RunReservePluginsUnreserve has that time count after all. A pod that is never bound could else take it again and again.
+// After Permit, policies are told last: the pod would keep its devices and volumes while it waits in their lines.
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	if lane, isVictim := f.requests.victims.Get(pod.UID); isVictim { // it keeps its node until its claims are free
 		ctx = pace.InLane(ctx, lane.(string))
 	}
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
+	if cs := run.StateOf(state); cs.PastPermit() {
+		f.queue.released(pod)
+		cs.Unreserve(pod, state.IsPodGroupSchedulingCycle())
+	}
 	f.requests.victims.Delete(pod.UID)
 	f.way.leftovers.end(pod.UID)
 	if free, err := state.Read(placingKey); err == nil {

@@ -41,6 +41,8 @@ type boundedQueue struct {
 	way    *way
 	events []eventRow
 	flight locked.Value[flight]
+
+	releases releases
 }
 
 // flight is what there is to know of pods that the queue takes to be in flight.

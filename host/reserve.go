@@ -33,7 +33,9 @@ func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, no
 func (b *Berth) Unreserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	b.host.commit.remove(state, pod, node)
 	b.host.world.Aggregates.Unassume(pod.UID)
-	run.StateOf(state).Unreserve(pod, state.IsPodGroupSchedulingCycle())
+	if cs := run.StateOf(state); !cs.PastPermit() { // else see wrapped.RunReservePluginsUnreserve
+		cs.Unreserve(pod, state.IsPodGroupSchedulingCycle())
+	}
 }
 
 // nodeOf finds the node that a pod was given, as it was until then.

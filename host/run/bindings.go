@@ -60,6 +60,9 @@ func (c *Cycle) PassPermit() {
 	}
 }
 
+// PastPermit says whether PassPermit was called.
+func (cs *CycleState) PastPermit() bool { return cs != nil && cs.Policies[0].binding.Load() != nil }
+
 // lock waits for the version's instance. Pods that are being bound wait for each other first.
 func (cp *CyclePolicy) lock() *session {
 	l := &cp.bindings

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/util"
+)
+
+// Until PreBind, only the scheduler's memory says that a device or a volume is taken. If its pod loses the node, no object
+// changes, and pods that lack the device wait for five minutes. That is rare in kube-scheduler, where no pod waits in Permit.
+
+// releaseDelay gathers the pods of a gang into one event, for which the queue goes through all pods that wait.
+const releaseDelay = 100 * time.Millisecond
+
+// assumables are what plugins assume for a pod, with an event that has them try all their pods again.
+var assumables = [...]struct {
+	resource fwk.EventResource
+	object   any // for hints of other plugins, which see no change
+	of       func(*v1.Pod) bool
+}{
+	{fwk.ResourceSlice, &resourceapi.ResourceSlice{}, mayHaveDevices},
+	{fwk.PersistentVolume, &v1.PersistentVolume{}, hasVolumeClaims},
+}
+
+// releases says for each of these whether an event is on its way.
+type releases [len(assumables)]atomic.Bool
+
+// released wakes the pods that may lack what a pod had.
+func (q *boundedQueue) released(pod *v1.Pod) {
+	for i, a := range assumables {
+		if !a.of(pod) || q.releases[i].Swap(true) {
+			continue
+		}
+		time.AfterFunc(releaseDelay, func() {
+			q.releases[i].Store(false)
+			q.MoveAllToActiveOrBackoffQueue(q.way.world.Logger, fwk.ClusterEvent{Resource: a.resource, ActionType: fwk.Update}, a.object, a.object, nil)
+		})
+	}
+}
+
+func mayHaveDevices(pod *v1.Pod) bool {
+	extended := func(c v1.Container) bool {
+		for name := range c.Resources.Requests {
+			if util.IsDRAExtendedResourceName(name) {
+				return true
+			}
+		}
+		return false
+	}
+	return len(pod.Spec.ResourceClaims) > 0 || slices.ContainsFunc(pod.Spec.Containers, extended) || slices.ContainsFunc(pod.Spec.InitContainers, extended)
+}
+
+func hasVolumeClaims(pod *v1.Pod) bool {
+	return slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool { return v.PersistentVolumeClaim != nil || v.Ephemeral != nil })
+}
