@@ -97,8 +97,7 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 		}
 	}
 	if node := pod.NominatedNode(); node != "" && p.claims[pod.UID()] == nil && p.entitled(u.quotas[u.own], pod) {
-		x := newClaim(pod, u.quotas[u.own], node, c.Now()) // nominations outlast a restart
-		p.claims[x.uid] = x
+		p.stake(c, newClaim(pod, u.quotas[u.own], node, c.Now())) // nominations outlast a restart
 	}
 }
 

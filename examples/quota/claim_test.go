@@ -139,6 +139,22 @@ func TestClaimOutranksBorrowers(t *testing.T) {
 	}
 }
 
+// An isolated namespace has another copy of the policy, which shares only the stored values.
+func TestClaimOfAnotherCopy(t *testing.T) {
+	for _, earlier := range []int64{0, 10 * journalSize} {
+		p := newElastic()
+		h := hostOf(t, p, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", "")})
+		h.SetStored(journalEnd, earlier)
+		preempt(h, pod("red", "owner"), node("n", pods("blue", 4)))
+		*p = *newElastic()
+		c, n := h.Cycle(pod("blue", "higher").Priority(1)), node("n", pods("blue", 3))
+		c.PreFilter(n)
+		if got := c.Filter(n)[0].Reason; got != isOwed.Reason() {
+			t.Errorf("after %d claims: want the room kept, got %q", earlier, got)
+		}
+	}
+}
+
 // The host would refuse the whole choice, each time.
 func TestCriticalBorrowerStays(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", "")})

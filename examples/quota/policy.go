@@ -14,7 +14,7 @@ var policy = berth.Policy{
 		Name:   quotas,
 		Fields: []string{"spec"},
 	}},
-	Actions: []berth.Action{berth.ActionEvict, berth.ActionReclaim},
+	Actions: []berth.Action{berth.ActionEvict, berth.ActionReclaim, berth.ActionStore},
 }
 
 func init() { berth.Register(&policy, newElastic()) }
@@ -27,6 +27,7 @@ type elastic struct {
 	claims claims // of nominated pods
 	kept   claims // of borrowers, which aren't nominated
 	chosen chosen
+	read   int64 // entries of the journal
 }
 
 func newElastic() *elastic { return &elastic{claims: claims{}, kept: claims{}, chosen: chosen{}} }
@@ -122,7 +123,7 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	}
 	p.chosen.expire(c.Now())
 	c.SetState(u)
-	return nil
+	return p.catchUp(c)
 }
 
 // unlimited is the maximum of a resource that has none.

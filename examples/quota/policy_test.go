@@ -16,7 +16,12 @@ import (
 
 func newHost(t *testing.T, specs map[string]map[string]any) *berthtest.Host {
 	t.Helper()
-	h := berthtest.New(t, &policy, newElastic(), nil)
+	return hostOf(t, newElastic(), specs)
+}
+
+func hostOf(t *testing.T, p *elastic, specs map[string]map[string]any) *berthtest.Host {
+	t.Helper()
+	h := berthtest.New(t, &policy, p, nil)
 	for namespace, spec := range specs {
 		h.SetObject(quotas, namespace, "quota", map[string]any{"metadata": map[string]any{"namespace": namespace, "name": "quota"}, "spec": spec})
 	}

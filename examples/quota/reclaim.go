@@ -74,7 +74,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		return p.borrow(x, victims)
 	}
 	if entitled {
-		p.claims[x.uid] = x
+		p.stake(c.Cycle, x)
 		p.chosen.add(x, victims)
 	}
 	return &berth.Nomination{Node: x.node, Victims: victims, AnyPriority: entitled, Final: true}, nil
