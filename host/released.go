@@ -3,12 +3,14 @@
 package host
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
+	"k8s.io/component-helpers/resource"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 )
@@ -23,19 +25,22 @@ const releaseDelay = 100 * time.Millisecond
 var assumables = [...]struct {
 	resource fwk.EventResource
 	object   any // for hints of other plugins, which see no change
-	of       func(*v1.Pod) bool
+	of       func(fwk.Handle, *v1.Pod) bool
 }{
-	{fwk.ResourceSlice, &resourceapi.ResourceSlice{}, mayHaveDevices},
-	{fwk.PersistentVolume, &v1.PersistentVolume{}, hasVolumeClaims},
+	{fwk.ResourceSlice, &resourceapi.ResourceSlice{}, hasDevices},
+	{fwk.PersistentVolume, &v1.PersistentVolume{}, hasUnboundVolumes},
 }
 
 // releases says for each of these whether an event is on its way.
 type releases [len(assumables)]atomic.Bool
 
-// released wakes the pods that may lack what a pod had.
+// released wakes the pods that may lack what a pod had. Their attempts count: see vacated.go.
 func (q *boundedQueue) released(pod *v1.Pod) {
 	for i, a := range assumables {
-		if !a.of(pod) || q.releases[i].Swap(true) {
+		if !a.of(q.way.world.Handle, pod) {
+			continue
+		}
+		if q.way.vacate(q.way.matching(pod), math.MaxInt32); q.releases[i].Swap(true) {
 			continue
 		}
 		time.AfterFunc(releaseDelay, func() {
@@ -45,18 +50,25 @@ func (q *boundedQueue) released(pod *v1.Pod) {
 	}
 }
 
-func mayHaveDevices(pod *v1.Pod) bool {
-	extended := func(c v1.Container) bool {
-		for name := range c.Resources.Requests {
-			if util.IsDRAExtendedResourceName(name) {
-				return true
-			}
-		}
-		return false
+func hasDevices(h fwk.Handle, pod *v1.Pod) bool {
+	dra := h.SharedDRAManager()
+	if len(pod.Spec.ResourceClaims) > 0 || dra == nil {
+		return dra != nil
 	}
-	return len(pod.Spec.ResourceClaims) > 0 || slices.ContainsFunc(pod.Spec.Containers, extended) || slices.ContainsFunc(pod.Spec.InitContainers, extended)
+	for name, amount := range resource.PodRequests(pod, resource.PodResourcesOptions{}) {
+		if !amount.IsZero() && util.IsDRAExtendedResourceName(name) && dra.DeviceClassResolver().GetDeviceClass(name) != nil {
+			return true
+		}
+	}
+	return false
 }
 
-func hasVolumeClaims(pod *v1.Pod) bool {
-	return slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool { return v.PersistentVolumeClaim != nil || v.Ephemeral != nil })
+func hasUnboundVolumes(h fwk.Handle, pod *v1.Pod) bool {
+	return slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool {
+		if v.PersistentVolumeClaim == nil {
+			return v.Ephemeral != nil
+		}
+		claim, err := h.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace).Get(v.PersistentVolumeClaim.ClaimName)
+		return err != nil || claim.Spec.VolumeName == ""
+	})
 }

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
@@ -30,10 +33,24 @@ func (q *hearing) MoveAllToActiveOrBackoffQueue(_ klog.Logger, event fwk.Cluster
 	*events = append(*events, event.Resource)
 }
 
+// gpuClass has a device class for one extended resource.
+type gpuClass struct{ fwk.SharedDRAManager }
+
+func (g gpuClass) DeviceClassResolver() fwk.DeviceClassResolver { return g }
+
+func (gpuClass) GetDeviceClass(name v1.ResourceName) *resourceapi.DeviceClass {
+	return map[v1.ResourceName]*resourceapi.DeviceClass{"example.com/gpu": {}}[name]
+}
+
 // Two pods lose their nodes at once.
 func TestReleasedWakes(t *testing.T) {
-	claims, gpu := []v1.PodResourceClaim{{}}, []v1.Container{{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{"example.com/gpu": {}}}}}
-	volume := []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{}}}}
+	claims := []v1.PodResourceClaim{{}}
+	requests := func(name v1.ResourceName, amount string) v1.PodSpec {
+		return v1.PodSpec{InitContainers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{name: resource.MustParse(amount)}}}}}
+	}
+	volume := func(claim string) v1.PodSpec {
+		return v1.PodSpec{Volumes: []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}}}
+	}
 	for name, c := range map[string]struct {
 		spec     v1.PodSpec
 		noPolicy bool
@@ -41,14 +58,21 @@ func TestReleasedWakes(t *testing.T) {
 	}{
 		"nothing":           {},
 		"claim":             {spec: v1.PodSpec{ResourceClaims: claims}, want: []fwk.EventResource{fwk.ResourceSlice}},
-		"extended resource": {spec: v1.PodSpec{InitContainers: gpu}, want: []fwk.EventResource{fwk.ResourceSlice}},
-		"volume":            {spec: v1.PodSpec{Volumes: volume}, want: []fwk.EventResource{fwk.PersistentVolume}},
+		"extended resource": {spec: requests("example.com/gpu", "1"), want: []fwk.EventResource{fwk.ResourceSlice}},
+		"none of it":        {spec: requests("example.com/gpu", "0")},
+		"no device class":   {spec: requests("example.com/other", "1")},
+		"volume":            {spec: volume("unbound"), want: []fwk.EventResource{fwk.PersistentVolume}},
+		"bound volume":      {spec: volume("bound")},
 		"no policy":         {spec: v1.PodSpec{ResourceClaims: claims}, noPolicy: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "aa")
 			f, q := l.wrap(permitting{}), &hearing{SchedulingQueue: l.boundedQueue.SchedulingQueue}
-			l.boundedQueue.SchedulingQueue = q
+			l.boundedQueue.SchedulingQueue, l.handle.DRA = q, gpuClass{}
+			for name, volume := range map[string]string{"bound": "v", "unbound": ""} {
+				claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}, Spec: v1.PersistentVolumeClaimSpec{VolumeName: volume}}
+				l.must(l.handle.Factory.Core().V1().PersistentVolumeClaims().Informer().GetStore().Add(claim))
+			}
 			for _, pod := range l.pods {
 				state := framework.NewCycleState()
 				if !c.noPolicy {
@@ -59,8 +83,8 @@ func TestReleasedWakes(t *testing.T) {
 			}
 			time.Sleep(releaseDelay)
 			synctest.Wait()
-			if got := *q.events.Lock(); !slices.Equal(got, c.want) {
-				t.Errorf("want events about %v, got %v", c.want, got)
+			if got := *q.events.Lock(); !slices.Equal(got, c.want) || l.way.vacated.Load().recent() != (c.want != nil) {
+				t.Errorf("want events about %v that count as vacated room, got %v and %v", c.want, got, l.way.vacated.Load())
 			}
 		})
 	}

@@ -35,18 +35,22 @@ func (w *way) noteVacated(event fwk.ClusterEvent, before any) {
 	if !isPod || event != framework.EventAssignedPodDelete {
 		return
 	}
-	v := &vacated{w.matching(pod), math.MaxInt32, time.Now()}
-	if len(v.policies) == 0 {
+	policies, upTo := w.matching(pod), int32(math.MaxInt32)
+	if len(policies) == 0 {
 		return
 	}
 	if now := w.current(pod); now == nil || now.Spec.NodeName != "" {
 		return
 	}
 	if pod.Spec.NodeName == "" { // a nomination keeps no room from higher priorities
-		v.upTo = corev1.PodPriority(pod)
+		upTo = corev1.PodPriority(pod)
 	}
-	if last := w.vacated.Load(); !last.recent() || v.upTo >= last.upTo {
-		w.vacated.Store(v)
+	w.vacate(policies, upTo)
+}
+
+func (w *way) vacate(policies []string, upTo int32) {
+	if last := w.vacated.Load(); len(policies) > 0 && (!last.recent() || upTo >= last.upTo) {
+		w.vacated.Store(&vacated{policies, upTo, time.Now()})
 	}
 }
 
