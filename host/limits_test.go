@@ -140,7 +140,7 @@ var callLimits = []limit{
 	{"size of all stored values of a policy, bytes", abi.MaxStateBytes, "spec.limits.state", noFault + `{limit="state"}`, "want at most 1048576 bytes in all", "host/world/state_test.go TestStateFull"},
 	{"size of one object or list that a policy reads, bytes", abi.MaxValueBytes, "spec.limits.read", noFault + `{limit="read"}`, "ReadTooLarge", "host/world/read_test.go TestReadTooLarge"},
 	{"memory for objects that policies read, bytes. Objects without room are shown by name only.", data.MaxBytes, "", "", "whole", "host/data/room_test.go TestRoom"},
-	{"reserve of each namespace for these objects, bytes. All reserves together add up to an eighth of that memory.", data.Reserve, "", "", "Reserve", "host/data/room_test.go TestRoomReserve"},
+	{"reserve of each namespace for these objects, bytes. Reserves can add 16 MiB to that memory.", data.Reserve, "", "", "Reserve", "host/data/room_test.go TestRoomReserve"},
 	{"length of a string for `intern`, bytes", abi.MaxInternBytes, "", trapFault, "5000", "test/conformance/hostile.go testEndless"},
 	{"strings in the table of one instance", intern.MaxCount, "", trapFault, "full", "host/guest/imports_test.go TestIntern"},
 	{"size of this table, bytes", intern.MaxBytes, "", trapFault, "full", "host/guest/imports_test.go TestIntern"},

@@ -76,20 +76,25 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 	if cs.Done.Load() {
 		return fwk.AsStatus(run.ErrClosed)
 	}
-	cs.DropExcluded()
-	wanted := cs.Promised()
-	for i, cp := range cs.Policies {
+	wanted, patches := cs.Promised(), make([]bool, len(cs.Policies))
+	for i := range cs.Policies {
 		if err := ctx.Err(); err != nil {
 			return fwk.AsStatus(err)
 		}
-		patches, status := askPreBind(cs, i, &wanted[i])
-		if status != nil {
+		var status *fwk.Status
+		if patches[i], status = askPreBind(cs, i, &wanted[i]); status != nil {
 			return status
 		}
-		if !patches && cp.Promised == nil {
+	}
+	for i, cp := range cs.Policies { // the pod may have waited since Reserve, and for each policy
+		if !patches[i] && cp.Promised == nil {
 			continue
 		}
-		if err := cp.MayDo(abi.IntentPatch); err != nil { // the pod may have waited since Reserve
+		if cs.Excludes(cp) {
+			cp.Promised, wanted[i] = nil, world.Patch{}
+			continue
+		}
+		if err := cp.MayDo(abi.IntentPatch); err != nil {
 			return fwk.AsStatus(fmt.Errorf("%s: %w", cp.Name, err))
 		}
 		ctx = whilePermitted(ctx, &cp.Client, abi.IntentPatch)

@@ -104,15 +104,15 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 // aheadOf are the claims whose room a pod must not take, although the scheduler would let it: those of its namespace's
 // borrowers, and for a borrower the nominations of a lower priority. Otherwise the replacements
 // of their victims would take the room, and be evicted in turn.
-func (p *elastic) aheadOf(pod berth.Pod, own quota, now berth.Time) map[string][]*claim {
-	ahead := map[string][]*claim{}
+func (p *elastic) aheadOf(pod berth.Pod, u *usage, now berth.Time) map[string][]*claim {
+	own, ahead := u.quotas[u.own], map[string][]*claim{}
 	p.kept.forget(func(x *claim) bool { return now.Sub(x.at) >= keepTime })
 	for _, x := range p.kept {
 		if x.namespace == own.namespace && x.priority >= pod.Priority() && x.uid != pod.UID() {
 			ahead[x.node] = append(ahead[x.node], x)
 		}
 	}
-	borrower := !p.entitled(own, pod)
+	borrower := !p.mayReclaim(u, pod)
 	for _, x := range p.claims {
 		if borrower && x.namespace != own.namespace && x.priority < pod.Priority() {
 			ahead[x.node] = append(ahead[x.node], x)
@@ -141,4 +141,9 @@ func (p *elastic) entitled(own quota, pod berth.Pod) bool {
 		}
 	}
 	return len(own.amounts) > 0 && !p.claims.full(own.namespace)
+}
+
+// mayReclaim is entitled for the pod and the rest of its gang.
+func (p *elastic) mayReclaim(u *usage, pod berth.Pod) bool {
+	return p.entitled(u.quotas[u.own], pod) && u.gang.within(u.quotas[u.own], pod)
 }

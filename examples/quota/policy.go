@@ -218,7 +218,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
 	p.countClaims(c, u, pod)
-	u.ahead = p.aheadOf(pod, u.quotas[u.own], c.Now())
+	u.ahead = p.aheadOf(pod, u, c.Now())
 	for _, a := range u.quotas[u.own].amounts {
 		if s := u.check(a, pod.Resource(a.resource).Request()); s != nil {
 			return s

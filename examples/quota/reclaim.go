@@ -25,7 +25,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	delete(p.claims, pod.UID())
 	delete(p.kept, pod.UID())
 	own := u.quotas[u.own]
-	entitled, claimed := p.entitled(own, pod) && u.gang.within(own, pod), p.claims.byNode()
+	entitled, claimed := p.mayReclaim(u, pod), p.claims.byNode()
 	borrower := !entitled && len(own.amounts) > 0
 	if borrower && nominated { // only a refusal ends a nomination
 		return nil, borrows

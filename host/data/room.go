@@ -15,10 +15,11 @@ import (
 const MaxBytes = 128 << 20
 
 // A few namespaces together can take nearly all of it. So a namespace can have Reserve all the same, while
-// all objects are less than an eighth beyond MaxBytes.
+// all objects are less than so many reserves beyond MaxBytes.
 const (
 	Reserve      = MaxBytes / reserveShare
 	reserveShare = 512
+	reserves     = 64
 )
 
 // incomplete is the key of an object that is kept by its name only.
@@ -56,8 +57,11 @@ func (r *room) resize(o metav1.Object, size int) bool {
 		return true // it is back already: the set hears of changes later than fit
 	}
 	others, own := r.all-last.size, r.by[object.Namespace]-last.size
-	fits := size <= last.size || own+size <= times*(r.most-others-size) // what it has stays writable
-	if fits = fits || own+size <= r.most/reserveShare && others+size <= r.most+r.most/8; !fits {
+	reserve := r.most / reserveShare
+	fits := size <= last.size || // what it has stays writable
+		own+size <= times*(r.most-others-size) ||
+		own+size <= reserve && others+size <= r.most+reserves*reserve
+	if !fits {
 		size = 0
 	}
 	r.all, r.by[object.Namespace], r.sizes[object] = others+size, own+size, taken{size, o.GetResourceVersion()}

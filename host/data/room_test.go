@@ -105,7 +105,7 @@ func TestRoomReserve(t *testing.T) {
 		for r.resize(quota(fmt.Sprint("ns-", namespace), fmt.Sprint("o-", n), 1, nil), size) {
 			n++
 		}
-		if namespace < 64 && n*size < Reserve || r.all > MaxBytes+MaxBytes/8 {
+		if namespace < reserves && n*size < Reserve || r.all > MaxBytes+reserves*Reserve {
 			t.Fatalf("namespace %d: want its reserve and the sum bounded, got %d of %d bytes", namespace, n*size, r.all)
 		}
 	}

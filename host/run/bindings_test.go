@@ -213,6 +213,29 @@ func awaitLine(cp *CyclePolicy) {
 	}
 }
 
+// The match changes while the pod is in line.
+func TestExcludedInLine(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})
+	v, cs := x.versions[0], x.reserve(hosttest.ClusterPod("a", "p"))
+	v.Points[abi.PreBind], v.Points[abi.PostBind] = true, true
+	first, called := bindingOf(v).lock(), []abi.Point{}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for _, p := range []abi.Point{abi.PreBind, abi.PostBind} {
+			cs.Ask(0, p, func(*Talk) (*fwk.Status, error) {
+				called = append(called, p)
+				return nil, nil
+			})
+		}
+	})
+	awaitLine(cs.Policies[0])
+	v.Rules.Store(hosttest.Policy(t, v.Name, "match: {namespaces: [elsewhere]}"))
+	first.unlock()
+	if wg.Wait(); len(called) != 1 || called[0] != abi.PostBind {
+		t.Errorf("want only post_bind called, got %v", called)
+	}
+}
+
 // Thousands may be in line for minutes, while the pods of their nodes are updated.
 func TestLineKeepsNoPods(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true})

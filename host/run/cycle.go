@@ -95,11 +95,11 @@ func (cs *CycleState) Ask(i int, p abi.Point, say func(t *Talk) (*fwk.Status, er
 	if !Rules[p].Outside || Rules[p].told {
 		return cs.Part(i).ask(p, say)
 	}
-	if cs.excludes(cs.Policies[i]) {
+	if cs.Excludes(cs.Policies[i]) {
 		return nil
 	}
 	return cs.Part(i).ask(p, func(t *Talk) (*fwk.Status, error) {
-		if cs.excludes(t.Cp) { // since the pod has lined up
+		if cs.Excludes(t.Cp) { // since the pod has lined up
 			return nil, nil
 		}
 		return say(t)

@@ -119,22 +119,13 @@ func (cs *CycleState) Reserve(assumed *v1.Pod, node func() (fwk.NodeInfo, error)
 	return nil
 }
 
-// excludes says whether a newer policy.yaml has taken the pod from a policy. It may have waited for minutes.
-func (c *Cycle) excludes(cp *CyclePolicy) bool {
+// Excludes says whether a newer policy.yaml has taken the pod from a policy. New labels of its namespace alone don't.
+func (c *Cycle) Excludes(cp *CyclePolicy) bool {
 	if cp.Version == nil {
 		return false
 	}
-	newest := cp.Rules.Load()
-	return newest != nil && newest != cp.Policy && !newest.Matches(c.Profile, c.Pod, c.Cycles.Active.Load().namespaceOf(c.Pod))
-}
-
-// DropExcluded forgets the patches that such policies have asked for at reserve.
-func (c *Cycle) DropExcluded() {
-	for _, cp := range c.Policies {
-		if cp.Promised != nil && c.excludes(cp) {
-			cp.Promised = nil
-		}
-	}
+	newest, namespace := cp.Rules.Load(), c.Cycles.Active.Load().namespaceOf(c.Pod)
+	return newest != nil && !newest.Matches(c.Profile, c.Pod, namespace) && cp.Policy.Matches(c.Profile, c.Pod, namespace)
 }
 
 // Promises says whether a policy has asked for a patch at reserve.

@@ -307,19 +307,26 @@ func (dir directoryFiles) Names() []string {
 }
 
 func (dir directoryFiles) Read(name string, limit int) ([]byte, error) {
-	f, err := os.OpenFile(filepath.Join(string(dir), name), os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait for a writer
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, fs.ErrNotExist
-	case err != nil:
+	regular := func(info fs.FileInfo, err error) error {
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return fs.ErrNotExist
+		case err == nil && !info.Mode().IsRegular():
+			return fmt.Errorf("%s: want a file, got %s", name, info.Mode())
+		}
+		return err
+	}
+	path := filepath.Join(string(dir), name)
+	if err := regular(os.Stat(path)); err != nil { // opening a device may have effects
+		return nil, err
+	}
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may be a pipe by now, which would wait for a writer
+	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	switch info, err := f.Stat(); { // not by name, which may be another file's by now
-	case err != nil:
+	if err := regular(f.Stat()); err != nil {
 		return nil, err
-	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s: want a file, got %s", name, info.Mode())
 	}
 	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
 	switch {
