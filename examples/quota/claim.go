@@ -11,7 +11,8 @@ type claim struct {
 	priority  int32
 	requests  map[berth.ID]int64
 	at        berth.Time
-	withdrawn bool // its evictions have ended, and the pod chooses anew
+	withdrawn bool  // its evictions have ended, and the pod chooses anew
+	seen      int64 // the last review that found its nomination; 0 if only the journal tells of it
 }
 
 const (
@@ -65,6 +66,7 @@ func (all claims) byNode() map[string][]*claim {
 // long, so one attempt reads only some, in the map's random order.
 func (p *elastic) review(c *berth.Cycle) {
 	left := maxReviewed
+	p.reviews++
 	for node, onNode := range p.claims.byNode() {
 		nominated, s := c.Nominated(node)
 		if s != nil {
@@ -76,7 +78,9 @@ func (p *elastic) review(c *berth.Cycle) {
 		}
 		cut := nominated.Len() >= berth.MaxNominated // it may hide new claims, and those of namespaces that fill it
 		for _, x := range onNode {
-			if hidden := cut && (c.Now().Sub(x.at) < keepTime || namespaces[x.namespace.String()]); !hidden && !uids[x.uid] {
+			if uids[x.uid] {
+				x.seen = p.reviews
+			} else if hidden := cut && (c.Now().Sub(x.at) < keepTime || namespaces[x.namespace.String()]); !hidden {
 				delete(p.claims, x.uid)
 			}
 		}
@@ -90,9 +94,12 @@ func (p *elastic) review(c *berth.Cycle) {
 func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 	p.review(c)
 	for _, x := range p.claims {
-		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() {
+		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && x.seen > 0 {
 			for i := range q.amounts {
-				q.amounts[i].claimed += x.requests[q.amounts[i].resource]
+				a := &q.amounts[i]
+				if a.claimed += x.requests[a.resource]; x.seen == p.reviews {
+					a.proven += x.requests[a.resource]
+				}
 			}
 		}
 	}

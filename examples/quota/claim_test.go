@@ -155,6 +155,30 @@ func TestClaimOfAnotherCopy(t *testing.T) {
 	}
 }
 
+// The claims of red's deleted pods are beyond the review, which evil's nominations have used up. red is at its minimum.
+func TestStaleClaimsEvictNobody(t *testing.T) {
+	const nodes = 30
+	for _, newCopy := range []bool{false, true} {
+		p := newElastic()
+		h := hostOf(t, p, map[string]map[string]any{"red": spec(fmt.Sprint(nodes), ""), "evil": spec("1", "")})
+		for i := range nodes {
+			name := fmt.Sprint("n", i)
+			gone := pod("red", name).NominatedNode(name)
+			h.SetNominated(name, gone)
+			h.Cycle(gone).PreFilter(node(name, nil))
+		}
+		for i := range nodes {
+			h.SetNominated(fmt.Sprint("n", i), pods("evil", berth.MaxNominated-1)...)
+		}
+		if newCopy {
+			*p = *newElastic()
+		}
+		if got := preempt(h, pod("evil", "owner"), node("full", pods("red", nodes)).Allocatable("cpu", nodes*1000)); len(got.Victims) > 0 {
+			t.Errorf("new copy %t: want no victims, got %v", newCopy, got.Victims)
+		}
+	}
+}
+
 // The host would refuse the whole choice, each time.
 func TestCriticalBorrowerStays(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", "")})

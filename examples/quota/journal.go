@@ -12,7 +12,7 @@ import (
 // the claims of others, too. So the host stores the newest ones, and each copy reads those that it has missed.
 
 const (
-	journalSize = 256
+	journalSize = 64       // a new copy reads all in one call, with a tenth of its fuel
 	journalEnd  = "claims" // how many there were
 )
 
@@ -27,12 +27,12 @@ func (p *elastic) stake(c *berth.Cycle, x *claim) {
 	c.Store(journalKey(p.read), map[string]any{
 		"uid": x.uid, "node": x.node, "namespace": x.namespace.String(), "priority": int64(x.priority), "requests": requests, "at": int64(x.at),
 	}, 0)
-	p.claims[x.uid] = x
+	p.claims[x.uid], x.seen = x, p.reviews
 	p.read++
 	c.Store(journalEnd, p.read, 0)
 }
 
-// catchUp reads the claims of other copies, and of earlier versions. Those that are over go with the next review.
+// catchUp reads the claims of other copies, and of earlier versions. They may be over, which a review finds out.
 func (p *elastic) catchUp(c *berth.Cycle) *berth.Status {
 	stored, s := c.Stored(journalEnd)
 	if s != nil {

@@ -24,10 +24,11 @@ const quotas = "example.com/v1alpha1/quotas"
 
 // elastic is the plugin.
 type elastic struct {
-	claims claims // of nominated pods
-	kept   claims // of borrowers, which aren't nominated
-	chosen chosen
-	read   int64 // entries of the journal
+	claims  claims // of nominated pods
+	kept    claims // of borrowers, which aren't nominated
+	chosen  chosen
+	read    int64 // entries of the journal
+	reviews int64
 }
 
 func newElastic() *elastic { return &elastic{claims: claims{}, kept: claims{}, chosen: chosen{}} }
@@ -59,6 +60,7 @@ type amount struct {
 	oversized      int64 // the part of used by pods that are larger than their node, and never run
 	leaving        int64 // the part of used that is being given back
 	claimed        int64 // by nominated pods
+	proven         int64 // the part of claimed that this attempt has reviewed: nobody is evicted for the rest
 }
 
 // quota is a namespace's.
@@ -295,7 +297,7 @@ func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign 
 	x := p.claims[other.UID()]
 	for i := range q.amounts {
 		a := &q.amounts[i]
-		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil { // a nominated pod counts once
+		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil && x.seen > 0 { // a nominated pod counts once
 			a.claimed -= sign * x.requests[a.resource]
 		}
 	}

@@ -104,7 +104,7 @@ func (u *usage) giveBack(other berth.NodePod, leaving bool, l *lack) (lent []ber
 		if !leaving {
 			a.used -= a.leaving
 		}
-		if l.short[a.resource] > 0 && a.used+a.claimed > a.min && other.Requests().Get(a.resource) > 0 {
+		if l.short[a.resource] > 0 && a.used+a.proven > a.min && other.Requests().Get(a.resource) > 0 {
 			lent = append(lent, a.resource)
 		}
 	}
