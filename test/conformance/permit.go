@@ -205,8 +205,9 @@ func testPermit(t *testing.T, e Engine) {
 			w.Waiting(p)
 			end(ns)
 			w.Bound(p)
-			if got := w.live(p).Labels["pre-bind"]; got != "1" {
-				t.Errorf("want the cycle to end on its version, got %q", got)
+			want := map[string]string{"deleted": "1", "suspended": "1", "for other pods": ""}[name] // a pod that is excluded gets no patch
+			if got := w.live(p).Labels["pre-bind"]; got != want {
+				t.Errorf("want the patch of version %q, got %q", want, got)
 			}
 			w.Eventually("the version is closed", func() bool { return liveInstances(w, w.Named(ns)) <= 1 })
 		})
