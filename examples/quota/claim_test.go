@@ -23,6 +23,19 @@ func preempt(h *berthtest.Host, p *berthtest.PodBuilder, nodes ...*berthtest.Nod
 	return got
 }
 
+// staleClaims gives red a claim on each node. Then so many pods of evil are nominated there instead.
+func staleClaims(h *berthtest.Host, nodes, others int) {
+	for i := range nodes {
+		name := fmt.Sprint("n", i)
+		p := pod("red", name).NominatedNode(name)
+		h.SetNominated(name, p)
+		h.Cycle(p).PreFilter(node(name, nil))
+	}
+	for i := range nodes {
+		h.SetNominated(fmt.Sprint("n", i), pods("evil", others)...)
+	}
+}
+
 // A claim lasts as long as its nomination.
 func TestClaimEnds(t *testing.T) {
 	owner := pod("red", "owner")
@@ -66,15 +79,7 @@ func TestClaimAfterRestart(t *testing.T) {
 func TestReviewBounded(t *testing.T) {
 	const nodes, long = 10, 99
 	h := newHost(t, map[string]map[string]any{"red": spec("10", ""), "blue": spec("0", "")})
-	for i := range nodes {
-		name := fmt.Sprint("n", i)
-		p := pod("red", name).NominatedNode(name)
-		h.SetNominated(name, p)
-		h.Cycle(p).PreFilter(node(name, nil))
-	}
-	for i := range nodes {
-		h.SetNominated(fmt.Sprint("n", i), pods("evil", long)...)
-	}
+	staleClaims(h, nodes, long)
 	for i, want := range []berthtest.Code{berthtest.Unschedulable, berthtest.Success} {
 		if got := h.Cycle(pod("blue", "new")).PreFilter(node("n0", pods("blue", 9))).Code; got != want {
 			t.Errorf("attempt %d: want %v for a borrower, got %v", i, want, got)
@@ -161,15 +166,7 @@ func TestStaleClaimsEvictNobody(t *testing.T) {
 	for _, newCopy := range []bool{false, true} {
 		p := newElastic()
 		h := hostOf(t, p, map[string]map[string]any{"red": spec(fmt.Sprint(nodes), ""), "evil": spec("1", "")})
-		for i := range nodes {
-			name := fmt.Sprint("n", i)
-			gone := pod("red", name).NominatedNode(name)
-			h.SetNominated(name, gone)
-			h.Cycle(gone).PreFilter(node(name, nil))
-		}
-		for i := range nodes {
-			h.SetNominated(fmt.Sprint("n", i), pods("evil", berth.MaxNominated-1)...)
-		}
+		staleClaims(h, nodes, berth.MaxNominated-1)
 		if newCopy {
 			*p = *newElastic()
 		}

@@ -121,14 +121,16 @@ func TestBindingsDoubleAtMost(t *testing.T) {
 
 func TestAttemptWaitsForBinding(t *testing.T) {
 	v, pod := testVersion(t, "p", "", abi.Unreserve), hosttest.Pod("p")
-	s, attempt := bindingOf(v).lock(), &CyclePolicy{Version: v}
+	bound, attempt := &CyclePolicy{Version: v}, &CyclePolicy{Version: v}
+	bound.binding.Store(pod)
+	s := bound.lock()
 	var wg sync.WaitGroup
 	wg.Go(func() { attempt.lock().unlock() })
 	for v.bindings.wanted.Load() == nil || time.Since(*v.bindings.wanted.Load()) < world.ShortestDelay+v.bindings.credit {
 		runtime.Gosched()
 	}
 	s.unlock()
-	if wg.Wait(); v.World.Delays.Take()[pod.Namespace].Pod == nil {
+	if wg.Wait(); v.World.Delays.Take()[pod.Namespace].Pod != pod {
 		t.Error("want the wait noted for the pod that is being bound, got nothing")
 	}
 }
