@@ -36,7 +36,7 @@ const drainTime = 2 * time.Second
 type cutListener struct {
 	net.Listener
 	mu   sync.Mutex
-	open map[net.Conn]struct{}
+	open map[net.Conn]struct{} // nil after cut
 }
 
 // Accept implements net.Listener.
@@ -47,16 +47,23 @@ func (l *cutListener) Accept() (net.Conn, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.open[conn] = struct{}{}
+	if l.open == nil {
+		_ = conn.Close()
+	} else {
+		l.open[conn] = struct{}{}
+	}
 	return &cutConn{conn, l}, nil
 }
 
+// cut closes all connections, also later ones. A busy server still accepts some, and would
+// answer them "apiserver is shutting down" for ever: no process ends here.
 func (l *cutListener) cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for conn := range l.open {
 		_ = conn.Close()
 	}
+	l.open = nil
 }
 
 // cutConn is a connection that its listener can close.
@@ -117,9 +124,9 @@ func (u apiServerSetup) start(ctx context.Context, address string) (*apiServer, 
 			select {
 			case <-done:
 			case <-time.After(drainTime):
-				listener.cut()
-				<-done
 			}
+			listener.cut()
+			<-done
 			if runErr != nil {
 				return fmt.Errorf("kube-apiserver: %w", runErr)
 			}

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -362,6 +364,36 @@ func TestProxy(t *testing.T) {
 
 // What is stored, the address, and everyone's credentials outlive a restart of
 // the API server.
+// A client that connects again at once must not stay with the server that ends.
+func TestCutListener(t *testing.T) {
+	plain, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer plain.Close()
+	l := &cutListener{Listener: plain, open: map[net.Conn]struct{}{}}
+	connect := func() net.Conn {
+		client, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		server, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = errors.Join(client.Close(), server.Close()) })
+		return client
+	}
+	before := connect()
+	l.cut()
+	for when, client := range map[string]net.Conn{"before": before, "after": connect()} {
+		_ = client.SetReadDeadline(time.Now().Add(30 * time.Second))
+		if _, err := client.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+			t.Errorf("connected %s the cut: want the connection closed, got %v", when, err)
+		}
+	}
+}
+
 func TestRestartAPIServer(t *testing.T) {
 	ctx := testContext(t)
 	c := start(t, ctx, Options{})

@@ -227,12 +227,16 @@ func (s *soak) settle(ctx context.Context) error {
 	for _, sc := range s.schedulers {
 		sc.proxy.Fault(nil)
 	}
+	end := time.Now().Add(settlePods)
 	for err := s.goodPolicies(ctx); err != nil; err = s.goodPolicies(ctx) {
+		if time.Now().After(end) {
+			return fmt.Errorf("put the last policies: %w", err)
+		}
 		if !pauseFor(ctx, time.Second) {
 			return context.Cause(ctx)
 		}
 	}
-	end := time.Now().Add(settlePods)
+	end = time.Now().Add(settlePods)
 	for s.history.waiting() > 0 && time.Now().Before(end) {
 		if !pauseFor(ctx, 200*time.Millisecond) {
 			return context.Cause(ctx)
