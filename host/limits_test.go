@@ -171,6 +171,8 @@ var loadLimits = []limit{
 	{"complexity of all patterns in a config schema", policy.MaxPatternSteps, "", refusedLoad, "steps in all", "host/policy/schema_test.go TestCheckSchema"},
 	{"size of the module's description, bytes", abi.MaxDescribeBytes, "", refusedLoad, "got 262145", "test/conformance/hostile.go testLoad"},
 	{"selector of a resource that a module declares, bytes", world.MaxSelector, "", refusedLoad, "selector: want at most", "host/world/read_test.go TestWatchResourcesRefuses"},
+	{"requirements of a selector in `match`", policy.MaxRequirements, "", refusedLoad, "want at most 64 requirements", "host/policy/parse_test.go TestLongMatch"},
+	{"values of a selector in `match`, and names of each list", policy.MaxMatched, "", refusedLoad, "want at most 1000 values", "host/policy/parse_test.go TestLongMatch"},
 	{"data sets", policy.MaxDataSets, "", refusedLoad, "want at most", "host/policy/dataset_test.go TestDataSets"},
 	{"processor time for compiling one module", codecache.DefaultTime, "--berth-compile-time", `berth_module_loads_total{result="time"}`, "compile: processor time: want at most", "host/codecache/bomb_test.go TestBombs"},
 	{"memory for checking and compiling modules, all together, bytes. In a smaller container, half of its memory.", codecache.DefaultMemoryBytes, "--berth-compile-memory", `berth_module_loads_total{result="memory"}`, "compile: memory: want at most", "host/codecache/bomb_test.go TestBombs"},

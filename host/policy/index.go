@@ -90,10 +90,8 @@ func (p *Policy) conditions() (all [][]term) {
 	}
 	add := func(kind termKind, key string, values []string) {
 		terms := make([]term, 0, len(values))
-		for _, v := range values {
-			if t := (term{kind, key, v}); !slices.Contains(terms, t) {
-				terms = append(terms, t)
-			}
+		for _, v := range slices.Compact(slices.Sorted(slices.Values(values))) {
+			terms = append(terms, term{kind, key, v})
 		}
 		if len(terms) > 0 {
 			all = append(all, terms)

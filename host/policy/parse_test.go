@@ -4,6 +4,7 @@ package policy
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -326,4 +327,31 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("effective policy differs:\n%s\n%s", p.Effective(), again.Effective())
 		}
 	})
+}
+
+// A match is compared with the pods of others, and indexed whenever any policy changes.
+func TestLongMatch(t *testing.T) {
+	list := func(format string, n int) string {
+		items := make([]string, n)
+		for i := range items {
+			items[i] = fmt.Sprintf(format, i)
+		}
+		return "[" + strings.Join(items, ", ") + "]"
+	}
+	for want, match := range map[string]func(more int) string{
+		"namespaces: want at most 1000 names": func(more int) string { return "namespaces: " + list("n%d", MaxMatched+more) },
+		"podSelector: want at most 1000 values": func(more int) string {
+			return "podSelector: {matchLabels: {a: b}, matchExpressions: [{key: k, operator: NotIn, values: " + list("v%d", MaxMatched-1+more) + "}]}"
+		},
+		"namespaceSelector: want at most 64 requirements": func(more int) string {
+			return "namespaceSelector: {matchExpressions: " + list("{key: k%d, operator: DoesNotExist}", MaxRequirements+more) + "}"
+		},
+	} {
+		for more := range 2 {
+			_, err := Parse([]byte(head + "spec:\n  match: {" + match(more) + "}\n"))
+			if more == 0 && err != nil || more == 1 && (err == nil || !strings.Contains(err.Error(), want)) {
+				t.Errorf("%s: %d beyond the limit: got %v", want, more, err)
+			}
+		}
+	}
 }

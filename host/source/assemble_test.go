@@ -124,6 +124,7 @@ func TestLabels(t *testing.T) {
 		{name: "failure policy", labels: map[string]string{LabelFallbackFailurePolicy: "Fail"}, failurePolicy: policy.Fail},
 		{name: "failure policy mistyped", labels: map[string]string{LabelFallbackFailurePolicy: "fail"}, warning: `label berth.dev/fallback-failure-policy: want Fail or Ignore, got "fail"`},
 		{name: "match", annotations: map[string]string{AnnotationFallbackPodSelector: "app=web, tier notin (a,b)"}, match: "app=web,tier notin (a,b)"},
+		{name: "match too long", annotations: map[string]string{AnnotationFallbackPodSelector: strings.Repeat("!a,", policy.MaxRequirements) + "!a"}, warning: "annotation berth.dev/fallback-pod-selector: want at most 64 requirements, got 65"},
 		{name: "match mistyped", annotations: map[string]string{AnnotationFallbackPodSelector: "app in"}, warning: `annotation berth.dev/fallback-pod-selector: want a label selector, got "app in"`},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -63,6 +63,8 @@ func (d *Document) from(kind schema.GroupVersionKind, obj metav1.Object) {
 		selector, err := labels.Parse(value)
 		if err != nil {
 			warn("annotation %s: want a label selector, got %.64q", AnnotationFallbackPodSelector, value)
+		} else if err := policy.CheckSelector(selector); err != nil {
+			warn("annotation %s: %v", AnnotationFallbackPodSelector, err)
 		} else {
 			d.Match = selector
 		}
