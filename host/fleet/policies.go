@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,16 +86,16 @@ func (p *policies) add(d *source.Document) *standing {
 	s := &standing{key: d.Key, outcome: Report{message: "still loading"}, shown: store.Status{State: stateLoading}}
 	s.heed(d)
 	s.heed(&source.Document{Policy: p.readable[d.Key]})
-	s.take(d, p.namesake(d.Name, d.Key))
+	s.take(d, p.namesake(d.Name, d))
 	p.known[d.Key] = s
 	return s
 }
 
-// namesake is the key of another policy that has a name; "" if there is none. Of two policies
-// without a version the one whose key comes first has it.
-func (p *policies) namesake(name, key string) (found string) {
+// namesake is the key of another policy than d that has a name; "" if there is none. Of two policies without
+// a version the older one has it, so that a copy which was refused doesn't take it after a restart.
+func (p *policies) namesake(name string, d *source.Document) (found string) {
 	for other, o := range p.known {
-		if other == key || o.name != name || o.current == nil && other > key {
+		if other == d.Key || o.name != name || o.current == nil && cmp.Or(o.doc.Created.Compare(d.Created), cmp.Compare(other, d.Key)) > 0 {
 			continue
 		}
 		if found = other; !o.broken {
@@ -106,8 +107,8 @@ func (p *policies) namesake(name, key string) (found string) {
 
 // taken says why a policy may not run under a name. A broken namesake is no reason: it has the
 // name only until a policy that works wants it.
-func (p *policies) taken(name, key string) error {
-	namesake := p.namesake(name, key)
+func (p *policies) taken(name string, d *source.Document) error {
+	namesake := p.namesake(name, d)
 	if namesake == "" || p.known[namesake].broken {
 		return nil
 	}
@@ -192,7 +193,7 @@ func (p *policies) plan(d *source.Document) (before standing, build bool, err er
 	if d.Err != nil || s.current != nil && !s.lost && s.current.Module.Digest == d.ModuleDigest && s.current.Policy.Equal(d.Policy) {
 		return *s, false, d.Err
 	}
-	err = p.taken(d.Name, d.Key)
+	err = p.taken(d.Name, d)
 	return *s, err == nil, err
 }
 
@@ -209,7 +210,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	}
 	e := effects{standing: s, retry: s.retryIn(err), report: true}
 	if next != nil {
-		if taken := p.taken(next.Name, s.key); taken != nil { // another loader was quicker
+		if taken := p.taken(next.Name, d); taken != nil { // another loader was quicker
 			next, err = nil, taken
 		}
 	}
@@ -240,7 +241,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	s.bind()
 	e.confirmed = next == nil && err == nil && old != nil && s.forbids(old) == nil
 	told, outcome := !s.doc.Seen.Equal(d.Seen), s.outcome
-	s.take(d, p.namesake(d.Name, s.key))
+	s.take(d, p.namesake(d.Name, d))
 	s.outcome, s.config = s.outcomeOf(err, p.off), errors.As(err, new(module.ConfigError))
 	if told || next != nil || s.outcome != outcome { // else a retry changed nothing
 		e.next, e.err = next, err

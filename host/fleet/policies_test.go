@@ -55,6 +55,9 @@ func TestDecisions(t *testing.T) {
 	alias.Name, alias.Policy = "a", hosttest.Policy(t, "a", "")
 	second := doc("z", "")
 	second.Name, second.Policy = "a", alias.Policy
+	younger := doc("a", "")
+	younger.Created = hosttest.Now
+	waiting := func(d *source.Document) input { return func(p *policies) effects { return p.told(d.Key, d, true) } }
 
 	for name, c := range map[string]struct {
 		before  []input
@@ -84,6 +87,7 @@ func TestDecisions(t *testing.T) {
 		"one whose next version is overdue keeps it": {[]input{good("a", ""), told("a", pinned, false), func(p *policies) effects { return p.overdue(current(p, "a")) }}, loaded(second, nil), "a without version, a_z without version", "changed a_z; err name: want one that no other policy has, got \"a\", which is configmap/ns/a; report"},
 		"one that is still loading keeps it":         {[]input{told("a", "", true)}, loaded(second, nil), "a without version, a_z without version", "changed a_z; err name: want one that no other policy has, got \"a\", which is configmap/ns/a; report"},
 		"until it is broken":                         {[]input{told("a", "", true), loaded(second, nil), begin}, bad("a", ""), "a without version, a_z without version", "changed a; load z; err broken; report"},
+		"the older one gets it after a restart":      {[]input{waiting(younger), waiting(second), begin, loaded(younger, nil)}, loaded(second, nil), "a, a_a without version", "changed a; load a; next a; report"},
 		"two broken ones come to rest":               {[]input{bad("a", ""), loaded(second, errors.New("broken"))}, bad("a", ""), "a without version, a_z without version", "changed a; err broken; report"},
 		"its source is gone":                         {[]input{good("a", "")}, func(p *policies) effects { return p.removed("configmap/ns/a") }, "", "changed a; forget a; replaced a; removed a"},
 		"the name that others want is free":          {[]input{good("a", ""), loaded(alias, nil)}, func(p *policies) effects { return p.removed("configmap/ns/a") }, "a_b without version", "changed a; forget a; load b; replaced a; removed a"},

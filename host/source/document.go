@@ -57,6 +57,8 @@ type Document struct {
 	// UID is that of the object; empty for files. Another UID under the same Key is
 	// another policy: Delete comes between.
 	UID types.UID
+	// Created is when the object was created; zero for files.
+	Created time.Time
 	// ResourceVersion is that of a ConfigMap. Generation is that of a custom resource,
 	// whose resource version also changes with its status.
 	ResourceVersion string

@@ -41,7 +41,7 @@ func says(labels map[string]string, label string) bool {
 // from takes what an object says beside its content: which one it is, and its labels.
 func (d *Document) from(kind schema.GroupVersionKind, obj metav1.Object) {
 	d.Key = objectKey(kind.Kind, obj)
-	d.UID = obj.GetUID()
+	d.UID, d.Created = obj.GetUID(), obj.GetCreationTimestamp().Time
 	d.Ref = &v1.ObjectReference{
 		APIVersion: kind.GroupVersion().String(), Kind: kind.Kind,
 		Namespace: obj.GetNamespace(), Name: obj.GetName(),
