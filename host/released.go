@@ -11,9 +11,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/component-helpers/resource"
-	"k8s.io/component-helpers/storage/ephemeral"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
+
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Until PreBind, only the scheduler's memory says that a device or a volume is taken. If its pod loses the node, no object
@@ -56,7 +57,7 @@ func hasDevices(h fwk.Handle, pod *v1.Pod) bool {
 	if len(pod.Spec.ResourceClaims) > 0 || dra == nil {
 		return dra != nil
 	}
-	for name, amount := range resource.PodRequests(pod, resource.PodResourcesOptions{}) {
+	for name, amount := range resource.PodRequests(view.Tamed(pod), resource.PodResourcesOptions{}) {
 		if !amount.IsZero() && util.IsDRAExtendedResourceName(name) && dra.DeviceClassResolver().GetDeviceClass(name) != nil {
 			return true
 		}
@@ -66,13 +67,8 @@ func hasDevices(h fwk.Handle, pod *v1.Pod) bool {
 
 func hasUnboundVolumes(h fwk.Handle, pod *v1.Pod) bool {
 	return slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool {
-		var name string
-		switch {
-		case v.PersistentVolumeClaim != nil:
-			name = v.PersistentVolumeClaim.ClaimName
-		case v.Ephemeral != nil:
-			name = ephemeral.VolumeClaimName(pod, &v)
-		default:
+		name := view.ClaimOf(pod, &v)
+		if name == "" {
 			return false
 		}
 		claim, err := h.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace).Get(name)

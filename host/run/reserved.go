@@ -124,8 +124,12 @@ func (c *Cycle) Excludes(cp *CyclePolicy) bool {
 	if cp.Version == nil {
 		return false
 	}
-	newest, namespace := cp.Rules.Load(), c.Cycles.Active.Load().namespaceOf(c.Pod)
-	return newest != nil && !newest.Matches(c.Profile, c.Pod, namespace) && cp.Policy.Matches(c.Profile, c.Pod, namespace)
+	newest := cp.Rules.Load()
+	if newest == nil || newest == cp.Client.Policy {
+		return false
+	}
+	namespace := c.Cycles.Active.Load().namespaceOf(c.Pod)
+	return !newest.Matches(c.Profile, c.Pod, namespace) && cp.Policy.Matches(c.Profile, c.Pod, namespace)
 }
 
 // Promises says whether a policy has asked for a patch at reserve.

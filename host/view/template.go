@@ -56,15 +56,22 @@ func containerTemplates(list []v1.Container) []v1.Container {
 	return out
 }
 
+// ClaimOf is the name of a volume's PersistentVolumeClaim, "" if it has none.
+func ClaimOf(pod *v1.Pod, v *v1.Volume) string {
+	switch {
+	case v.PersistentVolumeClaim != nil:
+		return v.PersistentVolumeClaim.ClaimName
+	case v.Ephemeral != nil:
+		return ephemeral.VolumeClaimName(pod, v)
+	}
+	return ""
+}
+
 func volumeOf(pod *v1.Pod, v *v1.Volume) volume {
-	out := volume{Name: v.Name, Kind: volumeKind(&v.VolumeSource)}
+	out := volume{Name: v.Name, Kind: volumeKind(&v.VolumeSource), Claim: ClaimOf(pod, v)}
 	switch {
 	case v.Projected != nil && strings.HasPrefix(v.Name, abi.TokenVolume+"-"):
 		out.Name = abi.TokenVolume
-	case v.PersistentVolumeClaim != nil:
-		out.Claim = v.PersistentVolumeClaim.ClaimName
-	case v.Ephemeral != nil:
-		out.Claim = ephemeral.VolumeClaimName(pod, v)
 	case v.Image != nil:
 		out.Image = v.Image.Reference
 	}
