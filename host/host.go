@@ -136,7 +136,7 @@ func New(options Options) *Host {
 	h.desk.Open(&h.world, &h.cycles)
 	h.holds.Open(Name, &h.world, &h.cycles, around{h})
 	h.making.Shares = pace.Shares{Most: run.StepTime, Share: run.MakingShare}
-	h.evictor = evictor.New(h.desk.Activate)
+	h.evictor = evictor.New(&h.world.Leaving, h.desk.Activate)
 	h.places.resting, h.places.failures = utilcache.NewExpiring(), utilcache.NewExpiring()
 	h.requests.cycles, h.requests.victims, h.requests.queued = &h.cycles, utilcache.NewExpiring(), utilcache.NewExpiring()
 	return h

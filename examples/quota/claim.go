@@ -11,8 +11,7 @@ type claim struct {
 	priority  int32
 	requests  map[berth.ID]int64
 	at        berth.Time
-	withdrawn bool  // its evictions have ended, and the pod chooses anew
-	seen      int64 // the last review that found its nomination; 0 if only the journal tells of it
+	seen      int64 // the last review that found its nomination; 0 if it was only loaded
 }
 
 const (
@@ -44,14 +43,15 @@ func (all claims) forget(over func(*claim) bool) {
 }
 
 // full says whether a namespace may have no further claim.
-func (all claims) full(namespace berth.ID) bool {
-	n := 0
+func (all claims) full(namespace berth.ID) bool { return all.count(namespace) >= maxClaims }
+
+func (all claims) count(namespace berth.ID) (n int) {
 	for _, x := range all {
 		if x.namespace == namespace {
 			n++
 		}
 	}
-	return n >= maxClaims
+	return n
 }
 
 func (all claims) byNode() map[string][]*claim {
@@ -90,11 +90,17 @@ func (p *elastic) review(c *berth.Cycle) {
 	}
 }
 
+// counts says whether a claim is a part of the usage. The pod's own namespace must gain nothing
+// by a restart, and others lose nothing by claims that are long over.
+func (u *usage) counts(x *claim) bool {
+	return x.seen > 0 || x.namespace == u.quotas[u.own].namespace
+}
+
 // countClaims notes the claims of other pods. A claim lasts as long as its nomination, which holds the room.
 func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 	p.review(c)
 	for _, x := range p.claims {
-		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && x.seen > 0 {
+		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && u.counts(x) {
 			for i := range q.amounts {
 				a := &q.amounts[i]
 				if a.claimed += x.requests[a.resource]; x.seen == p.reviews {
@@ -103,8 +109,11 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 			}
 		}
 	}
-	if node := pod.NominatedNode(); node != "" && p.claims[pod.UID()] == nil && p.entitled(u.quotas[u.own], pod) {
-		p.stake(c, newClaim(pod, u.quotas[u.own], node, c.Now())) // nominations outlast a restart
+	switch own, node := u.quotas[u.own], pod.NominatedNode(); {
+	case node != "" && p.claims[pod.UID()] == nil && p.entitled(own, pod):
+		p.stake(c, newClaim(pod, own, node, c.Now())) // nominations outlast a restart of the scheduler
+	case p.claims.count(own.namespace) < p.pages[own.namespace].claims:
+		p.save(c, own.namespace) // or claims that are over would fill the storage
 	}
 }
 

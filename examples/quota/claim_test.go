@@ -144,18 +144,65 @@ func TestClaimOutranksBorrowers(t *testing.T) {
 	}
 }
 
-// An isolated namespace has another copy of the policy, which shares only the stored values.
+// A tenant can restart the policy, or get a second copy of it. Only the stored values are left, and
+// many short nominations must not push a claim out of them.
 func TestClaimOfAnotherCopy(t *testing.T) {
-	for _, earlier := range []int64{0, 10 * journalSize} {
+	for namespace, want := range map[string]*berth.Status{"red": usedUp, "blue": isOwed} {
 		p := newElastic()
-		h := hostOf(t, p, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", "")})
-		h.SetStored(journalEnd, earlier)
+		h := hostOf(t, p, map[string]map[string]any{"red": spec("2", "2"), "blue": spec("0", ""), "green": spec("99", "")})
 		preempt(h, pod("red", "owner"), node("n", pods("blue", 4)))
+		for i := range 2 * maxClaims {
+			preempt(h, pod("red", fmt.Sprint("short-", i)), node("m", pods("blue", 4)))
+		}
 		*p = *newElastic()
-		c, n := h.Cycle(pod("blue", "higher").Priority(1)), node("n", pods("blue", 3))
+		c, n := h.Cycle(pod(namespace, "higher").Priority(1)), node("n", pods("blue", 3))
 		c.PreFilter(n)
-		if got := c.Filter(n)[0].Reason; got != isOwed.Reason() {
-			t.Errorf("after %d claims: want the room kept, got %q", earlier, got)
+		if got := c.Filter(n)[0].Reason; got != want.Reason() {
+			t.Errorf("%s: want %q, got %q", namespace, want.Reason(), got)
+		}
+	}
+}
+
+// Two copies take turns. Each has the other's claims, and not those that the other has replaced.
+func TestClaimsOfTwoCopies(t *testing.T) {
+	p, other := newElastic(), newElastic()
+	h := hostOf(t, p, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", "")})
+	for i := range 4 {
+		preempt(h, pod("red", fmt.Sprint(i)), node("n", pods("blue", 4)))
+		*p, *other = *other, *p
+		h.Cycle(pod("blue", "new")).PreFilter(node("n", nil))
+		if len(p.claims) != 1 || p.claims[fmt.Sprint("uid-red-", i)] == nil {
+			t.Errorf("want claim %d only, got %v", i, p.claims)
+		}
+	}
+	h.SetNominated("n")
+	h.Cycle(pod("red", "later")).PreFilter(node("n", nil))
+	if got := h.Stored("claims/red"); got != nil {
+		t.Errorf("want nothing stored when the claims are over, got %v", got)
+	}
+}
+
+// A new copy reads many claims in several attempts. Those of the pod's own namespace count at once, also without a review.
+func TestManyStoredClaims(t *testing.T) {
+	const namespaces = 2 * maxLoaded / maxClaims
+	specs := map[string]map[string]any{}
+	for i := range namespaces {
+		specs[fmt.Sprint("ns-", i)] = spec(fmt.Sprint(maxClaims), fmt.Sprint(maxClaims))
+	}
+	p := newElastic()
+	h := hostOf(t, p, specs)
+	for namespace := range specs {
+		nominated := pods(namespace, maxClaims)
+		h.SetNominated(namespace, nominated...)
+		for _, x := range nominated {
+			h.Cycle(x.NominatedNode(namespace)).PreFilter()
+		}
+	}
+	*p = *newElastic()
+	for i, all := range []bool{false, true} {
+		got := h.Cycle(pod(fmt.Sprint("ns-", namespaces-1), "new")).PreFilter().Reason
+		if got != usedUp.Reason() || all != (len(p.claims) == namespaces*maxClaims) {
+			t.Errorf("attempt %d: want the quota used up, and all claims read: %t; got %q and %d claims", i, all, got, len(p.claims))
 		}
 	}
 }
@@ -194,49 +241,6 @@ func TestGangWithinMinimum(t *testing.T) {
 		h := newHost(t, map[string]map[string]any{"red": spec("3", ""), "blue": spec("0", "")})
 		if got := preempt(h, member("new"), node("n", pods("blue", 3)).Pod(member("placed"))); len(got.Victims) != want {
 			t.Errorf("size %s: want %d victims, got %v", size, want, got.Victims)
-		}
-	}
-}
-
-// The scheduler may have dropped the first eviction, so a victim counts as leaving from its last choice.
-func TestVictimChosenAgain(t *testing.T) {
-	h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("1", "")})
-	blue := pods("blue", 2)
-	n, m := node("n", blue[:1]).Allocatable("cpu", 1000), node("m", blue[1:]).Allocatable("cpu", 1000)
-	for i, step := range []struct {
-		second  int64
-		nodes   []*berthtest.NodeBuilder
-		victims int
-	}{{1, []*berthtest.NodeBuilder{n, m}, 1}, {29, []*berthtest.NodeBuilder{n, m}, 1}, {35, []*berthtest.NodeBuilder{m, n}, 0}} {
-		h.SetNow(time.Unix(step.second, 0))
-		h.SetNominated("n")
-		if got := preempt(h, pod("red", fmt.Sprint("p", i)), step.nodes...); len(got.Victims) != step.victims {
-			t.Errorf("at second %d: want %d victims, got %v", step.second, step.victims, got.Victims)
-		}
-	}
-}
-
-// Two pods choose a victim that can't be evicted. They must not hold each other to it.
-func TestSharedVictimStays(t *testing.T) {
-	h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("2", "")})
-	large := func(name string) *berthtest.NodeBuilder {
-		return node(name, nil).Allocatable("cpu", 2000).Pod(berthtest.Pod("blue", name).Request("cpu", 2000))
-	}
-	a, b, n, m := pod("red", "a"), pod("red", "b"), large("n"), large("m")
-	for i, step := range []struct {
-		pod     *berthtest.PodBuilder
-		nodes   []*berthtest.NodeBuilder
-		victims int
-	}{
-		{a, []*berthtest.NodeBuilder{n, m}, 1},
-		{b, []*berthtest.NodeBuilder{n, m}, 1},
-		{a, []*berthtest.NodeBuilder{m, n}, 0}, // b's eviction may still go on
-		{a, []*berthtest.NodeBuilder{n, m}, 0},
-		{b, []*berthtest.NodeBuilder{m, n}, 1},
-	} {
-		h.SetNominated("n", a, b)
-		if got := preempt(h, step.pod, step.nodes...); len(got.Victims) != step.victims {
-			t.Errorf("step %d: want %d victims, got %v", i, step.victims, got.Victims)
 		}
 	}
 }

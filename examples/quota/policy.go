@@ -26,12 +26,13 @@ const quotas = "example.com/v1alpha1/quotas"
 type elastic struct {
 	claims  claims // of nominated pods
 	kept    claims // of borrowers, which aren't nominated
-	chosen  chosen
-	read    int64 // entries of the journal
 	reviews int64
+	ledger
 }
 
-func newElastic() *elastic { return &elastic{claims: claims{}, kept: claims{}, chosen: chosen{}} }
+func newElastic() *elastic {
+	return &elastic{claims: claims{}, kept: claims{}, ledger: ledger{pages: map[berth.ID]page{}}}
+}
 
 var (
 	_ berth.PreFilterNodesPlugin = &elastic{}
@@ -58,7 +59,7 @@ type amount struct {
 	resource       berth.ID
 	min, max, used int64
 	oversized      int64 // the part of used by pods that are larger than their node, and never run
-	leaving        int64 // the part of used that is being given back
+	leaving        int64 // the part of used by terminating pods
 	claimed        int64 // by nominated pods
 	proven         int64 // the part of claimed that this attempt has reviewed: nobody is evicted for the rest
 }
@@ -123,9 +124,8 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if u.own < 0 {
 		return berth.Skip()
 	}
-	p.chosen.expire(c.Now())
 	c.SetState(u)
-	return p.catchUp(c)
+	return p.load(c, u)
 }
 
 // unlimited is the maximum of a resource that has none.
@@ -195,7 +195,7 @@ func (a *amount) add(request int64, node berth.Node, sign int64) {
 }
 
 // PreFilterNode counts what a node's pods ask for.
-func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
+func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
 	for other := range node.Pods().All() {
 		if q := u.of(other.Namespace()); q != nil {
@@ -204,10 +204,9 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) 
 				delete(p.kept, other.UID())
 			}
 			u.gang.count(other)
-			leaving := p.chosen.leaving(pod, other)
 			for i, before := range q.amounts {
 				a := &q.amounts[i]
-				if a.add(other.Requests().Get(a.resource), node, 1); leaving {
+				if a.add(other.Requests().Get(a.resource), node, 1); other.Terminating() {
 					a.leaving += a.used - before.used
 				}
 			}
@@ -297,7 +296,7 @@ func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign 
 	x := p.claims[other.UID()]
 	for i := range q.amounts {
 		a := &q.amounts[i]
-		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil && x.seen > 0 { // a nominated pod counts once
+		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil && u.counts(x) { // a nominated pod counts once
 			a.claimed -= sign * x.requests[a.resource]
 		}
 	}

@@ -268,10 +268,10 @@ func TestLoanTakenOnce(t *testing.T) {
 			c.End()
 			if len(victims) > 0 {
 				h.SetNominated(strconv.Itoa(i), taker)
+				h.SetVictims(strconv.Itoa(i), blue[i])
 			}
 			if evicted += len(victims); seen && len(victims) > 0 {
 				blue[i].Deleted(time.Unix(1, 0))
-				h.SetNow(time.Now().Add(time.Hour))
 			}
 		}
 		if evicted != 1 {
@@ -280,24 +280,24 @@ func TestLoanTakenOnce(t *testing.T) {
 	}
 }
 
-// A second pod that counts on a victim, and then gives up, doesn't undo its eviction.
+// While a loan is being taken back, only that victim can be chosen again. If its eviction is dropped, any pod can.
 func TestLoanStaysTaken(t *testing.T) {
-	h, blue := newHost(t, map[string]map[string]any{"evil": spec("10", ""), "blue": spec("9", "")}), pods("blue", 10)
-	var nodes []*berthtest.NodeBuilder
-	for i, p := range blue {
-		nodes = append(nodes, node(strconv.Itoa(i)).Allocatable("cpu", 1000).Pod(p))
-	}
-	for i, try := range []struct {
-		pod           string
-		node, victims int
-	}{{"first", 0, 1}, {"second", 0, 1}, {"second", 1, 0}, {"third", 1, 0}} {
-		taker := pod("evil", try.pod)
-		c := h.Cycle(taker)
-		c.PreFilter(nodes...)
-		if got := c.PostFilter(berthtest.Fits(taker), nodes[try.node]).Victims; len(got) != try.victims {
-			t.Errorf("attempt %d: want %d victims, got %v", i, try.victims, got)
+	blue := pods("blue", 2)
+	n, m := node("n", blue[:1]).Allocatable("cpu", 1000), node("m", blue[1:]).Allocatable("cpu", 1000)
+	for name, test := range map[string]struct {
+		evicted []*berthtest.PodBuilder
+		nodes   []*berthtest.NodeBuilder
+		victims int
+	}{
+		"the same pod": {blue[:1], []*berthtest.NodeBuilder{n, m}, 1},
+		"another pod":  {blue[:1], []*berthtest.NodeBuilder{m, n}, 0},
+		"dropped":      {nil, []*berthtest.NodeBuilder{m, n}, 1},
+	} {
+		h := newHost(t, map[string]map[string]any{"evil": spec("10", ""), "blue": spec("1", "")})
+		h.SetVictims("n", test.evicted...)
+		if got := preempt(h, pod("evil", "second"), test.nodes...).Victims; len(got) != test.victims {
+			t.Errorf("%s: want %d victims, got %v", name, test.victims, got)
 		}
-		c.End()
 	}
 }
 
@@ -328,6 +328,7 @@ func TestTwoClaimsOnANode(t *testing.T) {
 			t.Errorf("%s: want %d victims, got %v", name, i+1, got.Victims)
 		}
 		h.SetNominated("n", pod("red", name))
+		h.SetVictims("n", blue[3])
 		c.End()
 	}
 }

@@ -18,10 +18,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
-	nominated := pod.NominatedNode() != ""
-	if x := p.claims[pod.UID()]; x != nil {
-		nominated, x.withdrawn = true, true
-	}
+	nominated := pod.NominatedNode() != "" || p.claims[pod.UID()] != nil
 	delete(p.claims, pod.UID())
 	delete(p.kept, pod.UID())
 	own := u.quotas[u.own]
@@ -32,7 +29,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	}
 	var nodes []string
 	var choices [][]berth.Victim
-	loans := u.Clone().(*usage)
+	loans, evicting := u.Clone().(*usage), evictions{}
 	for node := range c.Candidates() {
 		name := string([]byte(node.Name()))
 		for i := range u.quotas { // a clone for each node would fill the memory
@@ -41,16 +38,17 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		lack := lackOn(node, own, pod, claimed[name])
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
-			leaving := p.chosen.leaving(pod, other)
+			leaving := other.Terminating()
 			eligible := other.Priority() < pod.Priority()
 			switch {
 			case other.Namespace() == pod.Namespace():
 			case borrower:
 				eligible = false
-			case leaving && p.chosen.inVain(pod, other): // or two pods would keep it leaving for each other without end
-				eligible = false
 			case u.of(other.Namespace()) != nil:
-				lent = loans.giveBack(other, leaving, lack)
+				if earlier := evicting.of(c, other.Namespace()); earlier != nil {
+					leaving = leaving || earlier.Get("pods", other.UID()).Exists()
+					lent = loans.giveBack(other, leaving, earlier.Get("requests"), lack)
+				}
 				eligible = lent != nil
 			}
 			if eligible {
@@ -75,7 +73,6 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	}
 	if entitled {
 		p.stake(c.Cycle, x)
-		p.chosen.add(x, victims)
 	}
 	return &berth.Nomination{Node: x.node, Victims: victims, AnyPriority: entitled, Final: true}, nil
 }
@@ -92,17 +89,27 @@ func (p *elastic) borrow(x *claim, victims []berth.Victim) (*berth.Nomination, *
 	return &berth.Nomination{Victims: victims, Final: true}, nil
 }
 
+// evictions has the earlier victims of each namespace that aren't terminating yet, nil if they are too many to read.
+type evictions map[berth.ID]*berth.Object
+
+func (all evictions) of(c *berth.PostFilterCycle, namespace berth.ID) *berth.Object {
+	if _, known := all[namespace]; !known {
+		all[namespace] = nil
+		if victims, s := c.Victims(namespace.String()); s == nil {
+			all[namespace] = &victims
+		}
+	}
+	return all[namespace]
+}
+
 // giveBack takes a pod off its namespace's quota if that has more than its minimum of something
 // that is lacking, and returns these resources. A loan is given back once, so pods that are
 // leaving count only for themselves.
-func (u *usage) giveBack(other berth.NodePod, leaving bool, l *lack) (lent []berth.ID) {
+func (u *usage) giveBack(other berth.NodePod, leaving bool, evicted berth.Object, l *lack) (lent []berth.ID) {
 	q := u.of(other.Namespace())
-	if q == nil {
-		return nil
-	}
 	for _, a := range q.amounts {
 		if !leaving {
-			a.used -= a.leaving
+			a.used -= a.leaving + evicted.Get(a.resource.String()).Int()
 		}
 		if l.short[a.resource] > 0 && a.used+a.proven > a.min && other.Requests().Get(a.resource) > 0 {
 			lent = append(lent, a.resource)

@@ -108,6 +108,14 @@ func (c *Cycle) NodeStatus(node string) (Object, *Status) {
 	return c.read(abi.ReadNodeStatus, "node_status", here, node)
 }
 
+// Victims are, in PostFilter, the pods of a namespace that this policy is evicting for pods of other
+// namespaces, and that aren't Terminating yet: a map of pods, which has the node for each UID, and
+// requests, a map of what they free in all. It doesn't exist if there are none. Unlike the policy's
+// memory it outlasts a crash, and it leaves out evictions that were dropped or have failed.
+func (c *Cycle) Victims(namespace string) (Object, *Status) {
+	return c.read(abi.ReadVictims, "victims", here, namespace)
+}
+
 // here is what there is to do about a refused read that needs no declaration.
 const here = "it can't be read at this point"
 

@@ -150,6 +150,7 @@ func TestReadRefused(t *testing.T) {
 		`node "n"`:        func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.WholeNode("n") },
 		`group "ns" "g"`:  func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Group("ns", "g") },
 		`node_status "n"`: func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.NodeStatus("n") },
+		`victims "ns"`:    func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Victims("ns") },
 		`object "v1/secrets" "ns" "s": add it to Policy.Resources`: func(c *berth.Cycle) (berth.Object, *berth.Status) {
 			return c.Object("v1/secrets", "ns", "s")
 		},

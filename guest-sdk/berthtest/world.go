@@ -23,6 +23,7 @@ type world struct {
 	nominated  map[string][]any
 	statuses   map[string]map[string]any
 	nodes      []*NodeBuilder
+	victims    map[string][]*PodBuilder // by node
 }
 
 type storedValue struct {
@@ -112,6 +113,30 @@ func (h *Host) SetNominated(node string, pods ...*PodBuilder) {
 		list = append(list, map[string]any{"uid": p.uid, "namespace": p.namespace, "name": p.name, "priority": int64(p.priority)})
 	}
 	put(&h.world.nominated, node, list)
+}
+
+// SetVictims sets the pods of a node that the policy is evicting, for PostFilter.
+func (h *Host) SetVictims(node string, pods ...*PodBuilder) { put(&h.world.victims, node, pods) }
+
+// victimsIn are those of a namespace that aren't being deleted yet; nil without any.
+func (w *world) victimsIn(namespace string) any {
+	pods, requests := map[string]any{}, map[string]any{}
+	for node, list := range w.victims {
+		for _, p := range list {
+			if p.namespace != namespace || p.deletion != 0 {
+				continue
+			}
+			pods[p.uid] = node
+			for resource, n := range p.requests {
+				sum, _ := requests[resource].(int64)
+				requests[resource] = sum + n
+			}
+		}
+	}
+	if len(pods) == 0 {
+		return nil
+	}
+	return map[string]any{"pods": pods, "requests": requests}
 }
 
 // SetNodeStatus sets why a node was rejected, for PostFilter.
@@ -212,6 +237,9 @@ func (h *Host) answer(q request, what abi.Read, key string) ([]byte, int64) {
 	case abi.ReadNodeStatus:
 		refused = !q.rejected
 		tree = orNil(w.statuses[part[0]])
+	case abi.ReadVictims:
+		refused = q.point != abi.PostFilter
+		tree = w.victimsIn(part[0])
 	}
 	switch {
 	case refused:

@@ -108,6 +108,7 @@ type Evictor struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	activate func(pods []*v1.Pod)
+	leaving  *Leaving
 	budgets  budgets
 	retry    time.Duration // firstRetry, but in tests
 	longest  time.Duration // LongestWait, but in tests
@@ -138,11 +139,11 @@ type record struct {
 	withdraw context.CancelFunc
 }
 
-// New returns an Evictor. activate moves pods to the active queue.
-func New(activate func(pods []*v1.Pod)) *Evictor {
+// New returns an Evictor that notes its victims in leaving. activate moves pods to the active queue.
+func New(leaving *Leaving, activate func(pods []*v1.Pod)) *Evictor {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Evictor{
-		ctx: ctx, cancel: cancel, activate: activate, retry: firstRetry, longest: LongestWait, lasts: ChoiceLasts,
+		ctx: ctx, cancel: cancel, activate: activate, leaving: leaving, retry: firstRetry, longest: LongestWait, lasts: ChoiceLasts,
 		records: map[types.UID]*record{}, failures: map[types.UID]int{}, crews: map[string]*crew{},
 	}
 }
@@ -164,6 +165,7 @@ func (e *Evictor) Start(p *Preemption) {
 	}
 	r.wanted, r.withdraw = context.WithCancel(e.ctx)
 	e.budgets.spend(p)
+	e.leaving.Begin(p)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if before := e.refused(p.Pods, 1); before != nil {
@@ -259,6 +261,7 @@ func (e *Evictor) evictAll(crew *crew, r *record, by map[string][]Victim) {
 // done notes how an eviction ended.
 func (e *Evictor) done(r *record, v Victim, result outcome) {
 	e.budgets.settle(r.Preemption, v, result.deleted)
+	e.leaving.end(r.Preemption, v, result.how)
 	metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
 	if v.violates() && result.how != dropped && result.how != failed {
 		metrics.BudgetViolations.WithLabelValues(r.Policy).Inc()

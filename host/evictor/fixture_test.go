@@ -86,7 +86,7 @@ func (s *stage) GetPodInPreBind(uid types.UID) fwk.PodInPreBind {
 func newStage(t *testing.T, objects ...runtime.Object) *stage {
 	s := &stage{T: t, client: fake.NewClientset(objects...), recorder: events.NewFakeRecorder(100)}
 	s.informers = scheduler.NewInformerFactory(s.client, 0, nil)
-	s.evictor = New(func(pods []*v1.Pod) {
+	s.evictor = New(&Leaving{}, func(pods []*v1.Pod) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, p := range pods {

@@ -152,7 +152,7 @@ func (i *Info) Reads() (names []string) {
 	for _, r := range abi.ReadTable() {
 		switch {
 		case r.Cycle && !i.Snapshot():
-		case r.Read == abi.ReadNodeStatus && i.Point != abi.PostFilter:
+		case (r.Read == abi.ReadNodeStatus || r.Read == abi.ReadVictims) && i.Point != abi.PostFilter:
 		case r.Read == abi.ReadGroupPods && i.Gate != workload && i.Gate != topology:
 		case r.Read == abi.ReadAssignments && i.Point != abi.ScorePlacement:
 		default:

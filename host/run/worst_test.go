@@ -40,6 +40,7 @@ import (
 	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/engine/wasi"
+	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/pace"
@@ -285,6 +286,12 @@ func newArena(tb testing.TB, objects int) *arena {
 	x.keys[abi.ReadGroupPods] = []string{"0", "24", "31"} // the last ones are cheaper
 	x.keys[abi.ReadNominated] = []string{"n1"}
 	x.keys[abi.ReadNodeStatus] = []string{"n1"}
+	x.reading.Point, x.keys[abi.ReadVictims] = abi.PostFilter, []string{"a", "b", "ns-1", "groups", "none"}
+	preemption := &evictor.Preemption{Policy: v.Name, Pods: []*v1.Pod{hosttest.PodOn("", "preemptor", "p", nil)}}
+	for _, p := range pods {
+		preemption.Victims = append(preemption.Victims, evictor.Victim{Pod: p, Node: p.Spec.NodeName})
+	}
+	h.world.Leaving.Begin(preemption)
 	h.world.Index.Update(hosttest.Nodes("n1"))
 	return x
 }

@@ -92,6 +92,7 @@ var readers = map[abi.Read]func(r *Reading) readAnswer{
 	abi.ReadAssignments: readAssignments,
 	abi.ReadWaiting:     readWaiting,
 	abi.ReadHeld:        readHeld,
+	abi.ReadVictims:     readVictims,
 }
 
 var readTable = abi.ReadTable()

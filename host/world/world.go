@@ -17,6 +17,7 @@ import (
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/nodes"
 	"github.com/berth-scheduler/berth/host/pace"
 )
@@ -49,6 +50,7 @@ type World struct {
 
 	Aggregates aggregates
 	Delays     Delays
+	Leaving    evictor.Leaving
 	State      policyState
 	Events     pace.Rates // that policies ask for
 }
