@@ -197,3 +197,14 @@ func TestInquestEnds(t *testing.T) {
 		t.Error("want calls only while there is time")
 	}
 }
+
+// The scheduler's end frees the states of a cycle that may still run. The policy isn't called without them.
+func TestNoFaultAtTheEnd(t *testing.T) {
+	x, state := neighbourhood(t, "Ignore"), framework.NewCycleState()
+	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "late", "p", map[string]string{"touchy": ""}), x.nodes)
+	v := x.versions[0]
+	v.World.Closed.Store(true)
+	if got := StateOf(state).Filter(x.nodes[0]); !strings.Contains(got.Message(), ErrClosed.Error()) || v.tenants() != "" {
+		t.Errorf("want %q and nobody isolated, got %v and %q", ErrClosed, got, v.tenants())
+	}
+}

@@ -181,6 +181,9 @@ func (t *Talk) enter() *guest.Fault {
 	if f := cp.failed.Load(); f != nil && !told {
 		return f
 	}
+	if !Rules[t.point].Outside && t.World.Closed.Load() { // the cycle's states may be freed, on which the policy would crash
+		return cp.giveUp(&guest.Fault{Cause: guest.LostState, Point: t.point, Strict: true, Err: ErrClosed})
+	}
 	if t.countChores(); Rules[t.point].perNode && cp.tooSlow() {
 		return t.outOfTime(guest.Unfit(errSlow))
 	}
