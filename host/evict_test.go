@@ -134,7 +134,9 @@ func (h *nominating) NominatedPodsForNode(string) []fwk.PodInfo {
 	list := make([]fwk.PodInfo, 2*abi.MaxNominated)
 	for i := range list {
 		pod, priority := hosttest.Pod(fmt.Sprint("p", i)), int32(i)
-		pod.Spec.Priority = &priority
+		if pod.Spec.Priority = &priority; i == 0 {
+			pod.Namespace = "least"
+		}
 		list[i], _ = framework.NewPodInfo(pod)
 	}
 	return list
@@ -144,10 +146,13 @@ func (h *nominating) NominatedPodsForNode(string) []fwk.PodInfo {
 func TestNominated(t *testing.T) {
 	handle, seen := &nominating{}, world.Nominations{}
 	for range 3 {
-		list := seen.Of(handle, "n1")
+		list := seen.Of(handle, "n1", "")
 		first, _ := list[0].(map[string]any)
 		if len(list) != abi.MaxNominated || first["priority"] != 2*abi.MaxNominated-1 || handle.asked != 1 {
 			t.Fatalf("want %d pods from the most important on, from one question, got %d from %v on, asked %d times", abi.MaxNominated, len(list), first, handle.asked)
+		}
+		if least, none := seen.Of(handle, "n1", "least"), seen.Of(handle, "n1", "none"); len(least) != 1 || len(none) != 0 {
+			t.Fatalf("want a namespace's pod whatever others have, and nothing else, got %v and %v", least, none)
 		}
 	}
 }

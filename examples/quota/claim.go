@@ -43,15 +43,14 @@ func (all claims) forget(over func(*claim) bool) {
 }
 
 // full says whether a namespace may have no further claim.
-func (all claims) full(namespace berth.ID) bool { return all.count(namespace) >= maxClaims }
-
-func (all claims) count(namespace berth.ID) (n int) {
+func (all claims) full(namespace berth.ID) bool {
+	n := 0
 	for _, x := range all {
 		if x.namespace == namespace {
 			n++
 		}
 	}
-	return n
+	return n >= maxClaims
 }
 
 func (all claims) byNode() map[string][]*claim {
@@ -62,45 +61,51 @@ func (all claims) byNode() map[string][]*claim {
 	return by
 }
 
-// review forgets the claims that have lost their nomination. Tenants can make the lists of nominated pods
-// long, so one attempt reads only some, in the map's random order.
-func (p *elastic) review(c *berth.Cycle) {
-	left := maxReviewed
+// spot is where a namespace has claims.
+type spot struct {
+	node      string
+	namespace berth.ID
+}
+
+// review forgets the claims that have lost their nomination: all of the pod's namespace, which decide about
+// the pod. Of other namespaces one attempt reads only some, in the map's random order.
+func (p *elastic) review(c *berth.Cycle, own berth.ID) *berth.Status {
 	p.reviews++
-	for node, onNode := range p.claims.byNode() {
-		nominated, s := c.Nominated(node)
-		if s != nil {
-			return
+	spots := map[spot][]*claim{}
+	for _, x := range p.claims {
+		spots[spot{x.node, x.namespace}] = append(spots[spot{x.node, x.namespace}], x)
+	}
+	left := maxReviewed
+	for at, there := range spots {
+		if at.namespace != own && left <= 0 {
+			continue
 		}
-		uids, namespaces := map[string]bool{}, map[string]bool{}
+		nominated, s := c.NominatedIn(at.node, at.namespace.String())
+		if s != nil && at.namespace == own {
+			return s
+		}
+		if left -= 1 + nominated.Len(); s != nil {
+			continue
+		}
+		uids := map[string]bool{}
 		for other := range nominated.All() {
-			uids[other.Get("uid").Text()], namespaces[other.Get("namespace").Text()] = true, true
+			uids[other.Get("uid").Text()] = true
 		}
-		cut := nominated.Len() >= berth.MaxNominated // it may hide new claims, and those of namespaces that fill it
-		for _, x := range onNode {
-			if uids[x.uid] {
+		for _, x := range there {
+			if uids[x.uid] || nominated.Len() >= berth.MaxNominated { // a full list may hide it
 				x.seen = p.reviews
-			} else if hidden := cut && (c.Now().Sub(x.at) < keepTime || namespaces[x.namespace.String()]); !hidden {
+			} else {
 				delete(p.claims, x.uid)
 			}
 		}
-		if left -= 1 + nominated.Len(); left <= 0 {
-			return
-		}
 	}
-}
-
-// counts says whether a claim is a part of the usage. The pod's own namespace must gain nothing
-// by a restart, and others lose nothing by claims that are long over.
-func (u *usage) counts(x *claim) bool {
-	return x.seen > 0 || x.namespace == u.quotas[u.own].namespace
+	return nil
 }
 
 // countClaims notes the claims of other pods. A claim lasts as long as its nomination, which holds the room.
 func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
-	p.review(c)
 	for _, x := range p.claims {
-		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && u.counts(x) {
+		if q := u.of(x.namespace); q != nil && x.uid != pod.UID() && x.seen > 0 {
 			for i := range q.amounts {
 				a := &q.amounts[i]
 				if a.claimed += x.requests[a.resource]; x.seen == p.reviews {
@@ -109,11 +114,8 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 			}
 		}
 	}
-	switch own, node := u.quotas[u.own], pod.NominatedNode(); {
-	case node != "" && p.claims[pod.UID()] == nil && p.entitled(own, pod):
-		p.stake(c, newClaim(pod, own, node, c.Now())) // nominations outlast a restart of the scheduler
-	case p.claims.count(own.namespace) < p.pages[own.namespace].claims:
-		p.save(c, own.namespace) // or claims that are over would fill the storage
+	if node := pod.NominatedNode(); node != "" && p.claims[pod.UID()] == nil && p.entitled(u.quotas[u.own], pod) {
+		p.stake(c, newClaim(pod, u.quotas[u.own], node, c.Now())) // nominations outlast a restart of the scheduler
 	}
 }
 

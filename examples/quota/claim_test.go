@@ -23,16 +23,20 @@ func preempt(h *berthtest.Host, p *berthtest.PodBuilder, nodes ...*berthtest.Nod
 	return got
 }
 
-// staleClaims gives red a claim on each node. Then so many pods of evil are nominated there instead.
-func staleClaims(h *berthtest.Host, nodes, others int) {
-	for i := range nodes {
-		name := fmt.Sprint("n", i)
-		p := pod("red", name).NominatedNode(name)
-		h.SetNominated(name, p)
-		h.Cycle(p).PreFilter(node(name, nil))
-	}
-	for i := range nodes {
-		h.SetNominated(fmt.Sprint("n", i), pods("evil", others)...)
+// staleClaims gives each namespace as many claims as it may have, each on a node of its own. Their pods are gone.
+func staleClaims(h *berthtest.Host, namespaces ...string) {
+	for _, gone := range []bool{false, true} {
+		for _, namespace := range namespaces {
+			for i := range maxClaims {
+				name := fmt.Sprint(namespace, i)
+				if p := pod(namespace, name).NominatedNode(name); gone {
+					h.SetNominated(name)
+				} else {
+					h.SetNominated(name, p)
+					h.Cycle(p).PreFilter()
+				}
+			}
+		}
 	}
 }
 
@@ -47,8 +51,8 @@ func TestClaimEnds(t *testing.T) {
 		"pod or node deleted": {nil, 0, berthtest.Success},
 		"slow victims":        {[]*berthtest.PodBuilder{owner}, time.Hour, berthtest.Unschedulable},
 		"hidden by its own":   {pods("red", berth.MaxNominated), time.Hour, berthtest.Unschedulable},
-		"hidden by others":    {pods("blue", berth.MaxNominated), time.Minute, berthtest.Unschedulable},
-		"hidden for long":     {pods("blue", berth.MaxNominated), time.Hour, berthtest.Success},
+		"among others":        {append(pods("blue", berth.MaxNominated), owner), time.Hour, berthtest.Unschedulable},
+		"only others":         {pods("blue", berth.MaxNominated), 0, berthtest.Success},
 	} {
 		h := newHost(t, map[string]map[string]any{"red": spec("4", ""), "blue": spec("0", "")})
 		h.SetNow(time.Unix(1, 0))
@@ -75,15 +79,33 @@ func TestClaimAfterRestart(t *testing.T) {
 	}
 }
 
-// One attempt reads only a few long lists of nominated pods, and later attempts read the others.
+// crowded has more stale claims than one attempt reviews, in namespaces that have a core for each.
+func crowded(t *testing.T, p *elastic) *berthtest.Host {
+	specs, namespaces := map[string]map[string]any{"evil": spec("1", "")}, []string{"red"}
+	for i := range 3 * maxReviewed / 2 / maxClaims {
+		namespaces = append(namespaces, fmt.Sprint("ns-", i, "-"))
+	}
+	for _, namespace := range namespaces {
+		specs[namespace] = spec(fmt.Sprint(maxClaims), fmt.Sprint(maxClaims))
+	}
+	h := hostOf(t, p, specs)
+	staleClaims(h, namespaces...)
+	return h
+}
+
+// One attempt reviews only some claims of others, and later attempts the rest. Their stored copies go, too.
 func TestReviewBounded(t *testing.T) {
-	const nodes, long = 10, 99
-	h := newHost(t, map[string]map[string]any{"red": spec("10", ""), "blue": spec("0", "")})
-	staleClaims(h, nodes, long)
-	for i, want := range []berthtest.Code{berthtest.Unschedulable, berthtest.Success} {
-		if got := h.Cycle(pod("blue", "new")).PreFilter(node("n0", pods("blue", 9))).Code; got != want {
-			t.Errorf("attempt %d: want %v for a borrower, got %v", i, want, got)
-		}
+	p := newElastic()
+	h := crowded(t, p)
+	before := len(p.claims)
+	if h.Cycle(pod("evil", "new")).PreFilter(); len(p.claims) != before-maxReviewed {
+		t.Errorf("want %d of %d claims reviewed, got %d left", maxReviewed, before, len(p.claims))
+	}
+	for range len(p.known) {
+		h.Cycle(pod("evil", "new")).PreFilter()
+	}
+	if len(p.claims)+len(p.known) > 0 || h.Stored("claims/red") != nil {
+		t.Errorf("want nothing left, got %d claims, %d namespaces and %v", len(p.claims), len(p.known), h.Stored("claims/red"))
 	}
 }
 
@@ -175,14 +197,9 @@ func TestClaimsOfTwoCopies(t *testing.T) {
 			t.Errorf("want claim %d only, got %v", i, p.claims)
 		}
 	}
-	h.SetNominated("n")
-	h.Cycle(pod("red", "later")).PreFilter(node("n", nil))
-	if got := h.Stored("claims/red"); got != nil {
-		t.Errorf("want nothing stored when the claims are over, got %v", got)
-	}
 }
 
-// A new copy reads many claims in several attempts. Those of the pod's own namespace count at once, also without a review.
+// A new copy reads many claims in several attempts. Those of the pod's own namespace count at once.
 func TestManyStoredClaims(t *testing.T) {
 	const namespaces = 2 * maxLoaded / maxClaims
 	specs := map[string]map[string]any{}
@@ -207,18 +224,24 @@ func TestManyStoredClaims(t *testing.T) {
 	}
 }
 
-// The claims of red's deleted pods are beyond the review, which evil's nominations have used up. red is at its minimum.
+// red is at its minimum, or a core below it. The claims of its deleted pods cost it nothing, however many others have.
 func TestStaleClaimsEvictNobody(t *testing.T) {
-	const nodes = 30
 	for _, newCopy := range []bool{false, true} {
-		p := newElastic()
-		h := hostOf(t, p, map[string]map[string]any{"red": spec(fmt.Sprint(nodes), ""), "evil": spec("1", "")})
-		staleClaims(h, nodes, berth.MaxNominated-1)
-		if newCopy {
-			*p = *newElastic()
-		}
-		if got := preempt(h, pod("evil", "owner"), node("full", pods("red", nodes)).Allocatable("cpu", nodes*1000)); len(got.Victims) > 0 {
-			t.Errorf("new copy %t: want no victims, got %v", newCopy, got.Victims)
+		for namespace, placed := range map[string]int{"evil": maxClaims, "red": maxClaims - 1} {
+			p := newElastic()
+			h := crowded(t, p)
+			if newCopy {
+				*p = *newElastic()
+			}
+			c, n := h.Cycle(pod(namespace, "new").Priority(1)), node("n", pods("red", placed)).Allocatable("cpu", maxClaims*1000)
+			if got := c.PreFilter(n); got.Code != berthtest.Success {
+				t.Errorf("new copy %t: want %s within its quota, got %v", newCopy, namespace, got.Verdict)
+			} else if namespace == "red" {
+				continue
+			}
+			if got := c.PostFilter(berthtest.Fits(pod(namespace, "new")), n); len(got.Victims) > 0 {
+				t.Errorf("new copy %t: want no victims, got %v", newCopy, got.Victims)
+			}
 		}
 	}
 }

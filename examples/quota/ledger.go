@@ -14,6 +14,7 @@ import (
 const (
 	changesKey = "changes" // how often claims were stored
 	maxLoaded  = 256       // claims per attempt: each takes some 20,000 units of fuel
+	listCosts  = 4         // as much as so many claims
 )
 
 func claimsKey(namespace berth.ID) string { return "claims/" + namespace.String() }
@@ -21,42 +22,45 @@ func claimsKey(namespace berth.ID) string { return "claims/" + namespace.String(
 // ledger is what this copy knows of the stored claims.
 type ledger struct {
 	changes int64
-	behind  bool // some namespaces weren't read
-	pages   map[berth.ID]page
+	behind  bool               // some namespaces weren't read
+	known   map[berth.ID]int64 // the change that has stored a namespace's claims
 }
 
-// page tells of a namespace's stored claims.
-type page struct {
-	change int64
-	claims int
-}
-
-// stake makes a claim.
-func (p *elastic) stake(c *berth.Cycle, x *claim) {
-	p.claims[x.uid], x.seen = x, p.reviews
-	p.save(c, x.namespace)
-}
-
-// save stores the claims of the pod's namespace, after load.
-func (p *elastic) save(c *berth.Cycle, namespace berth.ID) {
+// stake makes a claim, and stores all of its namespace.
+func (p *elastic) stake(c *berth.Cycle, added *claim) {
+	p.claims[added.uid], added.seen = added, p.reviews
 	var list []any
 	for _, x := range p.claims {
-		if x.namespace == namespace {
+		if x.namespace == added.namespace {
 			requests := map[string]any{}
 			for resource, amount := range x.requests {
 				requests[resource.String()] = amount
 			}
-			list = append(list, []any{x.uid, x.node, int64(x.priority), int64(x.at), requests})
+			list = append(list, []any{x.uid, x.node, int64(x.priority), requests})
 		}
 	}
 	p.changes++
-	p.pages[namespace] = page{p.changes, len(list)}
+	p.known[added.namespace] = p.changes
 	c.Store(changesKey, p.changes, 0)
-	if len(list) == 0 {
-		c.Forget(claimsKey(namespace))
+	c.Store(claimsKey(added.namespace), map[string]any{"change": p.changes, "claims": list}, 0)
+}
+
+// tidy deletes the stored claims of one namespace that has none left. An attempt adds at most one.
+func (p *elastic) tidy(c *berth.Cycle) {
+	if p.behind {
 		return
 	}
-	c.Store(claimsKey(namespace), map[string]any{"change": p.changes, "claims": list}, 0)
+	claiming := map[berth.ID]bool{}
+	for _, x := range p.claims {
+		claiming[x.namespace] = true
+	}
+	for namespace := range p.known {
+		if !claiming[namespace] {
+			c.Forget(claimsKey(namespace))
+			delete(p.known, namespace)
+			return
+		}
+	}
 }
 
 // load reads the claims of other copies and earlier versions, first those of the pod's namespace. They
@@ -75,18 +79,18 @@ func (p *elastic) load(c *berth.Cycle, u *usage) *berth.Status {
 			return s
 		}
 		change, list := stored.Get("change").Int(), stored.Get("claims")
-		if change <= p.pages[namespace].change {
+		if change <= p.known[namespace] {
 			continue
 		}
-		if _, known := p.pages[namespace]; known {
+		if p.known[namespace] > 0 {
 			p.claims.forget(func(x *claim) bool { return x.namespace == namespace })
 		}
-		p.pages[namespace] = page{change, list.Len()}
+		p.known[namespace] = change
 		for entry := range list.All() {
 			x := parseClaim(namespace, entry, resources)
 			p.claims[x.uid] = x
 		}
-		if left -= list.Len(); left <= 0 {
+		if left -= listCosts + list.Len(); left <= 0 {
 			return nil
 		}
 	}
@@ -94,13 +98,13 @@ func (p *elastic) load(c *berth.Cycle, u *usage) *berth.Status {
 	return nil
 }
 
-// parseClaim reads what save wrote. resources saves asking the host for each name.
+// parseClaim reads what stake wrote. resources saves asking the host for each name.
 func parseClaim(namespace berth.ID, entry berth.Object, resources map[string]berth.ID) *claim {
 	x := &claim{
 		uid: strings.Clone(entry.At(0).Text()), node: strings.Clone(entry.At(1).Text()), namespace: namespace,
-		priority: int32(entry.At(2).Int()), at: berth.Time(entry.At(3).Int()), requests: map[berth.ID]int64{},
+		priority: int32(entry.At(2).Int()), requests: map[berth.ID]int64{},
 	}
-	for i, requests := 0, entry.At(4); i < requests.Len(); i++ {
+	for i, requests := 0, entry.At(3); i < requests.Len(); i++ {
 		name := requests.Key(i)
 		if _, known := resources[name]; !known {
 			resources[name] = berth.Intern(name)

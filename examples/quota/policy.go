@@ -31,7 +31,7 @@ type elastic struct {
 }
 
 func newElastic() *elastic {
-	return &elastic{claims: claims{}, kept: claims{}, ledger: ledger{pages: map[berth.ID]page{}}}
+	return &elastic{claims: claims{}, kept: claims{}, ledger: ledger{known: map[berth.ID]int64{}}}
 }
 
 var (
@@ -218,6 +218,10 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *b
 // PreFilterEnd turns the pod away if the quotas don't have it.
 func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
+	if s := p.review(c, pod.Namespace()); s != nil {
+		return s
+	}
+	p.tidy(c)
 	p.countClaims(c, u, pod)
 	u.ahead = p.aheadOf(pod, u, c.Now())
 	for _, a := range u.quotas[u.own].amounts {
@@ -296,7 +300,7 @@ func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign 
 	x := p.claims[other.UID()]
 	for i := range q.amounts {
 		a := &q.amounts[i]
-		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil && u.counts(x) { // a nominated pod counts once
+		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil && x.seen > 0 { // a nominated pod counts once
 			a.claimed -= sign * x.requests[a.resource]
 		}
 	}

@@ -102,6 +102,11 @@ func (c *Cycle) Nominated(node string) (Object, *Status) {
 	return c.read(abi.ReadNominated, "nominated", here, node)
 }
 
+// NominatedIn is Nominated for the pods of one namespace. Others can't push them off the list, or make it dear.
+func (c *Cycle) NominatedIn(node, namespace string) (Object, *Status) {
+	return c.read(abi.ReadNominated, "nominated", here, node, namespace)
+}
+
 // NodeStatus says, in PostFilter, why a node was rejected: a map of code and
 // reasons.
 func (c *Cycle) NodeStatus(node string) (Object, *Status) {
@@ -112,6 +117,7 @@ func (c *Cycle) NodeStatus(node string) (Object, *Status) {
 // namespaces, and that aren't Terminating yet: a map of pods, which has the node for each UID, and
 // requests, a map of what they free in all. It doesn't exist if there are none. Unlike the policy's
 // memory it outlasts a crash, and it leaves out evictions that were dropped or have failed.
+// A pod that is tried again after a failure counts only in requests.
 func (c *Cycle) Victims(namespace string) (Object, *Status) {
 	return c.read(abi.ReadVictims, "victims", here, namespace)
 }

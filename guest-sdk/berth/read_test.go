@@ -103,7 +103,8 @@ func TestReads(t *testing.T) {
 			o, s := c.GroupSize("ns", "g")
 			return get(o, s, "placed")
 		}, "got  +++"},
-		"nominated": {func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Nominated("n") }, "got  #"},
+		"nominated":    {func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Nominated("n") }, "got  #"},
+		"nominated in": {func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.NominatedIn("n", "other") }, "got  "},
 		"too large": {func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Object(quotas, "huge", "huge") },
 			"what the policy reads doesn't fit a record: declare fields, or ask for less"},
 		"a list that is": {func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Objects(quotas, "huge", "") },

@@ -229,11 +229,9 @@ func (h *Host) answer(q request, what abi.Read, key string) ([]byte, int64) {
 		refused = q.point != abi.ScorePlacement
 		tree = listFrom(q.found, part[0])
 	case abi.ReadNominated:
-		if l, ok := w.nominated[part[0]]; ok {
-			tree = l
-		} else {
-			tree = []any{}
-		}
+		tree = slices.DeleteFunc(append([]any{}, w.nominated[part[0]]...), func(p any) bool {
+			return part[1] != "" && p.(map[string]any)["namespace"] != part[1]
+		})
 	case abi.ReadNodeStatus:
 		refused = !q.rejected
 		tree = orNil(w.statuses[part[0]])

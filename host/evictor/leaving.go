@@ -32,10 +32,11 @@ type Leaver struct {
 	calledBack      weak.Pointer[v1.Pod] // if it is placed again, that is another copy
 }
 
-// Leaves says whether the snapshot's copy of the pod will go. A pod that couldn't be evicted before
-// has to be deleted first, or preemptors would keep each other waiting for it.
-func (l *Leaver) Leaves(pod *v1.Pod) bool {
-	return l.deleted || l.underWay > 0 && !l.failed || l.calledBack.Value() == pod
+// Leaves says whether the snapshot's copy of the pod will go. That isn't sure if it couldn't be evicted before:
+// preemptors that counted on it would keep each other waiting.
+func (l *Leaver) Leaves(pod *v1.Pod) (leaves, sure bool) {
+	done := l.deleted || l.calledBack.Value() == pod
+	return done || l.underWay > 0, done || l.underWay > 0 && !l.failed
 }
 
 // Of copies those of a policy in a namespace. It is false if there are more than most.

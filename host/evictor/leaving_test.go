@@ -14,16 +14,17 @@ func TestLeaving(t *testing.T) {
 	for name, test := range map[string]struct {
 		begun       int
 		ends        []int
-		same, later bool // whether the chosen copy of the pod leaves, and a later one
+		same, later string // the chosen copy of the pod, and a later one
 	}{
-		"under way":           {1, nil, true, true},
-		"deleted":             {1, []int{evicted}, true, true},
-		"dropped":             {1, []int{dropped}, false, false},
-		"one of two dropped":  {2, []int{dropped}, true, true},
-		"dropped, not before": {2, []int{evicted, dropped}, true, true},
-		"called back":         {1, []int{cancelled}, true, false},
-		"failed before":       {2, []int{failed}, false, false},
-		"deleted at last":     {2, []int{failed, evicted}, true, true},
+		"under way":           {1, nil, "leaves", "leaves"},
+		"deleted":             {1, []int{evicted}, "leaves", "leaves"},
+		"dropped":             {1, []int{dropped}, "stays", "stays"},
+		"one of two dropped":  {2, []int{dropped}, "leaves", "leaves"},
+		"dropped, not before": {2, []int{evicted, dropped}, "leaves", "leaves"},
+		"called back":         {1, []int{cancelled}, "leaves", "stays"},
+		"failed":              {1, []int{failed}, "stays", "stays"},
+		"failed before":       {2, []int{failed}, "may leave", "may leave"},
+		"deleted at last":     {2, []int{failed, evicted}, "leaves", "leaves"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var l Leaving
@@ -37,9 +38,11 @@ func TestLeaving(t *testing.T) {
 				l.end(p, v, how)
 			}
 			all, _ := l.Of("room", v.Pod.Namespace, 1)
-			x := all[v.Pod.UID]
-			if same, later := x.Leaves(v.Pod), x.Leaves(v.Pod.DeepCopy()); same != test.same || later != test.later {
-				t.Errorf("%s: want %t and %t, got %t and %t", name, test.same, test.later, same, later)
+			for pod, want := range map[*v1.Pod]string{v.Pod: test.same, v.Pod.DeepCopy(): test.later} {
+				x := all[pod.UID]
+				if leaves, sure := x.Leaves(pod); leaves != (want != "stays") || sure != (want == "leaves") {
+					t.Errorf("%s: want that it %s, got leaves %t, sure %t", name, want, leaves, sure)
+				}
 			}
 			if others, _ := l.Of("another", v.Pod.Namespace, 1); len(others) > 0 {
 				t.Errorf("%s: want none for another policy, got %v", name, others)

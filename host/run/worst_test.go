@@ -284,7 +284,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	x.keys[abi.ReadGroup] = append(x.keys[abi.ReadGroup], "a\x00none")
 	x.keys[abi.ReadGroupSize] = x.keys[abi.ReadGroup]
 	x.keys[abi.ReadGroupPods] = []string{"0", "24", "31"} // the last ones are cheaper
-	x.keys[abi.ReadNominated] = []string{"n1"}
+	x.keys[abi.ReadNominated] = []string{"n1", "n1\x00a", "n1\x00none"}
 	x.keys[abi.ReadNodeStatus] = []string{"n1"}
 	x.reading.Point, x.keys[abi.ReadVictims] = abi.PostFilter, []string{"a", "b", "ns-1", "groups", "none"}
 	preemption := &evictor.Preemption{Policy: v.Name, Pods: []*v1.Pod{hosttest.PodOn("", "preemptor", "p", nil)}}

@@ -21,10 +21,11 @@ func readNominated(r *Reading) readAnswer {
 	if _, ok := r.World.Index.Slot(r.part(0)); !ok {
 		return absent
 	}
-	if !r.enterAny() {
+	namespace := r.part(1)
+	if namespace == "" && !r.enterAny() || !r.enter(namespace) {
 		return tooLarge
 	}
-	list := r.Scene.nominated.Of(r.World.Handle, r.part(0))
+	list := r.Scene.nominated.Of(r.World.Handle, r.part(0), namespace)
 	if err := r.pay(len(list), fuel.Look); err != nil {
 		return r.broken(err)
 	}
@@ -37,32 +38,41 @@ func readNominated(r *Reading) readAnswer {
 // when it filters. They are safe for concurrent use.
 type Nominations struct {
 	mu sync.Mutex
-	by map[string][]any
+	by map[string]map[string][]any // by node, then namespace; "" is all
 }
 
-// Of are those of a node.
-func (n *Nominations) Of(handle fwk.Handle, node string) []any {
+// Of are those of a node in a namespace, or with "" in all.
+func (n *Nominations) Of(handle fwk.Handle, node, namespace string) []any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if list, ok := n.by[node]; ok {
+	if n.by == nil {
+		n.by = map[string]map[string][]any{}
+	}
+	if n.by[node] == nil {
+		n.by[node] = byNamespace(handle.NominatedPodsForNode(node))
+	}
+	if list := n.by[node][namespace]; list != nil {
 		return list
 	}
-	infos := handle.NominatedPodsForNode(node)
+	return []any{}
+}
+
+func byNamespace(infos []fwk.PodInfo) map[string][]any {
 	slices.SortStableFunc(infos, func(a, b fwk.PodInfo) int {
 		return cmp.Compare(corev1.PodPriority(b.GetPod()), corev1.PodPriority(a.GetPod()))
 	})
-	list := []any{}
-	for _, info := range infos[:min(len(infos), abi.MaxNominated)] {
+	lists := map[string][]any{}
+	for i, info := range infos {
 		pod := info.GetPod()
-		list = append(list, map[string]any{
-			"uid": string(pod.UID), "namespace": pod.Namespace, "name": pod.Name, "priority": int(corev1.PodPriority(pod)),
-		})
+		if len(lists[pod.Namespace]) == abi.MaxNominated {
+			continue
+		}
+		entry := map[string]any{"uid": string(pod.UID), "namespace": pod.Namespace, "name": pod.Name, "priority": int(corev1.PodPriority(pod))}
+		if lists[pod.Namespace] = append(lists[pod.Namespace], entry); i < abi.MaxNominated {
+			lists[""] = append(lists[""], entry)
+		}
 	}
-	if n.by == nil {
-		n.by = map[string][]any{}
-	}
-	n.by[node] = list
-	return list
+	return lists
 }
 
 // readNodeStatus answers the read node_status.

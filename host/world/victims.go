@@ -35,17 +35,21 @@ func readVictims(r *Reading) readAnswer {
 		}
 		for _, info := range node.GetPods() {
 			pod := info.GetPod()
-			if x, ok := chosen[pod.UID]; !ok || pod.DeletionTimestamp != nil || !x.Leaves(pod) {
+			x := chosen[pod.UID]
+			leaves, sure := x.Leaves(pod)
+			if !leaves || pod.DeletionTimestamp != nil {
 				continue
 			}
 			if err := r.pay(1, fuel.Look+fuel.Entries(len(node.GetAllocatable().GetScalarResources()))); err != nil {
 				return r.broken(err)
 			}
-			pods[string(pod.UID)] = node.Node().Name
+			if sure {
+				pods[string(pod.UID)] = node.Node().Name
+			}
 			addFreed(sum, info.CalculateResource().Resource, node.GetAllocatable())
 		}
 	}
-	if len(pods) == 0 {
+	if len(pods)+len(sum) == 0 {
 		return absent
 	}
 	requests := map[string]any{}
