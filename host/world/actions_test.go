@@ -84,7 +84,7 @@ func TestCarryOut(t *testing.T) {
 	w, scheduler := testWorld(handle)
 	c := testClient(t, "carries", "")
 	c.Desc.Intents = []string{abi.IntentEvent}
-	good := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "Normal", "reason": "Good", "message": "100%s"})}
+	good := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "Normal", "reason": "Good", "message": "100%s, 2 other: no"})}
 	broken := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "?", "reason": "Bad"})}
 	undeclared := guest.Intent{Kind: abi.IntentAllow, Value: hosttest.Value(t, map[string]any{"pod": "u"})}
 	for _, test := range []struct {
@@ -96,7 +96,7 @@ func TestCarryOut(t *testing.T) {
 		err     string
 		want    []string
 	}{
-		{"good", abi.Success, []guest.Intent{good}, true, hosttest.Pod("p"), "", []string{"p Normal Good Scheduling carries: 100%s"}},
+		{"good", abi.Success, []guest.Intent{good}, true, hosttest.Pod("p"), "", []string{"p Normal Good Policy/carries carries: 100%s; 2 other - no"}},
 		{"one is bad", abi.Success, []guest.Intent{good, broken}, true, hosttest.Pod("p"), "action event: type: want Normal", nil},
 		{"one isn't declared", abi.Success, []guest.Intent{good, undeclared}, true, hosttest.Pod("p"), "action allow: want it declared", nil},
 		{"an error", abi.Error, []guest.Intent{good}, true, hosttest.Pod("p"), "", nil},

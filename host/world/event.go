@@ -24,8 +24,15 @@ const (
 // MaxNote is what the API server takes as an Event's note.
 const MaxNote = 1024
 
-// EventAction is what the policy was doing when it wrote an Event.
+// EventAction is the action of the host's Events about pods, as of the scheduler's.
 const EventAction = "Scheduling"
+
+// actionOf is the action of a policy's Events. Those of one pod, type, reason and action count as one, with
+// the first note. Without an action of its own, a policy could therefore suppress the Events of others.
+func actionOf(policy string) string {
+	const longest = 128 // that the API server takes
+	return clip.Head("Policy/"+policy, longest)
+}
 
 var eventReason = regexp.MustCompile(`^[A-Z][A-Za-z0-9]{0,127}$`)
 
@@ -64,7 +71,7 @@ func writeEvent(a *Asking, v abi.Value) {
 		return
 	}
 	kind, reason, message := eventParts(v)
-	a.World.Handle.EventRecorder().Eventf(a.Pod, nil, kind, reason, EventAction, "%s", CutNote(name+": "+message))
+	a.World.Handle.EventRecorder().Eventf(a.Pod, nil, kind, reason, actionOf(name), "%s", CutNote(name+": "+guest.OwnWords(message)))
 	metrics.PolicyEvents.WithLabelValues(name, "written").Inc()
 }
 
