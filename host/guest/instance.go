@@ -20,6 +20,7 @@ import (
 type Strings interface {
 	IDBytesFor(owner string, b []byte) (id uint32, ok bool)
 	Len() int
+	MaxLen() int
 	Text(id uint32) string
 }
 
@@ -59,8 +60,8 @@ type Options struct {
 	// dropped, which a last line says.
 	LogBytes int
 	// HostBytes is how much of the guest's memory the host may use for strings and
-	// views. Past half of it further views are written for each call that
-	// needs them. 0 is no limit.
+	// views. Past five twelfths of it further views are written for each call that
+	// needs them: the rest is for strings that come later. 0 is no limit.
 	HostBytes uint64
 	// TightBytes is from which size on the guest's memory shouldn't grow for garbage.
 	TightBytes uint64

@@ -62,6 +62,21 @@ func (in *Instance) memoryFault(p abi.Point, err error) error {
 	return in.kill(p, Memory, err)
 }
 
+// indexGrowth is the step between the sizes of the index of strings. The last size holds the full table, and
+// all that were left behind take a third of it. Tenants decide when the index grows.
+const indexGrowth = 4
+
+// textBlock is room for texts. It is first a block that only a call with very large views has needed.
+func (in *Instance) textBlock(size uint32) (region, error) {
+	p := &in.passing
+	if last := len(p.blocks) - 1; last >= max(p.block+1, usualBlocks) {
+		r := p.blocks[last]
+		p.blocks = p.blocks[:last]
+		return r, nil
+	}
+	return in.heap.get(size)
+}
+
 // syncStrings appends to the guest's table what the host's has gained.
 func (in *Instance) syncStrings(p abi.Point) error {
 	n := uint32(in.opts.Strings.Len())
@@ -74,7 +89,7 @@ func (in *Instance) syncStrings(p abi.Point) error {
 		s := in.opts.Strings.Text(id)
 		if in.text.cap-in.textLen < uint32(len(s)) {
 			// The old block stays: its texts are in use for the instance's life.
-			r, err := in.heap.get(max(block, uint32(len(s))))
+			r, err := in.textBlock(max(block, uint32(len(s))))
 			if err != nil {
 				return in.memoryFault(p, err)
 			}
@@ -92,7 +107,11 @@ func (in *Instance) syncStrings(p abi.Point) error {
 	}
 	from := have * abi.StringRefSize
 	if uint32(len(in.shadow)) > in.index.cap {
-		if err := in.heap.grow(&in.index, uint32(len(in.shadow))*2); err != nil {
+		size := max(n, uint32(in.opts.Strings.MaxLen()))
+		for size/indexGrowth >= n {
+			size /= indexGrowth
+		}
+		if err := in.heap.grow(&in.index, size*abi.StringRefSize); err != nil {
 			return in.memoryFault(p, err)
 		}
 		from = 0

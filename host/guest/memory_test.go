@@ -222,3 +222,47 @@ func TestScoreInRange(t *testing.T) {
 		}
 	}
 }
+
+// Tenants decide how large views are, how many strings there are, and what comes first. The guest must keep memory of its own.
+func TestHostBytes(t *testing.T) {
+	const memory = 64 << 20
+	for _, order := range []string{"views passing strings", "views strings passing", "strings passing views"} {
+		table := intern.New(memory/4, memory/64)
+		in, call := looking(t, Options{Strings: table, HostBytes: memory / 4 * 3})
+		steps := map[string]func(){
+			"views": func() {
+				for slot := range uint32(4000) {
+					if _, err := in.SetNode(slot, 1, make([]byte, 16<<10)); err != nil {
+						t.Fatal(err)
+					}
+					in.EndTurn()
+				}
+			},
+			"passing": func() {
+				var err error
+				for err == nil {
+					_, err = in.PassNode(0, 0, make([]byte, blockBytes))
+				}
+				if !IsUnfit(err) {
+					t.Fatal(err)
+				}
+			},
+			"strings": func() { // all that the namespaces together may have
+				for i := range memory / 64 / 16 * 13 {
+					if table.ID(fmt.Sprintf("%016d", i)); i%(1<<15) == 0 {
+						call(&Call{Point: abi.Filter})
+					}
+				}
+				if got := call(&Call{Point: abi.Filter}).strings; got[len(got)-1] != table.Text(uint32(len(got)-1)) || got[1] != table.Text(1) {
+					t.Errorf("%s: want the table's texts, got %q to %q", order, got[1], got[len(got)-1])
+				}
+			},
+		}
+		for step := range strings.FieldsSeq(order) {
+			steps[step]()
+		}
+		if most := in.opts.HostBytes; in.heap.total > most {
+			t.Errorf("%s: want at most %d bytes for the host, got %d", order, most, in.heap.total)
+		}
+	}
+}

@@ -44,7 +44,7 @@ func (in *Instance) SetNode(slotIndex uint32, version uint64, record []byte) (No
 	}
 	s := &in.slots[slotIndex]
 	s.version = 0
-	if size := uint32(len(record)); size > s.cap && in.opts.HostBytes > 0 && !in.heap.has(size, in.opts.HostBytes/2) {
+	if size := uint32(len(record)); size > s.cap && in.opts.HostBytes > 0 && !in.heap.has(size, in.opts.HostBytes/12*5) {
 		in.DropNode(slotIndex)
 		return in.PassNode(slotIndex, version, record)
 	}
@@ -76,8 +76,9 @@ type passing struct {
 }
 
 const (
-	smallBytes = 64 * PaidView
-	blockBytes = 1 << 20
+	smallBytes  = 64 * PaidView
+	blockBytes  = 1 << 20
+	usualBlocks = 2 // for a call that ends at Enough
 )
 
 // pass writes a view for the next call.
@@ -94,7 +95,11 @@ func (in *Instance) pass(record []byte) (ptr uint32, _ error) {
 	if p.used+size > blockBytes {
 		p.block, p.used = p.block+1, 0
 	}
-	if most := max(in.opts.HostBytes/3, 2*blockBytes); size > blockBytes || uint64(p.block)*blockBytes >= most {
+	most := max(in.opts.HostBytes/3, usualBlocks*blockBytes)
+	if !in.heap.has(blockBytes, in.opts.HostBytes) {
+		most = uint64(max(len(p.blocks), usualBlocks)) * blockBytes
+	}
+	if size > blockBytes || uint64(p.block)*blockBytes >= most {
 		in.EndTurn()
 		return 0, Unfit(fmt.Errorf("views of the nodes of one call: want at most %d bytes, got more", most))
 	}

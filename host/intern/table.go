@@ -195,6 +195,9 @@ func (t *Table) Len() int {
 	return len(t.texts)
 }
 
+// MaxLen is the most that Len can be.
+func (t *Table) MaxLen() int { return t.maxCount }
+
 // Crowded says whether three quarters of the table, or most of an owner's share, are
 // used: time for a new epoch while there is still room for what a call may add.
 func (t *Table) Crowded() bool {
