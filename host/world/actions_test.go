@@ -130,7 +130,7 @@ func TestCarryOut(t *testing.T) {
 	t.Run("long", func(t *testing.T) {
 		a := &Asking{World: w, Client: c, Pod: hosttest.Pod("p")}
 		writeEvent(a, hosttest.Value(t, map[string]any{"type": "Normal", "reason": "R", "message": strings.Repeat("ä", abi.MaxReasonBytes/2)}))
-		note := strings.TrimPrefix(handle.Events()[0], "p Normal R Scheduling ")
+		note := strings.TrimPrefix(handle.Events()[0], "p Normal R Policy/carries ")
 		if len(note) > MaxNote || !strings.HasSuffix(note, "ä") {
 			t.Errorf("want a note that the API server takes, got %d bytes that end with %q", len(note), note[len(note)-3:])
 		}
