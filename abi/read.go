@@ -49,13 +49,13 @@ func ReadTable() []ReadInfo {
 		{ReadAggregate, "aggregate", "name, value", false, "a map: pods, how many assigned pods have the value, and requests, the sum of what they ask for by resource"},
 		{ReadWaiting, "waiting", "hold", false, "a list of the pods that this policy holds in permit under that name, at most 1,000, by since_ns: maps of uid, namespace, name, node, since_ns"},
 		{ReadGroup, "group", "namespace, name", true, "a pod group: a map of name, namespace, spec, and lists of UIDs: all, unscheduled, assumed, assigned"},
-		{ReadNominated, "nominated", "node, namespace", true, "a list of the pods nominated to a node, of one namespace or without one of all, the most important first and at most max_nominated: maps of uid, namespace, name, priority"},
+		{ReadNominated, "nominated", "node, namespace", true, "a list of the pods nominated to a node, the most important first and at most max_nominated: maps of uid, namespace, name, priority. The namespace is optional; with it, only its pods are listed"},
 		{ReadNodeStatus, "node_status", "node", true, "post_filter: a map of code and reasons, why the node was rejected; at most 4 reasons, each cut at 128 bytes"},
 		{ReadHeld, "held", "hold", false, "how many pods this policy holds in permit under that name, an int"},
 		{ReadGroupPods, "group_pods", "place", true, "points of a pod group: a list of its unscheduled pods from this place on, at most 32: maps of uid, namespace, name, priority, labels, and incomplete, true for a pod that has more than max_pod_labels and is shown without any"},
 		{ReadAssignments, "assignments", "place", true, "score_placement: a list of the nodes that the group's pods found, from this place on, at most 32: maps of uid and node"},
 		{ReadGroupSize, "group_size", "namespace, name", true, "a pod group without its lists, at the same price for any size: a map of spec, pods, how many it has, and placed, how many of them are assumed or assigned"},
-		{ReadVictims, "victims", "namespace", true, "post_filter: the pods of a namespace that this policy is evicting for pods of other namespaces, and that aren't shown as being deleted yet: a map of pods, which has the node for each UID, and requests, the sum of what they ask for by resource, of each pod at most what its node offers. Absent if there are none. A pod whose eviction has failed in the last minute is only in requests, while another one is under way"},
+		{ReadVictims, "victims", "namespace", true, "post_filter: the pods of a namespace that this policy is evicting for other namespaces, until they are shown as being deleted. Absent if there are none. In the map, pods has the node for each UID, and requests the sum by resource. Each pod adds at most what its node offers. A pod that is tried again after a failed eviction is only in requests"},
 	}
 }
 

@@ -101,11 +101,11 @@ func TestReviewBounded(t *testing.T) {
 	if h.Cycle(pod("evil", "new")).PreFilter(); len(p.claims) != before-maxReviewed {
 		t.Errorf("want %d of %d claims reviewed, got %d left", maxReviewed, before, len(p.claims))
 	}
-	for range len(p.known) {
+	for range len(p.stored) {
 		h.Cycle(pod("evil", "new")).PreFilter()
 	}
-	if len(p.claims)+len(p.known) > 0 || h.Stored("claims/red") != nil {
-		t.Errorf("want nothing left, got %d claims, %d namespaces and %v", len(p.claims), len(p.known), h.Stored("claims/red"))
+	if len(p.claims)+len(p.stored) > 0 || h.Stored("claims/red") != nil {
+		t.Errorf("want nothing left, got %d claims, %d namespaces and %v", len(p.claims), len(p.stored), h.Stored("claims/red"))
 	}
 }
 

@@ -3,27 +3,35 @@
 package main
 
 import (
-	"strings"
+	"maps"
 
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 )
 
-// Tenants can restart the policy, or get another copy of it for their pods. So the host stores the claims
-// of each namespace, and a copy reads those that have changed without it.
+// Tenants can restart the policy, or get another copy of it for their pods. So the host stores a list of claims
+// for each namespace. An index tells each copy which lists have changed.
 
 const (
-	changesKey = "changes" // how often claims were stored
-	maxLoaded  = 256       // claims per attempt: each takes some 20,000 units of fuel
-	listCosts  = 4         // as much as so many claims
+	indexKey  = "claims"
+	maxLoaded = 256 // claims per attempt: each takes some 20,000 units of fuel
+	listCost  = 4   // of reading a list, counted in claims
 )
 
-func claimsKey(namespace berth.ID) string { return "claims/" + namespace.String() }
+func listKey(namespace string) string { return "claims/" + namespace }
 
-// ledger is what this copy knows of the stored claims.
+// ledger numbers the versions of the stored lists.
 type ledger struct {
-	changes int64
-	behind  bool               // some namespaces weren't read
-	known   map[berth.ID]int64 // the change that has stored a namespace's claims
+	last   int64
+	stored map[string]int64 // the index, by namespace
+	known  map[string]int64 // the versions that this copy has read or written
+}
+
+func (l *ledger) storeIndex(c *berth.Cycle) {
+	lists := map[string]any{}
+	for namespace, version := range l.stored {
+		lists[namespace] = version
+	}
+	c.Store(indexKey, map[string]any{"last": l.last, "lists": lists}, 0)
 }
 
 // stake makes a claim, and stores all of its namespace.
@@ -39,25 +47,24 @@ func (p *elastic) stake(c *berth.Cycle, added *claim) {
 			list = append(list, []any{x.uid, x.node, int64(x.priority), requests})
 		}
 	}
-	p.changes++
-	p.known[added.namespace] = p.changes
-	c.Store(changesKey, p.changes, 0)
-	c.Store(claimsKey(added.namespace), map[string]any{"change": p.changes, "claims": list}, 0)
+	namespace := added.namespace.String()
+	p.last++
+	p.stored[namespace], p.known[namespace] = p.last, p.last
+	c.Store(listKey(namespace), list, 0)
+	p.storeIndex(c)
 }
 
-// tidy deletes the stored claims of one namespace that has none left. An attempt adds at most one.
+// tidy deletes one list whose claims are all over. That is enough, because an attempt adds at most one list.
 func (p *elastic) tidy(c *berth.Cycle) {
-	if p.behind {
-		return
-	}
-	claiming := map[berth.ID]bool{}
+	claiming := map[string]bool{}
 	for _, x := range p.claims {
-		claiming[x.namespace] = true
+		claiming[x.namespace.String()] = true
 	}
-	for namespace := range p.known {
-		if !claiming[namespace] {
-			c.Forget(claimsKey(namespace))
-			delete(p.known, namespace)
+	for namespace, version := range p.stored {
+		if !claiming[namespace] && p.known[namespace] >= version {
+			delete(p.stored, namespace)
+			c.Forget(listKey(namespace))
+			p.storeIndex(c)
 			return
 		}
 	}
@@ -65,45 +72,45 @@ func (p *elastic) tidy(c *berth.Cycle) {
 
 // load reads the claims of other copies and earlier versions, first those of the pod's namespace. They
 // may be over, which a review finds out.
-func (p *elastic) load(c *berth.Cycle, u *usage) *berth.Status {
-	changes, s := c.Stored(changesKey)
-	if s != nil || changes.Int() == p.changes && !p.behind {
+func (p *elastic) load(c *berth.Cycle, own string) *berth.Status {
+	index, s := c.Stored(indexKey)
+	if s != nil {
 		return s
 	}
-	p.changes, p.behind = changes.Int(), true
+	clear(p.stored)
+	p.last = index.Get("last").Int()
+	order := []string{own}
+	for i, lists := 0, index.Get("lists"); i < lists.Len(); i++ {
+		name := lists.Key(i)
+		p.stored[name], order = lists.At(i).Int(), append(order, name)
+	}
+	maps.DeleteFunc(p.known, func(namespace string, _ int64) bool { return p.stored[namespace] == 0 })
 	left, resources := maxLoaded, map[string]berth.ID{}
-	for i := range u.quotas {
-		namespace := u.quotas[(u.own+i)%len(u.quotas)].namespace
-		stored, s := c.Stored(claimsKey(namespace))
+	for _, name := range order {
+		if left <= 0 || p.stored[name] <= p.known[name] {
+			continue
+		}
+		list, s := c.Stored(listKey(name))
 		if s != nil {
 			return s
 		}
-		change, list := stored.Get("change").Int(), stored.Get("claims")
-		if change <= p.known[namespace] {
-			continue
-		}
-		if p.known[namespace] > 0 {
+		namespace := berth.Intern(name)
+		if p.known[name] > 0 {
 			p.claims.forget(func(x *claim) bool { return x.namespace == namespace })
 		}
-		p.known[namespace] = change
 		for entry := range list.All() {
 			x := parseClaim(namespace, entry, resources)
 			p.claims[x.uid] = x
 		}
-		if left -= listCosts + list.Len(); left <= 0 {
-			return nil
-		}
+		p.known[name] = p.stored[name]
+		left -= listCost + list.Len()
 	}
-	p.behind = false
 	return nil
 }
 
 // parseClaim reads what stake wrote. resources saves asking the host for each name.
 func parseClaim(namespace berth.ID, entry berth.Object, resources map[string]berth.ID) *claim {
-	x := &claim{
-		uid: strings.Clone(entry.At(0).Text()), node: strings.Clone(entry.At(1).Text()), namespace: namespace,
-		priority: int32(entry.At(2).Int()), requests: map[berth.ID]int64{},
-	}
+	x := &claim{uid: entry.At(0).Text(), node: entry.At(1).Text(), namespace: namespace, priority: int32(entry.At(2).Int()), requests: map[berth.ID]int64{}}
 	for i, requests := 0, entry.At(3); i < requests.Len(); i++ {
 		name := requests.Key(i)
 		if _, known := resources[name]; !known {

@@ -31,7 +31,7 @@ type elastic struct {
 }
 
 func newElastic() *elastic {
-	return &elastic{claims: claims{}, kept: claims{}, ledger: ledger{known: map[berth.ID]int64{}}}
+	return &elastic{claims: claims{}, kept: claims{}, ledger: ledger{stored: map[string]int64{}, known: map[string]int64{}}}
 }
 
 var (
@@ -125,7 +125,7 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		return berth.Skip()
 	}
 	c.SetState(u)
-	return p.load(c, u)
+	return p.load(c, pod.Namespace().String())
 }
 
 // unlimited is the maximum of a resource that has none.

@@ -15,4 +15,4 @@ spec:
   - action: reclaim # pods that run on what their namespace borrowed
   limits:
     fuel:
-      base: 75000000 # each attempt reads all quotas, and after a restart their claims
+      base: 50000000 # each attempt reads all quotas, and one namespace can have many

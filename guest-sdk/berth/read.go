@@ -102,7 +102,7 @@ func (c *Cycle) Nominated(node string) (Object, *Status) {
 	return c.read(abi.ReadNominated, "nominated", here, node)
 }
 
-// NominatedIn is Nominated for the pods of one namespace. Others can't push them off the list, or make it dear.
+// NominatedIn is Nominated for the pods of one namespace. Others can't push them off the list, or make it expensive.
 func (c *Cycle) NominatedIn(node, namespace string) (Object, *Status) {
 	return c.read(abi.ReadNominated, "nominated", here, node, namespace)
 }

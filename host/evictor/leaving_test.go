@@ -3,11 +3,14 @@
 package evictor
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 )
 
 func TestLeaving(t *testing.T) {
@@ -53,5 +56,24 @@ func TestLeaving(t *testing.T) {
 				t.Errorf("%s: want %d pods known in the end, got %v", name, want, l.by)
 			}
 		})
+	}
+}
+
+// The evictor tells how its evictions end.
+func TestLeavingEnds(t *testing.T) {
+	deleted, refused := testPod("deleted", "n", 0), testPod("refused", "n", 0)
+	deleted.Namespace, refused.Namespace = "a", "b"
+	s := newStage(t, deleted, refused)
+	s.client.PrependReactor("delete", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		return a.GetNamespace() == refused.Namespace, nil, errors.New("refused")
+	})
+	s.preempt("n", Victim{Pod: deleted, Node: "n"}, Victim{Pod: refused, Node: "n"})
+	s.until("the preemptor", func() bool { return len(s.activated) > 0 })
+	for pod, want := range map[*v1.Pod]bool{deleted: true, refused: false} {
+		all, _ := s.evictor.leaving.Of("room", pod.Namespace, 1)
+		x := all[pod.UID]
+		if leaves, _ := x.Leaves(pod); leaves != want {
+			t.Errorf("%s: want it to leave %t, got %t", pod.Name, want, leaves)
+		}
 	}
 }

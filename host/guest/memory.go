@@ -66,7 +66,7 @@ func (in *Instance) memoryFault(p abi.Point, err error) error {
 // all that were left behind take a third of it. Tenants decide when the index grows.
 const indexGrowth = 4
 
-// textBlock is room for texts. It is first a block that only a call with very large views has needed.
+// textBlock is room for texts. It reuses a block that an earlier call needed for very large views, if there is one.
 func (in *Instance) textBlock(size uint32) (region, error) {
 	p := &in.passing
 	if last := len(p.blocks) - 1; last >= max(p.block+1, usualBlocks) {

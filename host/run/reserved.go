@@ -125,7 +125,7 @@ func (c *Cycle) Excludes(cp *CyclePolicy) bool {
 		return false
 	}
 	newest := cp.Rules.Load()
-	if newest == nil || newest == cp.Client.Policy {
+	if newest == nil || newest == cp.Policy {
 		return false
 	}
 	namespace := c.Cycles.Active.Load().namespaceOf(c.Pod)

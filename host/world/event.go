@@ -24,7 +24,7 @@ const (
 // MaxNote is what the API server takes as an Event's note.
 const MaxNote = 1024
 
-// EventAction is the action of the host's Events about pods, as of the scheduler's.
+// EventAction is the action of the host's own Events about pods. kube-scheduler uses the same.
 const EventAction = "Scheduling"
 
 // actionOf is the action of a policy's Events. Those of one pod, type, reason and action count as one, with

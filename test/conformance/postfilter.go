@@ -62,6 +62,18 @@ func testPostFilter(t *testing.T, e Engine) {
 			t.Errorf("want nothing about an unknown node, got %s", describe(s))
 		}
 	})
+	t.Run("victims of the version before", func(t *testing.T) { // the snapshot doesn't learn of the eviction
+		w := e.NewWorld(t, Setting{Fit: true})
+		w.AddNodes(node("n1", "a", 1))
+		w.AddPods(pod("low").Namespace("tenant").Node("n1").Priority(1).Req(cpus(1)).Obj())
+		w.Load(room(t, "room", "{how: default}", ""))
+		postFiltered(w, pod("p").Priority(10).Req(cpus(1)).Obj(), 1)
+		w.Load(room(t, "room", "{how: report, node: n1}", ""))
+		_, _, s := postFiltered(w, pod("q").Req(cpus(1)).Obj(), 0)
+		if want := "evicting low on n1 for 1000"; !strings.Contains(s.Message(), want) {
+			t.Errorf("want %q, got %s", want, describe(s))
+		}
+	})
 	t.Run("large nodes", func(t *testing.T) { // more than one call has room for
 		const nodes, pods, labels = 16, 1200, 64
 		w := e.NewWorld(t, Setting{Fit: true})

@@ -362,8 +362,6 @@ func TestProxy(t *testing.T) {
 	}
 }
 
-// What is stored, the address, and everyone's credentials outlive a restart of
-// the API server.
 // A client that connects again at once must not stay with the server that ends.
 func TestCutListener(t *testing.T) {
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
@@ -394,6 +392,8 @@ func TestCutListener(t *testing.T) {
 	}
 }
 
+// What is stored, the address, and everyone's credentials outlive a restart of
+// the API server.
 func TestRestartAPIServer(t *testing.T) {
 	ctx := testContext(t)
 	c := start(t, ctx, Options{})

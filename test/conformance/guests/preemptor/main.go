@@ -171,6 +171,13 @@ func report(c *berth.PostFilterCycle, node string) *berth.Status {
 	for reason := range why.Get("reasons").All() {
 		text += " " + reason.Text()
 	}
+	victims, s := c.Victims("tenant")
+	if s != nil {
+		return s
+	}
+	for i, pods := 0, victims.Get("pods"); i < pods.Len(); i++ {
+		text += ", evicting " + pods.Key(i) + " on " + pods.At(i).Text() + " for " + strconv.Itoa(int(victims.Get("requests", "cpu").Int()))
+	}
 	return berth.Unschedulable(text)
 }
 
