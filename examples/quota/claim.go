@@ -42,21 +42,24 @@ func (all claims) forget(over func(*claim) bool) {
 	}
 }
 
-// full says whether a namespace may have no further claim.
-func (all claims) full(namespace berth.ID) bool {
+// full says whether other pods have as many claims as a namespace may have.
+func (all claims) full(namespace berth.ID, uid string) bool {
 	n := 0
 	for _, x := range all {
-		if x.namespace == namespace {
+		if x.namespace == namespace && x.uid != uid {
 			n++
 		}
 	}
 	return n >= maxClaims
 }
 
-func (all claims) byNode() map[string][]*claim {
+// byNode are the claims of other pods.
+func (all claims) byNode(uid string) map[string][]*claim {
 	by := map[string][]*claim{}
 	for _, x := range all {
-		by[x.node] = append(by[x.node], x)
+		if x.uid != uid {
+			by[x.node] = append(by[x.node], x)
+		}
 	}
 	return by
 }
@@ -158,7 +161,7 @@ func (p *elastic) entitled(own quota, pod berth.Pod) bool {
 			return false
 		}
 	}
-	return len(own.amounts) > 0 && !p.claims.full(own.namespace)
+	return len(own.amounts) > 0 && !p.claims.full(own.namespace, pod.UID())
 }
 
 // mayReclaim is entitled for the pod and the rest of its gang.

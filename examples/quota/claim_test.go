@@ -65,6 +65,25 @@ func TestClaimEnds(t *testing.T) {
 	}
 }
 
+// The host can end a search at any question, and the earlier nomination then stays.
+func TestClaimOutlastsSearch(t *testing.T) {
+	p := newElastic()
+	h := hostOf(t, p, map[string]map[string]any{"red": spec("1", "1"), "blue": spec("0", "")})
+	owner, n := pod("red", "owner"), node("n", pods("blue", 4))
+	preempt(h, owner, n)
+	c := h.Cycle(owner)
+	c.PreFilter(n)
+	got := c.PostFilter(func(left *berthtest.NodeBuilder) berthtest.Verdict {
+		if len(p.claims) != 1 {
+			t.Errorf("want the claim kept during the search, got %v", p.claims)
+		}
+		return berthtest.Fits(owner)(left)
+	}, n)
+	if len(got.Victims) != 1 {
+		t.Errorf("want the pod's own claim not counted against it, got %v and %v", got.Verdict, got.Victims)
+	}
+}
+
 // After a restart, a nominated pod has its claim again when it is tried. That needs a minimum:
 // kube-scheduler's own preemption nominates pods whatever their quota is.
 func TestClaimAfterRestart(t *testing.T) {

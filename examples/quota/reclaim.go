@@ -18,11 +18,11 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
+	// The pod's claim stays until a review: the host can end a search at any question, and keep the nomination.
 	nominated := pod.NominatedNode() != "" || p.claims[pod.UID()] != nil
-	delete(p.claims, pod.UID())
 	delete(p.kept, pod.UID())
 	own := u.quotas[u.own]
-	entitled, claimed := p.mayReclaim(u, pod), p.claims.byNode()
+	entitled, claimed := p.mayReclaim(u, pod), p.claims.byNode(pod.UID())
 	borrower := !entitled && len(own.amounts) > 0
 	if borrower && nominated { // only a refusal ends a nomination
 		return nil, borrows
@@ -80,7 +80,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 // borrow evicts pods without nominating a node. The room of a nominated pod can't be taken
 // back, and the borrower's namespace decides how long its victims take to end.
 func (p *elastic) borrow(x *claim, victims []berth.Victim) (*berth.Nomination, *berth.Status) {
-	if !p.kept.full(x.namespace) {
+	if !p.kept.full(x.namespace, x.uid) {
 		p.kept[x.uid] = x
 	}
 	if len(victims) == 0 {
