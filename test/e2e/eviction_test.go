@@ -56,7 +56,7 @@ func TestEvictionPreconditions(t *testing.T) {
 		h := &evicting{informers: informers.NewSharedInformerFactory(cluster.Client, 0), recorder: events.NewFakeRecorder(10)}
 		w.check(h.informers.Core().V1().Pods().Informer().GetStore().Add(old))
 		done := make(chan struct{}, 1)
-		ev := evictor.New(func([]*corev1.Pod) { done <- struct{}{} })
+		ev := evictor.New(&evictor.Leaving{}, func([]*corev1.Pod) { done <- struct{}{} })
 		defer ev.Close()
 		preemptor := w.pod("preemptor", "team-a")
 		preemptor.UID = "preemptor"
