@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"maps"
 	"reflect"
 	"sync"
 
@@ -195,7 +196,8 @@ func eventTree(obj any) (tree any, left []string, err error) {
 		if err != nil {
 			return nameTree(o.Meta()), []string{"metadata", "spec", "status"}, nil
 		}
-		return t, nil, nil
+		whole, _ := t.(map[string]any)
+		return whole, slimTree(whole), nil
 	case runtime.Object:
 		if reflect.ValueOf(o).IsNil() {
 			return nil, nil, nil
@@ -238,6 +240,22 @@ func slim(obj runtime.Object) (runtime.Object, []string) {
 		}
 	}
 	return m.(runtime.Object), left
+}
+
+// slimTree is slim for an object of a declared resource. That has any shape, and only its declared fields count.
+func slimTree(tree map[string]any) (left []string) {
+	meta, _ := tree["metadata"].(map[string]any)
+	for _, key := range []string{"labels", "annotations"} {
+		if entries, _ := meta[key].(map[string]any); len(entries) > MaxEventEntries {
+			delete(meta, key)
+			left = append(left, "metadata."+key)
+		}
+	}
+	if record, err := abi.EncodeValue(tree); err != nil || len(record) > MaxEventBytes {
+		maps.DeleteFunc(tree, func(key string, _ any) bool { return key != "apiVersion" && key != "kind" && key != "metadata" })
+		left = append(left, "spec", "status")
+	}
+	return left
 }
 
 // nameTree is an object of which only the name is shown.

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
@@ -340,6 +341,13 @@ func TestHappeningEncode(t *testing.T) {
 		env = append(env, v1.EnvVar{Name: "a"})
 	}
 	plain := pod(func(*v1.Pod) {})
+	declared := func(change func(*v1.Pod)) *data.Object {
+		o, err := data.NewObject(pod(change), data.Fields{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return o
+	}
 	for name, c := range map[string]struct {
 		before, after any
 		left          []string
@@ -349,6 +357,9 @@ func TestHappeningEncode(t *testing.T) {
 		"a deleted one":    {plain, (*v1.Pod)(nil), nil, "", ""},
 		"many labels":      {plain, pod(func(p *v1.Pod) { p.Labels = many }), []string{"new.metadata.labels"}, "", "n1"},
 		"many annotations": {pod(func(p *v1.Pod) { p.Annotations = many }), plain, []string{"old.metadata.annotations"}, "y", "n1"},
+		"declared":         {nil, declared(func(*v1.Pod) {}), nil, "y", "n1"},
+		"declared, labels": {nil, declared(func(p *v1.Pod) { p.Labels = many }), []string{"new.metadata.labels"}, "", "n1"},
+		"declared, spec":   {nil, declared(func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Env: env[:10_000]}} }), []string{"new.spec", "new.status"}, "y", ""},
 		"a large spec":     {nil, pod(func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Env: env}} }), []string{"new.spec", "new.status"}, "y", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
