@@ -5,9 +5,11 @@ package run
 import (
 	"encoding/binary"
 	"fmt"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 
@@ -22,6 +24,18 @@ func TestReadsOfOthers(t *testing.T) {
 	x := newArena(t, 40)
 	v := x.cp.Version
 	v.Policy.Limits.Fuel.Base, v.Policy.Limits.Fuel.PerNode = most, 0
+	informers := v.World.Handle.SharedInformerFactory()
+	informers.Core().V1().Pods().Informer()
+	informers.Start(t.Context().Done())
+	v.World.Count(t.Context(), &v.Client)
+	for i := range 5 {
+		pod, requests := hosttest.PodOn("n1", "a", fmt.Sprint("names-", i), nil), v1.ResourceList{}
+		for j := range 12 {
+			requests[v1.ResourceName(fmt.Sprint(strings.Repeat("x", 250), "/", i, "-", j))] = resource.MustParse("1")
+		}
+		pod.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: requests}}}
+		v.World.Aggregates.Assume(pod, "n1")
+	}
 	memory := make([]byte, own+ownBytes)
 	for name, c := range map[string]struct {
 		what abi.Read
@@ -32,6 +46,7 @@ func TestReadsOfOthers(t *testing.T) {
 		"a long text": {abi.ReadObject, "v1/pods\x00a\x00text"},
 		"on a node":   {abi.ReadPodOnNode, x.keys[abi.ReadPodOnNode][3]},
 		"a list":      {abi.ReadObjects, "v1/pods\x00a\x00"},
+		"a sum":       {abi.ReadAggregate, "namespace\x00a"},
 		"a group":     {abi.ReadGroup, "groups\x00of-40"},
 	} {
 		err := x.inPermit(memory, func(g *goGuest, read readFunc) error {

@@ -358,6 +358,9 @@ func readAggregate(r *Reading) readAnswer {
 	if !slices.Contains(r.Client.Desc.Aggregates, name) {
 		return refused
 	}
+	if name == "namespace" && !r.enter(r.part(1)) || name != "namespace" && !r.enterAny() { // tenants can make a sum long
+		return tooLarge
+	}
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	if !a.pods.synced() {
