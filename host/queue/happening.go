@@ -5,6 +5,7 @@ package queue
 import (
 	"maps"
 	"reflect"
+	"slices"
 	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -252,10 +253,14 @@ func slimTree(tree map[string]any) (left []string) {
 		}
 	}
 	if record, err := abi.EncodeValue(tree); err != nil || len(record) > MaxEventBytes {
-		maps.DeleteFunc(tree, func(key string, _ any) bool { return key != "apiVersion" && key != "kind" && key != "metadata" })
-		left = append(left, "spec", "status")
+		for _, key := range slices.Sorted(maps.Keys(tree)) {
+			if key != "apiVersion" && key != "kind" && key != "metadata" {
+				delete(tree, key)
+				left = append(left, key)
+			}
+		}
 	}
-	return left
+	return left[:min(len(left), MaxEventEntries)]
 }
 
 // nameTree is an object of which only the name is shown.

@@ -90,6 +90,9 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 		cp.beganIsolated = cp.isolation.has(world.NamespaceOf(c.About()), c.Now)
 	}
 	cp.avoids = slices.DeleteFunc(cp.avoided.all(c.Now), func(n neighbour) bool { return n.of != world.NamespaceOf(c.About()) })
+	if cp.singly.has(world.NamespaceOf(c.About()), c.Now) {
+		cp.alone.Store(true)
+	}
 	shown := &cp.views
 	if cp.inSession.isolated = cp.beganIsolated; cp.beganIsolated {
 		shown = &cp.isolatedViews

@@ -92,6 +92,21 @@ func (t *Talk) blameNeighbour() bool {
 	return true
 }
 
+// blameChunk says whether a call about several nodes ran out of fuel after it read objects of other namespaces.
+// Their owners can arrange that, although each node alone passes, so nobody is charged. Later cycles of the
+// pod's namespace ask about single nodes, and a fault there has a cause that can be found.
+func (t *Talk) blameChunk(err error) bool {
+	if f, ok := guest.AsFault(err); !ok || f.Cause != guest.Fuel || !t.reading.ReadOthers() {
+		return false
+	}
+	pod := t.scene.About()
+	f, _ := t.fault(t.point, pod, err)
+	f.Foreign, t.culprit = true, pod.Namespace+" or others"
+	t.FaultedAt(InCycles, f, pod)
+	t.singly.add(pod.Namespace, t.World.Clock(), avoidTime)
+	return true
+}
+
 // inquest asks a new instance about a cycle's pod and single nodes. Nothing that it answers takes effect.
 type inquest struct {
 	*Version

@@ -5,7 +5,6 @@ package run
 import (
 	"encoding/binary"
 	"fmt"
-	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -28,14 +27,16 @@ func TestReadsOfOthers(t *testing.T) {
 	informers.Core().V1().Pods().Informer()
 	informers.Start(t.Context().Done())
 	v.World.Count(t.Context(), &v.Client)
-	for i := range 5 {
-		pod, requests := hosttest.PodOn("n1", "a", fmt.Sprint("names-", i), nil), v1.ResourceList{}
-		for j := range 12 {
-			requests[v1.ResourceName(fmt.Sprint(strings.Repeat("x", 250), "/", i, "-", j))] = resource.MustParse("1")
-		}
-		pod.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: requests}}}
-		v.World.Aggregates.Assume(pod, "n1")
+	offered := v1.ResourceList{}
+	for i := range 60 {
+		offered[v1.ResourceName(fmt.Sprint("example.com/", i))] = resource.MustParse("1")
 	}
+	if err := informers.Core().V1().Nodes().Informer().GetStore().Add(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: v1.NodeStatus{Allocatable: offered}}); err != nil {
+		t.Fatal(err)
+	}
+	greedy := hosttest.PodOn("n1", "a", "greedy", nil)
+	greedy.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: offered}}}
+	v.World.Aggregates.Assume(greedy, "n1")
 	memory := make([]byte, own+ownBytes)
 	for name, c := range map[string]struct {
 		what abi.Read

@@ -134,8 +134,9 @@ func (x Part) byNode(p abi.Point, anywhere bool, known func() bool, chunk func(t
 		case err == nil:
 			return nil
 		case len(t.pending) > 1: // one of the others may be to blame
-			cp.alone.Store(true)
-			t.note(err)
+			if cp.alone.Store(true); !t.blameChunk(err) {
+				t.note(err)
+			}
 		case p == abi.Filter: // the next node may do
 			return t.charge(err)
 		default:

@@ -82,6 +82,7 @@ type Version struct {
 	own, isolated session          // of who has mu; reached by lock only
 	isolation     expiring[string] // namespaces; see isolationTime
 	avoided       expiring[neighbour]
+	singly        expiring[string] // namespaces whose cycles ask about each node alone: see blameChunk
 	isolatedViews views
 }
 

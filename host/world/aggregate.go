@@ -334,19 +334,19 @@ func (a *aggregates) requestsOf(pod *v1.Pod, node string) map[string]int64 {
 	return requests
 }
 
-// maxSummed is how many resources a sum shows. With more it has only those that nodes offer: else
-// a tenant could make up names until its sum can't be read, and seem to hold nothing.
-const maxSummed = 64
+// maxUnoffered is how many resources a sum shows that no node is known to offer, such as those of devices. With more
+// it shows none of them. Else a tenant could make up names until a sum is too expensive to read, also that of another team.
+const maxUnoffered = 4
 
 func (t *tally) shown(s *sum) map[string]total {
-	if len(s.requests) <= maxSummed {
-		return s.requests
-	}
 	shown := map[string]total{}
 	for name := range t.offered {
 		if n, ok := s.requests[name]; ok {
 			shown[name] = n
 		}
+	}
+	if len(s.requests)-len(shown) <= maxUnoffered {
+		return s.requests
 	}
 	return shown
 }

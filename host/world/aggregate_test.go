@@ -184,6 +184,18 @@ func TestSumOfManyPodsWithNames(t *testing.T) {
 	}
 }
 
+// A few names that no node offers are shown. More would make each read of the sum expensive.
+func TestSumOfUnofferedNames(t *testing.T) {
+	w, r := counting(t)
+	r.key = []string{"namespace", "evil"}
+	for i, want := range []int{2, 3, 4, 1 + maxUnoffered, 1} {
+		w.Aggregates.seen(asks(fmt.Sprint(i), v1.ResourceList{"cpu": resource.MustParse("1"), v1.ResourceName(fmt.Sprint("a.io/", i)): resource.MustParse("1")}), false)
+		if got := readAggregate(r).tree.(map[string]any)["requests"].(map[string]any); len(got) != want {
+			t.Errorf("%d names: want %d resources, got %v", i+1, want, got)
+		}
+	}
+}
+
 // Made-up resources don't hide what a pod takes of its node.
 func TestRequestsAmongMadeUpOnes(t *testing.T) {
 	handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewClientset(), 0)}

@@ -122,6 +122,9 @@ func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int
 	return record, code, r.purse.Spent()
 }
 
+// ReadOthers says whether the call has paid for objects of other namespaces.
+func (r *Reading) ReadOthers() bool { return r.others > 0 }
+
 // The objects of other namespaces than the pod's may take so many times as much of a call's fuel
 // as they leave: else a dozen halves would end the call.
 const (

@@ -47,6 +47,7 @@ const (
 	toleration     = "toleration"     // examples/preemption-toleration
 	witness        = "witness"
 	hoarder        = "hoarder"
+	nosy           = "nosy"
 	stamper        = "stamper" // the soak's
 )
 
@@ -71,6 +72,7 @@ var builds = map[string]func() ([]byte, error){
 	toleration:     buildPackage("examples/preemption-toleration", ""),
 	witness:        buildOnce("witness", ""),
 	hoarder:        buildOnce("hoarder", ""),
+	nosy:           buildOnce("nosy", ""),
 	stamper:        buildPackage("test/soak/guests/stamper", ""),
 }
 

@@ -109,6 +109,7 @@ var cases = []struct {
 	{"Objects of a tenant", testTenant},
 	{"A flood of labels, and fair shares", testFairShareFlood},
 	{"Faults of a tenant", testTenantFaults},
+	{"Reads about several nodes", testReadsInChunks},
 	{"PostFilter without PreFilter", testUnprepared},
 	{"Crashes of a tenant", testIsolation},
 	{"Signatures from before a policy", testOldSignatures},

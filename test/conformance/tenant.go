@@ -392,3 +392,29 @@ func testTenantFaults(t *testing.T, e Engine) {
 		}
 	})
 }
+
+// testReadsInChunks has a tenant's pods take so much fuel to read that a call about many nodes fails, but none about one.
+// That costs another namespace one attempt.
+func testReadsInChunks(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{})
+	for i := range 300 {
+		n := node(fmt.Sprint("n", i), "a", 8)
+		w.AddNodes(n)
+		for j := range 3 {
+			p := pod(fmt.Sprint("p-", i, "-", j)).Namespace("honest").Node(n.Name).Container("x").Obj()
+			if i%10 == 0 {
+				p.Namespace, p.Spec.Containers[0].Env = "evil", slices.Repeat([]v1.EnvVar{{Name: "a", Value: "b"}}, 300)
+			}
+			w.AddPods(p)
+		}
+	}
+	name, failed := w.Load(Policy{Name: "nosy", Module: goGuest(t, nosy), Fields: "failurePolicy: Fail"}), 0
+	for i := range 10 {
+		if _, _, err := w.Schedule(pod(fmt.Sprint("p", i)).Namespace("victim").Obj()); err != nil {
+			failed++
+		}
+	}
+	if faults := w.faults(name, "filter", "fuel"); failed != 1 || faults != 1 {
+		t.Errorf("want one fault and one failed attempt, got %v and %d", faults, failed)
+	}
+}
