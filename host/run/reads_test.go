@@ -25,15 +25,17 @@ func TestReadsOfOthers(t *testing.T) {
 	v.Policy.Limits.Fuel.Base, v.Policy.Limits.Fuel.PerNode = most, 0
 	informers := v.World.Handle.SharedInformerFactory()
 	informers.Core().V1().Pods().Informer()
+	nodes := informers.Core().V1().Nodes().Informer()
 	informers.Start(t.Context().Done())
-	v.World.Count(t.Context(), &v.Client)
+	informers.WaitForCacheSync(t.Context().Done())
 	offered := v1.ResourceList{}
 	for i := range 60 {
 		offered[v1.ResourceName(fmt.Sprint("example.com/", i))] = resource.MustParse("1")
 	}
-	if err := informers.Core().V1().Nodes().Informer().GetStore().Add(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: v1.NodeStatus{Allocatable: offered}}); err != nil {
+	if err := nodes.GetStore().Add(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: v1.NodeStatus{Allocatable: offered}}); err != nil {
 		t.Fatal(err)
 	}
+	v.World.Count(t.Context(), &v.Client)
 	greedy := hosttest.PodOn("n1", "a", "greedy", nil)
 	greedy.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: offered}}}
 	v.World.Aggregates.Assume(greedy, "n1")

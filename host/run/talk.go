@@ -134,7 +134,7 @@ func (x Part) byNode(p abi.Point, anywhere bool, known func() bool, chunk func(t
 		case err == nil:
 			return nil
 		case len(t.pending) > 1: // one of the others may be to blame
-			if cp.alone.Store(true); !t.blameChunk(err) {
+			if cp.alone.Store(true); t.blameChunk(err) == nil {
 				t.note(err)
 			}
 		case p == abi.Filter: // the next node may do
@@ -315,13 +315,22 @@ func (t *Talk) InPhases(nodes []fwk.NodeInfo, arg []byte, took func(part []fwk.N
 		if err = t.call(call); err == nil && t.Result.Code == abi.Success && took != nil {
 			err = took(part)
 		}
+		if err != nil && len(part) > 1 {
+			if f := t.blameChunk(err); f != nil {
+				err = t.Cp.giveUp(f)
+			}
+		}
 		return err != nil || t.Result.Code != abi.Success, err
 	}
 	if done, err := ask(&guest.Call{Phase: abi.Begin, Arg: arg}, nil); done {
 		return err
 	}
 	for len(nodes) > 0 {
-		refs, err := t.refs(nodes)
+		next := nodes
+		if t.Cp.alone.Load() {
+			next = nodes[:1]
+		}
+		refs, err := t.refs(next)
 		if err != nil {
 			return err
 		}

@@ -36,8 +36,8 @@ type aggregates struct {
 	offered func(node string) v1.ResourceList
 	members sync.Map // see assumedRequests
 
-	changing    sync.Mutex // who uses what, and the watches; before mu
-	pods, nodes watch
+	changing            sync.Mutex // who uses what, and the watches; before mu
+	pods, nodes, offers watch
 
 	mu    sync.RWMutex
 	tally tally
@@ -49,7 +49,7 @@ type tally struct {
 	pods    map[types.UID]counted
 	sums    map[string]map[string]*sum // by aggregate, value
 	domains domainCounts
-	offered sets.Set[string] // resources that a pod's node had
+	offered sets.Set[string] // resources that a node had
 }
 
 func newTally() tally {
@@ -71,6 +71,7 @@ type counted struct {
 type sum struct {
 	pods     int64
 	requests map[string]total
+	peak     int // of its length: a map never shrinks, and going through it takes as long as ever
 }
 
 // total is a sum of requests, of which any two may be as large as an int64 can be.
@@ -120,8 +121,8 @@ func (a *aggregates) change() *tally {
 // changed has pods and nodes watched if somebody needs them, and else forgets them.
 func (a *aggregates) changed(w *World) {
 	defer a.changing.Unlock()
-	nodes := len(a.tally.domains.users) > 0
-	pods := nodes || len(a.tally.users) > 0
+	nodes, sums := len(a.tally.domains.users) > 0, len(a.tally.users) > 0
+	pods := nodes || sums
 	if a.used.Store(pods); !pods {
 		clear(a.tally.pods)
 	}
@@ -131,7 +132,9 @@ func (a *aggregates) changed(w *World) {
 	a.mu.Unlock()
 	if f := w.factory(); f != nil {
 		core := f.Core().V1()
-		if err := errors.Join(a.pods.set(pods, core.Pods().Informer, a.seen), a.nodes.set(nodes, core.Nodes().Informer, a.seenNode)); err != nil {
+		if err := errors.Join(
+			a.pods.set(pods, core.Pods().Informer, a.seen), a.nodes.set(nodes, core.Nodes().Informer, a.seenNode), a.offers.set(sums, core.Nodes().Informer, a.seenOffer),
+		); err != nil {
 			w.Logger.Error(err, "Watch pods and nodes for aggregates")
 		}
 	}
@@ -145,7 +148,7 @@ const firstCount = 10 * time.Second
 func (a *aggregates) wait(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstCount)
 	defer cancel()
-	for _, x := range []*watch{&a.pods, &a.nodes} {
+	for _, x := range []*watch{&a.pods, &a.nodes, &a.offers} {
 		if handler := x.handler.Load(); handler != nil {
 			cache.WaitForCacheSync(ctx.Done(), (*handler).HasSynced)
 		}
@@ -197,6 +200,17 @@ func (a *aggregates) seen(obj any, gone bool) {
 	}
 }
 
+// seenOffer notes the resources of a node. It may be seen after its pods.
+func (a *aggregates) seenOffer(obj any, _ bool) {
+	if node, ok := obj.(*v1.Node); ok {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		for name := range node.Status.Allocatable {
+			a.tally.offered.Insert(string(name))
+		}
+	}
+}
+
 func (a *aggregates) has(pod *v1.Pod) bool {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -241,17 +255,11 @@ func (a *aggregates) Unassume(uid types.UID) {
 }
 
 func (a *aggregates) put(c counted) {
-	offered := a.offered(c.node)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.tally
 	if !a.used.Load() || c.assumed && t.pods[c.pod.UID].pod != nil {
 		return
-	}
-	for name := range c.requests {
-		if _, ok := offered[v1.ResourceName(name)]; ok {
-			t.offered.Insert(name)
-		}
 	}
 	t.take(c.pod.UID)
 	t.pods[c.pod.UID] = c
@@ -300,6 +308,9 @@ func (t *tally) count(name string, c counted, sign int64) {
 		if s.requests[resource] = s.requests[resource].add(sign * n); s.requests[resource] == (total{}) {
 			delete(s.requests, resource)
 		}
+	}
+	if s.peak = max(s.peak, len(s.requests)); len(s.requests) < s.peak/4 {
+		s.requests, s.peak = maps.Collect(maps.All(s.requests)), len(s.requests)
 	}
 	if s.pods == 0 {
 		delete(t.sums[name], value)

@@ -167,7 +167,6 @@ func TestSumOfManyNames(t *testing.T) {
 func TestSumOfManyPodsWithNames(t *testing.T) {
 	w, r := counting(t)
 	gpu := v1.ResourceList{"example.com/gpu": resource.MustParse("1")}
-	w.Aggregates.offered = func(string) v1.ResourceList { return gpu }
 	const pods = 100
 	for i := range pods {
 		requests := v1.ResourceList{"cpu": resource.MustParse("1")}
@@ -177,10 +176,17 @@ func TestSumOfManyPodsWithNames(t *testing.T) {
 		w.Aggregates.seen(asks(fmt.Sprint("evil-", i), requests), false)
 	}
 	w.Aggregates.seen(asks("trains", gpu), false)
-	r.key, r.purse = []string{"namespace", "evil"}, fuel.NewPurse(1_000_000) // as in queue_key
+	w.Aggregates.seenOffer(&v1.Node{Status: v1.NodeStatus{Allocatable: gpu}}, false) // after its pod
+	r.key, r.purse = []string{"namespace", "evil"}, fuel.NewPurse(1_000_000)         // as in queue_key
 	want := map[string]any{"pods": int64(pods + 1), "requests": map[string]any{"cpu": int64(pods * 1000), "example.com/gpu": int64(1)}}
 	if diff := cmp.Diff(want, readAggregate(r).tree); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
+	}
+	for i := range pods {
+		w.Aggregates.seen(asks(fmt.Sprint("evil-", i), nil), true)
+	}
+	if s := w.Aggregates.tally.sums["namespace"]["evil"]; s.peak > view.MaxPodResources {
+		t.Errorf("want a small map when the names are gone, got one that had %d", s.peak)
 	}
 }
 

@@ -408,13 +408,15 @@ func testReadsInChunks(t *testing.T, e Engine) {
 			w.AddPods(p)
 		}
 	}
-	name, failed := w.Load(Policy{Name: "nosy", Module: goGuest(t, nosy), Fields: "failurePolicy: Fail"}), 0
-	for i := range 10 {
-		if _, _, err := w.Schedule(pod(fmt.Sprint("p", i)).Namespace("victim").Obj()); err != nil {
-			failed++
+	for _, at := range []string{"filter", "pre_filter"} {
+		name, failed := w.Load(Policy{Name: "nosy", Module: goGuest(t, nosy), Fields: "failurePolicy: Fail\nconfig: {at: " + at + "}"}), 0
+		for i := range 10 {
+			if _, _, err := w.Schedule(pod(fmt.Sprint(at, i)).Namespace("victim").Obj()); err != nil {
+				failed++
+			}
 		}
-	}
-	if faults := w.faults(name, "filter", "fuel"); failed != 1 || faults != 1 {
-		t.Errorf("want one fault and one failed attempt, got %v and %d", faults, failed)
+		if faults := w.faults(name, at, "fuel"); failed != 1 || faults != 1 {
+			t.Errorf("%s: want one fault and one failed attempt, got %v and %d", at, faults, failed)
+		}
 	}
 }
