@@ -350,14 +350,20 @@ func (a *aggregates) requestsOf(pod *v1.Pod, node string) map[string]int64 {
 const maxUnoffered = 4
 
 func (t *tally) shown(s *sum) map[string]total {
+	unoffered := len(s.requests)
+	for name := range t.offered {
+		if _, ok := s.requests[name]; ok {
+			unoffered--
+		}
+	}
+	if unoffered <= maxUnoffered {
+		return s.requests
+	}
 	shown := map[string]total{}
 	for name := range t.offered {
 		if n, ok := s.requests[name]; ok {
 			shown[name] = n
 		}
-	}
-	if len(s.requests)-len(shown) <= maxUnoffered {
-		return s.requests
 	}
 	return shown
 }

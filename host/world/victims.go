@@ -23,13 +23,16 @@ func readVictims(r *Reading) readAnswer {
 	if !ok || r.pay(len(chosen), fuel.Look) != nil {
 		return r.broken(errWork)
 	}
-	pods, sum, looked := map[string]any{}, map[string]total{}, sets.New[string]()
+	nodes := sets.New[string]()
 	for _, x := range chosen {
-		node, err := r.World.Handle.SnapshotSharedLister().NodeInfos().Get(x.Node)
-		if err != nil || looked.Has(x.Node) {
+		nodes.Insert(x.Node)
+	}
+	pods, sum := map[string]any{}, map[string]total{}
+	for name := range nodes {
+		node, err := r.World.Handle.SnapshotSharedLister().NodeInfos().Get(name)
+		if err != nil {
 			continue
 		}
-		looked.Insert(x.Node)
 		if err := r.pay(len(node.GetPods()), fuel.Value); err != nil {
 			return r.broken(err)
 		}
@@ -44,7 +47,7 @@ func readVictims(r *Reading) readAnswer {
 				return r.broken(err)
 			}
 			if sure {
-				pods[string(pod.UID)] = node.Node().Name
+				pods[string(pod.UID)] = name
 			}
 			addFreed(sum, info.CalculateResource().Resource, node.GetAllocatable())
 		}
