@@ -69,9 +69,30 @@ type counted struct {
 
 // sum is what the pods of one value come to.
 type sum struct {
-	pods     int64
-	requests map[string]total
-	peak     int // of its length: a map never shrinks, and going through it takes as long as ever
+	pods               int64
+	offered, unoffered totals // by whether a node had the resource
+}
+
+// maxUnoffered is how many resources a sum shows that no node is known to offer, such as those of devices. With more
+// it shows none of them. Else a tenant could make up names until a sum is too expensive to read, also that of another team.
+const maxUnoffered = 4
+
+// totals are by resource. None is zero.
+type totals struct {
+	of   map[string]total
+	peak int // of its length: a map never shrinks, and going through it takes as long as ever
+}
+
+func (t *totals) set(resource string, n total) {
+	if t.of == nil {
+		t.of = map[string]total{}
+	}
+	if t.of[resource] = n; n == (total{}) {
+		delete(t.of, resource)
+	}
+	if t.peak = max(t.peak, len(t.of)); len(t.of) < t.peak/4 {
+		t.of, t.peak = maps.Collect(maps.All(t.of)), len(t.of)
+	}
 }
 
 // total is a sum of requests, of which any two may be as large as an int64 can be.
@@ -206,7 +227,22 @@ func (a *aggregates) seenOffer(obj any, _ bool) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		for name := range node.Status.Allocatable {
-			a.tally.offered.Insert(string(name))
+			a.tally.offer(string(name))
+		}
+	}
+}
+
+func (t *tally) offer(resource string) {
+	if t.offered.Has(resource) {
+		return
+	}
+	t.offered.Insert(resource)
+	for _, sums := range t.sums {
+		for _, s := range sums {
+			if n, ok := s.unoffered.of[resource]; ok {
+				s.offered.set(resource, n)
+				s.unoffered.set(resource, total{})
+			}
 		}
 	}
 }
@@ -300,17 +336,16 @@ func (t *tally) count(name string, c counted, sign int64) {
 	}
 	s := t.sums[name][value]
 	if s == nil {
-		s = &sum{requests: map[string]total{}}
+		s = &sum{}
 		t.sums[name][value] = s
 	}
 	s.pods += sign
 	for resource, n := range c.requests {
-		if s.requests[resource] = s.requests[resource].add(sign * n); s.requests[resource] == (total{}) {
-			delete(s.requests, resource)
+		into := &s.unoffered
+		if t.offered.Has(resource) {
+			into = &s.offered
 		}
-	}
-	if s.peak = max(s.peak, len(s.requests)); len(s.requests) < s.peak/4 {
-		s.requests, s.peak = maps.Collect(maps.All(s.requests)), len(s.requests)
+		into.set(resource, into.of[resource].add(sign*n))
 	}
 	if s.pods == 0 {
 		delete(t.sums[name], value)
@@ -345,29 +380,6 @@ func (a *aggregates) requestsOf(pod *v1.Pod, node string) map[string]int64 {
 	return requests
 }
 
-// maxUnoffered is how many resources a sum shows that no node is known to offer, such as those of devices. With more
-// it shows none of them. Else a tenant could make up names until a sum is too expensive to read, also that of another team.
-const maxUnoffered = 4
-
-func (t *tally) shown(s *sum) map[string]total {
-	unoffered := len(s.requests)
-	for name := range t.offered {
-		if _, ok := s.requests[name]; ok {
-			unoffered--
-		}
-	}
-	if unoffered <= maxUnoffered {
-		return s.requests
-	}
-	shown := map[string]total{}
-	for name := range t.offered {
-		if n, ok := s.requests[name]; ok {
-			shown[name] = n
-		}
-	}
-	return shown
-}
-
 // readAggregate answers the read aggregate. A value that no pod has is a sum of
 // nothing.
 func readAggregate(r *Reading) readAnswer {
@@ -386,13 +398,18 @@ func readAggregate(r *Reading) readAnswer {
 	requests := map[string]any{}
 	var pods int64
 	if s := a.tally.sums[name][r.part(1)]; s != nil {
-		shown := a.tally.shown(s)
-		if err := r.pay(1, fuel.Entries(len(shown))); err != nil {
+		unoffered := s.unoffered.of
+		if len(unoffered) > maxUnoffered {
+			unoffered = nil
+		}
+		if err := r.pay(1, fuel.Entries(len(s.offered.of)+len(unoffered))); err != nil {
 			return r.broken(err)
 		}
 		pods = s.pods
-		for resource, n := range shown {
-			requests[resource] = n.value()
+		for _, shown := range []map[string]total{s.offered.of, unoffered} {
+			for resource, n := range shown {
+				requests[resource] = n.value()
+			}
 		}
 	}
 	return readAnswer{tree: map[string]any{"pods": pods, "requests": requests}}

@@ -185,7 +185,7 @@ func TestSumOfManyPodsWithNames(t *testing.T) {
 	for i := range pods {
 		w.Aggregates.seen(asks(fmt.Sprint("evil-", i), nil), true)
 	}
-	if s := w.Aggregates.tally.sums["namespace"]["evil"]; s.peak > view.MaxPodResources {
+	if s := w.Aggregates.tally.sums["namespace"]["evil"].unoffered; s.peak > view.MaxPodResources {
 		t.Errorf("want a small map when the names are gone, got one that had %d", s.peak)
 	}
 }
