@@ -68,7 +68,7 @@ var callLimits = []limit{
 	{"text in these entries, except in the values of annotations, bytes", run.HeavyText, "", noFault + `{limit="queue"}`, "heavyText", "host/run/aside_test.go TestHeavyText"},
 	{"size of a pod at `sign_pod`, bytes", maxSigned, "", "", "maxSigned", "host/sign_test.go TestSignLarge"},
 	{"labels or annotations of an object in an event. More are left out.", queue.MaxEventEntries, "", "", "maxEventEntries", "host/queue/hearing_test.go TestHappeningEncode"},
-	{"size of an object in an event, bytes. Larger objects are shown without spec and status.", queue.MaxEventBytes, "", "", "a large spec", "host/queue/hearing_test.go TestHappeningEncode"},
+	{"size of an object in an event, bytes. Of larger objects only `apiVersion`, `kind` and `metadata` are shown.", queue.MaxEventBytes, "", "", "a large spec", "host/queue/hearing_test.go TestHappeningEncode"},
 	{"memory for the events of one namespace that wait for `queueing_hint`, bytes. With more, rejected pods are tried again one by one.", queue.MaxHeardBytes, "", "", "MaxHeardBytes", "host/queue/weight_test.go TestLargeEventsKept"},
 	{"objects of one namespace with events that wait for `queueing_hint`. With more, rejected pods are tried again one by one.", queue.MaxHappenings, "", "", "maxHappenings", "host/queue/hearing_test.go TestHearing"},
 	{"pods that enter the queue at once, per priority. A pod counts once per matching policy. Other pods follow.", queue.ServedAtOnce, "", "", "ServedAtOnce", "host/queue/backlog_test.go TestBacklog"},

@@ -19,7 +19,7 @@ import (
 )
 
 // An event shows an object without its labels or annotations if there are more than
-// MaxEventEntries, and without spec and status if it has more than MaxEventBytes:
+// MaxEventEntries, and only its kind and metadata if it has more than MaxEventBytes:
 // whoever may label a pod may send as many events with it as he likes.
 const (
 	MaxEventEntries = 1024
