@@ -301,6 +301,17 @@ func TestLoanStaysTaken(t *testing.T) {
 	}
 }
 
+// A second pod doesn't count on a victim whose eviction has failed. The two pods would keep each other waiting for it.
+func TestVictimThatStays(t *testing.T) {
+	h, blue := newHost(t, map[string]map[string]any{"red": spec("10", ""), "blue": spec("1", "")}), pods("blue", 2)
+	h.SetVictims("n", blue[0])
+	h.SetFailedEvictions(blue[0])
+	n, m := node("n", blue[:1]).Allocatable("cpu", 1000), node("m", blue[1:]).Allocatable("cpu", 1000)
+	if got := preempt(h, pod("red", "second"), n, m).Victims; len(got) > 0 {
+		t.Errorf("want no victim while the eviction is tried again, got %v", got)
+	}
+}
+
 // A pod that fits a node's free resources evicts no borrowers, whatever else keeps it from the node.
 func TestTakesOnlyWhatItLacks(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "blue": spec("0", "")})

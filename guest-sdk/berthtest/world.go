@@ -24,6 +24,7 @@ type world struct {
 	statuses   map[string]map[string]any
 	nodes      []*NodeBuilder
 	victims    map[string][]*PodBuilder // by node
+	retried    []*PodBuilder
 }
 
 type storedValue struct {
@@ -118,6 +119,10 @@ func (h *Host) SetNominated(node string, pods ...*PodBuilder) {
 // SetVictims sets the pods of a node that the policy is evicting, for PostFilter.
 func (h *Host) SetVictims(node string, pods ...*PodBuilder) { put(&h.world.victims, node, pods) }
 
+// SetFailedEvictions says which of these pods the scheduler has failed to evict before. They may stay, so the
+// policy sees only their requests.
+func (h *Host) SetFailedEvictions(pods ...*PodBuilder) { h.world.retried = pods }
+
 // victimsIn are those of a namespace that aren't being deleted yet; nil without any.
 func (w *world) victimsIn(namespace string) any {
 	pods, requests := map[string]any{}, map[string]any{}
@@ -126,14 +131,16 @@ func (w *world) victimsIn(namespace string) any {
 			if p.namespace != namespace || p.deletion != 0 {
 				continue
 			}
-			pods[p.uid] = node
+			if !slices.Contains(w.retried, p) {
+				pods[p.uid] = node
+			}
 			for resource, n := range p.requests {
 				sum, _ := requests[resource].(int64)
 				requests[resource] = sum + n
 			}
 		}
 	}
-	if len(pods) == 0 {
+	if len(pods)+len(requests) == 0 {
 		return nil
 	}
 	return map[string]any{"pods": pods, "requests": requests}
