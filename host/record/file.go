@@ -119,9 +119,7 @@ func (a *stored) named(names []string) *Attempt {
 	for i := range of.Rejected {
 		of.Rejected[i].Nodes = a.nodes[i].set(names)
 	}
-	for _, s := range a.best {
-		of.Scores = append(of.Scores, ScoreOf(&s.plugins, s.policies))
-	}
+	of.Scores = a.best.unpack()
 	return &of
 }
 

@@ -22,7 +22,8 @@ const waiting = 32
 
 // Recorder keeps the scheduler's recent attempts. It is safe for concurrent use.
 type Recorder struct {
-	events  chan any // *watched, *failure
+	events  chan any      // *watched, *failure
+	spare   chan []uint16 // see reuse
 	lost    atomic.Int64
 	causes  causes
 	index   nodes.Index // for the scheduling goroutine, as is names
@@ -36,7 +37,7 @@ type Recorder struct {
 func New(ctx context.Context, bytes int) *Recorder { return newRecorder(ctx, bytes, waiting) }
 
 func newRecorder(ctx context.Context, bytes, backlog int) *Recorder {
-	r := &Recorder{events: make(chan any, backlog), ring: locked.New(ring{most: bytes, latest: map[types.UID]int{}})}
+	r := &Recorder{events: make(chan any, backlog), spare: make(chan []uint16, 4), ring: locked.New(ring{most: bytes, latest: map[types.UID]int{}})}
 	go r.run(ctx)
 	return r
 }
@@ -59,6 +60,7 @@ func (r *Recorder) run(ctx context.Context) {
 			switch e := event.(type) {
 			case *watched:
 				r.add(e)
+				r.reuse(e.refusals.of)
 			case *failure:
 				r.fail(e)
 			case chan struct{}:
@@ -70,11 +72,11 @@ func (r *Recorder) run(ctx context.Context) {
 
 // add puts an attempt together.
 func (r *Recorder) add(w *watched) {
-	a := &stored{Attempt: w.attempt, best: make([]scored, len(w.best))}
-	for i, p := range w.best {
-		p.scores.RawScores = nil
-		a.best[i] = scored{p.scores, w.policies.At(p.place)}
+	best := make(packedScores, 0, 2048) // on the stack
+	for _, p := range w.best {
+		best = best.add(&p.scores, w.policies.At(p.place))
 	}
+	a := &stored{Attempt: w.attempt, best: slices.Clone(best)}
 	for _, s := range w.refusals.all {
 		a.Rejected = append(a.Rejected, Rejection{Reasons: ReasonsOf(s.Plugin(), s), Final: final(s)})
 	}
@@ -94,6 +96,27 @@ func (r *Recorder) add(w *watched) {
 		a.roll = ring.roll
 	}
 	ring.add(a)
+}
+
+// reuse keeps the list of an attempt's refusals for a later one. At 5,000 nodes it is 1 % of an attempt's garbage.
+func (r *Recorder) reuse(list []uint16) {
+	clear(list)
+	select {
+	case r.spare <- list:
+	default:
+	}
+}
+
+// noRefusals is such a list with a zero for each slot.
+func (r *Recorder) noRefusals() []uint16 {
+	select {
+	case list := <-r.spare:
+		if len(list) == len(r.names) {
+			return list
+		}
+	default:
+	}
+	return make([]uint16, len(r.names))
 }
 
 // fail adds to a pod's latest attempt what became of it.

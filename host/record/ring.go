@@ -8,7 +8,6 @@ import (
 	"unsafe"
 
 	"k8s.io/apimachinery/pkg/types"
-	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -37,13 +36,7 @@ type stored struct {
 	Attempt
 	nodes []bitmap // of each of Rejected
 	roll  *roll    // nil without any
-	best  []scored // become Scores for whoever reads them
-}
-
-// scored is what plugins and policies gave a node.
-type scored struct {
-	plugins  fwk.NodePluginScores
-	policies []fwk.PluginScore
+	best  packedScores
 }
 
 // placesOf is where nodes are in the roll.
@@ -137,8 +130,6 @@ func (a *stored) size() int {
 			n += int(unsafe.Sizeof(reason)) + len(reason.Reason)
 		}
 	}
-	for _, s := range a.best {
-		n += int(unsafe.Sizeof(s)) + (cap(s.plugins.Scores)+cap(s.policies))*int(unsafe.Sizeof(fwk.PluginScore{}))
-	}
+	n += len(a.best)
 	return n + n/5 // what the allocator rounds up, and slices and maps that have grown
 }

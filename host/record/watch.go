@@ -95,7 +95,7 @@ func (r *Recorder) watched(f framework.Framework, pod *framework.QueuedPodInfo) 
 		r.index.Update(list)
 		r.list, r.names = list, r.index.Names()
 	}
-	w.attempt.Nodes, w.index, w.names, w.refusals.of = len(list), &r.index, r.names, make([]uint16, len(r.names))
+	w.attempt.Nodes, w.index, w.names, w.refusals.of = len(list), &r.index, r.names, r.noRefusals()
 	return w
 }
 
@@ -155,13 +155,24 @@ func (w *watched) end(state fwk.CycleState, node string, err error) {
 	}
 	// Of equal nodes any may be taken.
 	if len(w.all) > 0 && node != "" && !slices.ContainsFunc(w.best, func(p placed) bool { return p.scores.Name == node }) {
-		place := slices.IndexFunc(w.nodes, func(n fwk.NodeInfo) bool { return n.Node().Name == node })
-		i := slices.IndexFunc(w.all, func(s fwk.NodePluginScores) bool { return s.Name == node })
-		if place >= 0 && i >= 0 {
-			w.best = append(w.best, placed{place, w.all[i]})
-		}
+		w.addChosen(node)
 	}
 	w.nodes, w.all = nil, nil
+}
+
+// addChosen adds a node to the best ones. It compares few names, since each misses the processor's cache.
+func (w *watched) addChosen(node string) {
+	chosen, _ := w.SnapshotSharedLister().NodeInfos().Get(node)
+	place := slices.Index(w.nodes, chosen)
+	if place < 0 { // an extender has made copies
+		place = slices.IndexFunc(w.nodes, func(n fwk.NodeInfo) bool { return n.Node().Name == node })
+	}
+	for _, s := range slices.Backward(w.all) { // the scheduler's heap leaves it at the end
+		if s.Name == node && place >= 0 {
+			w.best = append(w.best, placed{place, s})
+			return
+		}
+	}
 }
 
 // unfit notes what no filter said of a pod that fits no node.

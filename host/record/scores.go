@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package record
+
+import (
+	"encoding/binary"
+
+	fwk "k8s.io/kube-scheduler/framework"
+)
+
+// packedScores are those of an attempt's best nodes, as bytes in which the garbage collector has nothing to follow.
+// It goes through the whole record each time, and as structs the scores were most of that work.
+// [measured: throughput_idle_vs_stock_5000]
+type packedScores []byte
+
+// add appends what plugins and policies gave a node.
+func (p packedScores) add(node *fwk.NodePluginScores, policies []fwk.PluginScore) packedScores {
+	p = p.addOne(node.Name, node.TotalScore)
+	for _, list := range [][]fwk.PluginScore{node.Scores, policies} {
+		p = binary.AppendVarint(p, int64(len(list)))
+		for _, s := range list {
+			p = p.addOne(s.Name, s.Score)
+		}
+	}
+	return p
+}
+
+func (p packedScores) addOne(name string, score int64) packedScores {
+	return binary.AppendVarint(append(binary.AppendVarint(p, int64(len(name))), name...), score)
+}
+
+func (p packedScores) unpack() (scores []Score) {
+	for len(p) > 0 {
+		total := p.takeOne()
+		node := fwk.NodePluginScores{Name: total.Name, TotalScore: total.Score, Scores: p.takeList()}
+		scores = append(scores, ScoreOf(&node, p.takeList()))
+	}
+	return scores
+}
+
+func (p *packedScores) takeList() (list []fwk.PluginScore) {
+	for range p.takeNumber() {
+		list = append(list, p.takeOne())
+	}
+	return list
+}
+
+func (p *packedScores) takeOne() (s fwk.PluginScore) {
+	size := p.takeNumber()
+	s.Name, *p = string((*p)[:size]), (*p)[size:]
+	s.Score = p.takeNumber()
+	return s
+}
+
+func (p *packedScores) takeNumber() int64 {
+	n, size := binary.Varint(*p)
+	*p = (*p)[size:]
+	return n
+}
