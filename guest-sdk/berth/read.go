@@ -158,12 +158,15 @@ func (c *Cycle) read(what abi.Read, name, remedy string, parts ...string) (Objec
 
 // space is memory for what is read. What a call read is overwritten by the next,
 // but for a conversation's, which has a space of its own.
-type space struct{ all, free []uint64 }
+type space struct {
+	all, free []uint64
+	reused    bool
+}
 
 // spaceWords is how much is taken at once.
 const spaceWords = 1 << 10
 
-func (s *space) reset() { s.free = s.all }
+func (s *space) reset() { s.free, s.reused = s.all, true }
 
 // fetch returns what the host has, or the number that says why it has none.
 func (s *space) fetch(what abi.Read, key string) (record []byte, n int64) {
@@ -177,6 +180,9 @@ func (s *space) fetch(what abi.Read, key string) (record []byte, n int64) {
 			record = unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(s.free))), int(n))
 			s.free = s.free[words:]
 			return record, n
+		}
+		if s.reused { // it must come to hold all reads of a call: garbage isn't collected within a cycle
+			words = max(words, 2*len(s.all))
 		}
 		s.all = make([]uint64, max(words, spaceWords))
 		s.free = s.all

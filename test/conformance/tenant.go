@@ -396,14 +396,22 @@ func testTenantFaults(t *testing.T, e Engine) {
 // testReadsInChunks has a tenant's pods take so much fuel to read that a call about many nodes fails, but none about one.
 // That costs another namespace one attempt.
 func testReadsInChunks(t *testing.T, e Engine) {
+	many := slices.Repeat([]v1.EnvVar{{Name: "a", Value: "b"}}, 300)
+	long := func(n int) []v1.EnvVar { return []v1.EnvVar{{Name: "a", Value: strings.Repeat("x", n)}} }
+	t.Run("many values", func(t *testing.T) { readInChunks(t, e, 10, many, many, many) })
+	t.Run("long values", func(t *testing.T) { readInChunks(t, e, 4, long(900_000), long(300_000), nil) }) // which must leave no garbage
+}
+
+// readInChunks gives the pods of some nodes these environments.
+func readInChunks(t *testing.T, e Engine, every int, envs ...[]v1.EnvVar) {
 	w := e.NewWorld(t, Setting{})
 	for i := range 300 {
 		n := node(fmt.Sprint("n", i), "a", 8)
 		w.AddNodes(n)
-		for j := range 3 {
+		for j, env := range envs {
 			p := pod(fmt.Sprint("p-", i, "-", j)).Namespace("honest").Node(n.Name).Container("x").Obj()
-			if i%10 == 0 {
-				p.Namespace, p.Spec.Containers[0].Env = "evil", slices.Repeat([]v1.EnvVar{{Name: "a", Value: "b"}}, 300)
+			if i%every == 0 {
+				p.Namespace, p.Spec.Containers[0].Env = "evil", env
 			}
 			w.AddPods(p)
 		}
