@@ -183,6 +183,9 @@ func (o *obstacles) around(node berth.Node, pod berth.Pod) []berth.Victim {
 			taken[v.UID] = true
 			list = append(list, v)
 		}
+		if len(list) == berth.MaxEligible {
+			break
+		}
 	}
 	for i, r := range rules(pod) {
 		domain, ok := node.Label(r.topologyKey)

@@ -92,7 +92,7 @@ func (p *gang) identity(pod berth.Pod) string {
 // many pods must be placed together, 0 if that can't be read, and of a PodGroup how
 // many have a node. Of others the nodes tell.
 func (p *gang) begin(c *berth.Cycle, pod berth.Pod, name string) (*attempt, *berth.Status) {
-	a := &attempt{name: name}
+	a := &attempt{name: name, namespace: pod.Namespace(), label: name[len(pod.Namespace().String())+1:]}
 	text, sized := pod.Label(p.sizeLabel)
 	if n, err := strconv.ParseInt(text.String(), 10, 32); err == nil {
 		a.size = n
@@ -144,7 +144,10 @@ func (p *gang) QueueKey(c *berth.Cycle, pod berth.Pod) int64 {
 
 // attempt is what one attempt to place a pod knows of its gang.
 type attempt struct {
-	name   string
+	name      string // see identity
+	namespace berth.ID
+	label     string // the name without the namespace
+
 	size   int64
 	placed int64    // pods of the gang on nodes, assumed ones included
 	room   int64    // how many pods like this one fit at most
@@ -183,7 +186,7 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 	a, _ := berth.StateOf[*attempt](c)
 	hosts := false
 	for other := range node.Pods().All() {
-		if other.Namespace() == pod.Namespace() && p.gangOf(other) == a.name {
+		if other.Namespace() == a.namespace && a.isFor(p.jobOf(other)) {
 			a.placed++
 		} else if !hosts && other.Priority() < pod.Priority() {
 			hosts = other.HasLabel(p.nameLabel)
@@ -205,14 +208,17 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 // clone keeps a text over the call.
 func clone(s string) string { return string([]byte(s)) }
 
-// gangOf is the gang of a pod on a node.
-func (p *gang) gangOf(pod berth.NodePod) string {
+// job is a gang by its namespace and label. Numbers keep a map of many gangs cheap.
+type job struct{ namespace, name berth.ID }
+
+// jobOf is the gang of a pod on a node. Without one its name is 0.
+func (p *gang) jobOf(pod berth.NodePod) job {
 	name, _ := pod.Label(p.nameLabel)
-	if name == 0 {
-		return ""
-	}
-	return pod.Namespace().String() + "/" + name.String()
+	return job{pod.Namespace(), name}
 }
+
+// isFor says whether the attempt is for a gang.
+func (a *attempt) isFor(j job) bool { return j.namespace == a.namespace && j.name.String() == a.label }
 
 // fits is how many pods that ask for what the pod asks for a node has room for.
 // The room of pods that may go counts as free; with nil none may.
@@ -304,7 +310,7 @@ func (p *gang) keepsNodes(c *berth.Cycle, name string) (bool, *berth.Status) {
 }
 
 // jobs are the pods of lower priority in other gangs, by gang.
-type jobs map[string][]berth.Victim
+type jobs map[job][]berth.Victim
 
 // jobsOf finds them. Tenants may have very many, so that is done for preemption only.
 func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs {
@@ -316,8 +322,8 @@ func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs
 		for node := range c.Nodes(some...) {
 			host := clone(node.Name())
 			for other := range node.Pods().All() {
-				if name := p.gangOf(other); name != "" && name != a.name && other.Priority() < priority {
-					all[name] = append(all[name], berth.Victim{Node: host, UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
+				if j := p.jobOf(other); j.name != 0 && !a.isFor(j) && other.Priority() < priority {
+					all[j] = append(all[j], berth.Victim{Node: host, UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
 				}
 			}
 		}
@@ -325,15 +331,19 @@ func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs
 	return all
 }
 
+// maxCompared is how many victims one search compares. A large gang can come up on each node.
+const maxCompared = 100 * berth.MaxVictims
+
 // choose finds the node where the victims and their gangs hurt least.
 func (p *gang) choose(c *berth.PostFilterCycle, others jobs) (best berth.Nomination) {
 	var all []berth.Victim
+	compared := 0
 	for node := range c.Candidates() {
 		name := clone(node.Name())
-		gangs := map[string]string{} // by UID
+		gangs := map[string]job{} // by UID
 		victims, s := c.SelectVictims(node, func(other berth.NodePod) bool {
-			if g := p.gangOf(other); g != "" {
-				gangs[clone(other.UID())] = g
+			if j := p.jobOf(other); j.name != 0 {
+				gangs[clone(other.UID())] = j
 			}
 			return true
 		})
@@ -344,13 +354,16 @@ func (p *gang) choose(c *berth.PostFilterCycle, others jobs) (best berth.Nominat
 		if len(all) <= berth.MaxVictims && (best.Node == "" || berth.PickNode([][]berth.Victim{best.Victims, all}) == 1) {
 			best.Node, best.Victims = name, append(best.Victims[:0], all...)
 		}
+		if compared += len(all); compared > maxCompared {
+			break
+		}
 	}
 	return best
 }
 
 // whole adds the rest of the gangs of victims, until they are too many.
-func (j jobs) whole(victims []berth.Victim, gangs map[string]string) []berth.Victim {
-	added, taken := map[string]bool{}, map[string]bool{}
+func (j jobs) whole(victims []berth.Victim, gangs map[string]job) []berth.Victim {
+	added, taken := map[job]bool{}, map[string]bool{}
 	for _, v := range victims {
 		taken[v.UID] = true
 	}

@@ -10,7 +10,7 @@ spec:
   match:
     schedulerNames: [berth]
   limits:
-    fuel: {base: 50000000} # to evict gangs of thousands of pods
+    fuel: {base: 100000000} # to evict gangs of thousands of pods
   permissions:
   - action: evict # pods of lower priority, of gangs all or none
   config:

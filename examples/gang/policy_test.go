@@ -309,8 +309,9 @@ func TestWideVictim(t *testing.T) {
 
 // The work for one node doesn't grow with the size of a victim's gang.
 func TestWholeEnds(t *testing.T) {
-	others := jobs{"huge": make([]berth.Victim, 2*berth.MaxVictims)}
-	if got := len(others.whole([]berth.Victim{{UID: "a"}}, map[string]string{"a": "huge"})); got != berth.MaxVictims+1 {
+	huge := job{name: 1}
+	others := jobs{huge: make([]berth.Victim, 2*berth.MaxVictims)}
+	if got := len(others.whole([]berth.Victim{{UID: "a"}}, map[string]job{"a": huge})); got != berth.MaxVictims+1 {
 		t.Errorf("want %d victims, got %d", berth.MaxVictims+1, got)
 	}
 }

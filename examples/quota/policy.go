@@ -74,13 +74,14 @@ type quota struct {
 type usage struct {
 	own    int // place of the pod's quota in quotas
 	quotas []quota
+	places map[berth.ID]int    // in quotas, by namespace
 	ahead  map[string][]*claim // by node, see aheadOf
 	gang   gang
 }
 
 // Clone copies what AddPod and RemovePod change.
 func (u *usage) Clone() berth.State {
-	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.ahead, u.gang}
+	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.places, u.ahead, u.gang}
 	for i := range copied.quotas {
 		q := &copied.quotas[i]
 		q.amounts = append([]amount(nil), q.amounts...)
@@ -90,10 +91,8 @@ func (u *usage) Clone() berth.State {
 
 // of is a namespace's quota, nil if it has none.
 func (u *usage) of(namespace berth.ID) *quota {
-	for i := range u.quotas {
-		if u.quotas[i].namespace == namespace {
-			return &u.quotas[i]
-		}
+	if i, ok := u.places[namespace]; ok {
+		return &u.quotas[i]
 	}
 	return nil
 }
@@ -105,7 +104,7 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if s != nil {
 		return s
 	}
-	u, last := &usage{own: -1, gang: gangOf(pod)}, ""
+	u, last := &usage{own: -1, places: make(map[berth.ID]int, list.Len()), gang: gangOf(pod)}, ""
 	for object := range list.All() {
 		name := object.Get("metadata", "namespace").Text()
 		if name == last { // the list is sorted by namespace
@@ -119,6 +118,7 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 			}
 			u.own = len(u.quotas)
 		}
+		u.places[namespace] = len(u.quotas)
 		u.quotas = append(u.quotas, newQuota(namespace, object.Get("spec"), pod))
 	}
 	if u.own < 0 {

@@ -31,6 +31,9 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	var choices [][]berth.Victim
 	loans, evicting := u.Clone().(*usage), evictions{}
 	for node := range c.Candidates() {
+		if node.Pods().Len() > berth.MaxEligible { // one trial would take the time for all nodes
+			continue
+		}
 		name := string([]byte(node.Name()))
 		for i := range u.quotas { // a clone for each node would fill the memory
 			copy(loans.quotas[i].amounts, u.quotas[i].amounts)

@@ -27,7 +27,7 @@ func (c *PostFilterCycle) MayPreempt() *Status {
 // doesn't fit all the same. It reads NodePods, and asks: the node is gone
 // afterwards.
 //
-// Its work is bounded. Of several hundred pods only the least important are looked at.
+// Its work is bounded. It finds at most [MaxEligible] pods, and of several hundred it tries only the least important.
 //
 // Disruption budgets aren't looked at: SelectVictimsWithin does that. The host keeps
 // them, or not, by Nomination.ViolatePDBs.
@@ -49,12 +49,19 @@ func (c *PostFilterCycle) ReclaimVictims(node Node, eligible func(NodePod) bool)
 // criticalPriority is where system-critical pods begin. The host refuses to reclaim from them.
 const criticalPriority = 2_000_000_000
 
+// MaxEligible is how many pods of one node a search for victims can handle with the default limits. Users who
+// set nodeName can put any number of pods on a node, and the search must go on with the other nodes.
+const MaxEligible = 1000
+
 // eligibleOn are a node's name and the pods on it that may be victims.
 func eligibleOn(node Node, eligible func(NodePod) bool) (name string, pods []Victim) {
 	name = string([]byte(node.Name()))
 	for p := range node.Pods().All() {
 		if !p.Nominated() && eligible(p) {
 			pods = append(pods, Victim{Node: name, UID: string([]byte(p.UID())), Priority: p.Priority(), Started: p.Started()})
+		}
+		if len(pods) == MaxEligible {
+			break
 		}
 	}
 	return name, pods

@@ -40,9 +40,11 @@ const (
 	queueing       = "queueing"
 	signer         = "signer"
 	database       = "database"
+	crossNode      = "cross-node"     // examples/cross-node-preemption
 	fairShare      = "fair-share"     // examples/fair-share
 	gangs          = "gang"           // examples/gang
 	gpuShare       = "gpu-share"      // examples/gpu-share
+	quotas         = "quota"          // examples/quota
 	strictBudgets  = "strict-budgets" // examples/strict-budgets
 	toleration     = "toleration"     // examples/preemption-toleration
 	witness        = "witness"
@@ -65,9 +67,11 @@ var builds = map[string]func() ([]byte, error){
 	queueing:       buildOnce("queueing", ""),
 	signer:         buildOnce("signer", ""),
 	database:       buildOnce("database", ""),
+	crossNode:      buildPackage("examples/cross-node-preemption", ""),
 	fairShare:      buildPackage("examples/fair-share", ""),
 	gangs:          buildPackage("examples/gang", ""),
 	gpuShare:       buildPackage("examples/gpu-share", ""),
+	quotas:         buildPackage("examples/quota", ""),
 	strictBudgets:  buildPackage("examples/strict-budgets", ""),
 	toleration:     buildPackage("examples/preemption-toleration", ""),
 	witness:        buildOnce("witness", ""),

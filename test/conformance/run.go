@@ -95,6 +95,7 @@ var cases = []struct {
 	{"PostFilter faults", testPostFilterFaults},
 	{"PostFilter in a running scheduler", testRunningPostFilter},
 	{"Strict budgets", testStrictBudgets},
+	{"Crowds of pods", testCrowds},
 	{"Large pods that may tolerate preemption", testLargeTolerating},
 	{"Names and reports", testNames},
 	{"Views", testViews},
