@@ -10,7 +10,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
@@ -18,6 +17,7 @@ import (
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/locked"
 )
 
@@ -31,15 +31,6 @@ func (q *hearing) MoveAllToActiveOrBackoffQueue(_ klog.Logger, event fwk.Cluster
 	events := q.events.Lock()
 	defer q.events.Unlock()
 	*events = append(*events, event.Resource)
-}
-
-// gpuClass has a device class for one extended resource.
-type gpuClass struct{ fwk.SharedDRAManager }
-
-func (g gpuClass) DeviceClassResolver() fwk.DeviceClassResolver { return g }
-
-func (gpuClass) GetDeviceClass(name v1.ResourceName) *resourceapi.DeviceClass {
-	return map[v1.ResourceName]*resourceapi.DeviceClass{"example.com/gpu": {}}[name]
 }
 
 // Two pods lose their nodes at once.
@@ -68,7 +59,7 @@ func TestReleasedWakes(t *testing.T) {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "aa")
 			f, q := l.wrap(permitting{}), &hearing{SchedulingQueue: l.boundedQueue.SchedulingQueue}
-			l.boundedQueue.SchedulingQueue, l.handle.DRA = q, gpuClass{}
+			l.boundedQueue.SchedulingQueue, l.handle.DRA = q, hosttest.GPUClass{}
 			for name, volume := range map[string]string{"bound": "v", "unbound": ""} {
 				claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}, Spec: v1.PersistentVolumeClaimSpec{VolumeName: volume}}
 				l.must(l.handle.Factory.Core().V1().PersistentVolumeClaims().Informer().GetStore().Add(claim))

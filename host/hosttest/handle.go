@@ -145,3 +145,14 @@ func (h *Handle) Watch(tb testing.TB) {
 	h.Factory.Storage().V1().CSINodes().Informer()
 	h.Factory.Start(tb.Context().Done())
 }
+
+// GPUClass has a device class for one extended resource.
+type GPUClass struct{ fwk.SharedDRAManager }
+
+// DeviceClassResolver is the manager itself.
+func (g GPUClass) DeviceClassResolver() fwk.DeviceClassResolver { return g }
+
+// GetDeviceClass knows example.com/gpu.
+func (GPUClass) GetDeviceClass(name v1.ResourceName) *resourceapi.DeviceClass {
+	return map[v1.ResourceName]*resourceapi.DeviceClass{"example.com/gpu": {}}[name]
+}

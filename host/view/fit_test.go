@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -120,6 +121,24 @@ func TestIncompletePodOnNode(t *testing.T) {
 	text := fmt.Sprint(r.Sections[len(r.Sections)-1].Entries)
 	if view.Incomplete(rec) != 0 || !strings.Contains(text, "app") || strings.Contains(text, "example.com/label") {
 		t.Errorf("want the labels of one pod, got %s", text)
+	}
+}
+
+// A pod can't hide behind its containers what a device provides, which is none of its node's resources.
+func TestDeviceOfIncompletePod(t *testing.T) {
+	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", UID: "1"}, Spec: v1.PodSpec{Containers: make([]v1.Container, 100)}}
+	pod.Spec.Containers[0].Resources.Requests = v1.ResourceList{"example.com/gpu": resource.MustParse("8")}
+	table := newTable()
+	rec, err := view.NewEncoder(table, []string{"node.pods"}).Node(nil, nodeInfo(&v1.Node{}, pod))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := dump.View(rec, table.Since(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := fmt.Sprint(r.Sections[len(r.Sections)-1].Entries); !strings.Contains(text, "example.com/gpu") {
+		t.Errorf("want its request, got %s", text)
 	}
 }
 

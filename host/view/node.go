@@ -344,8 +344,11 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	}
 	few = e.keep(at, off+abi.NodePodRequests, off+abi.NodePodLimits) && few
 	if !few { // what it takes of the node is shown in any case, or it would escape every quota
-		e.owner = ""
-		e.addOffered(0, total, have)
+		if e.owner = ""; len(total.GetScalarResources()) <= MaxPodResources { // as of any pod that fits: a device may provide them
+			e.addRequested(0, total, have)
+		} else {
+			e.addOffered(0, total, have)
+		}
 		e.quantityList(off + abi.NodePodRequests)
 		e.owner = pod.Namespace
 	}

@@ -34,7 +34,8 @@ import (
 type aggregates struct {
 	used    atomic.Bool // a policy declares one
 	offered func(node string) v1.ResourceList
-	members sync.Map // see assumedRequests
+	device  func(resource string) bool // says whether a DeviceClass provides it
+	members sync.Map                   // see assumedRequests
 
 	changing            sync.Mutex // who uses what, and the watches; before mu
 	pods, nodes, offers watch
@@ -49,7 +50,7 @@ type tally struct {
 	pods    map[types.UID]counted
 	sums    map[string]map[string]*sum // by aggregate, value
 	domains domainCounts
-	offered sets.Set[string] // resources that a node had
+	offered sets.Set[string] // resources that a node or a DeviceClass had
 }
 
 func newTally() tally {
@@ -70,10 +71,10 @@ type counted struct {
 // sum is what the pods of one value come to.
 type sum struct {
 	pods               int64
-	offered, unoffered totals // by whether a node had the resource
+	offered, unoffered totals // see tally.offered
 }
 
-// maxUnoffered is how many resources a sum shows that no node is known to offer, such as those of devices. With more
+// maxUnoffered is how many resources a sum shows that nothing is known to offer, such as those of extenders. With more
 // it shows none of them. Else a tenant could make up names until a sum is too expensive to read, also that of another team.
 const maxUnoffered = 4
 
@@ -296,6 +297,11 @@ func (a *aggregates) put(c counted) {
 	t := &a.tally
 	if !a.used.Load() || c.assumed && t.pods[c.pod.UID].pod != nil {
 		return
+	}
+	for resource := range c.requests {
+		if !t.offered.Has(resource) && a.device(resource) {
+			t.offer(resource)
+		}
 	}
 	t.take(c.pod.UID)
 	t.pods[c.pod.UID] = c

@@ -202,6 +202,19 @@ func TestSumOfUnofferedNames(t *testing.T) {
 	}
 }
 
+// Made-up resources don't hide those that a DeviceClass provides.
+func TestSumOfDevices(t *testing.T) {
+	w, r := counting(t)
+	w.Handle.(*hosttest.Handle).DRA, r.key = hosttest.GPUClass{}, []string{"namespace", "evil"}
+	for i := range maxUnoffered + 1 {
+		w.Aggregates.seen(asks(fmt.Sprint(i), v1.ResourceList{v1.ResourceName(fmt.Sprint("a.io/", i)): resource.MustParse("1")}), false)
+	}
+	w.Aggregates.seen(asks("trains", v1.ResourceList{"example.com/gpu": resource.MustParse("8")}), false)
+	if diff := cmp.Diff(map[string]any{"example.com/gpu": int64(8)}, readAggregate(r).tree.(map[string]any)["requests"]); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
+	}
+}
+
 // Made-up resources don't hide what a pod takes of its node.
 func TestRequestsAmongMadeUpOnes(t *testing.T) {
 	handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewClientset(), 0)}

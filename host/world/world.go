@@ -81,7 +81,7 @@ func (w *World) Open(s Scheduler) {
 	w.scheduler, w.Clock = s, time.Now
 	w.Events = pace.Rates{PerSecond: EventsSecond, Burst: EventBurst}
 	w.Aggregates.tally = newTally()
-	w.Aggregates.offered = w.allocatable
+	w.Aggregates.offered, w.Aggregates.device = w.allocatable, w.hasDeviceClass
 	w.State.expired = func(policy string) { s.Changed(policy, nil, nil) }
 }
 
@@ -101,6 +101,13 @@ func (w *World) allocatable(node string) v1.ResourceList {
 		}
 	}
 	return nil
+}
+
+func (w *World) hasDeviceClass(resource string) bool {
+	if w.Handle == nil || w.Handle.SharedDRAManager() == nil {
+		return false
+	}
+	return w.Handle.SharedDRAManager().DeviceClassResolver().GetDeviceClass(v1.ResourceName(resource)) != nil
 }
 
 // Count keeps the sums and the numbers of pods that a version declared, until uncount. It
