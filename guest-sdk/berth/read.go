@@ -158,15 +158,39 @@ func (c *Cycle) read(what abi.Read, name, remedy string, parts ...string) (Objec
 
 // space is memory for what is read. What a call read is overwritten by the next,
 // but for a conversation's, which has a space of its own.
+// All blocks are used again, because garbage isn't collected within a cycle.
 type space struct {
-	all, free []uint64
-	reused    bool
+	blocks [][]uint64
+	begun  int // of them, by this call
+	free   []uint64
 }
 
-// spaceWords is how much is taken at once.
-const spaceWords = 1 << 10
+// Each block is twice as large as the one before, up to the second size. Only a larger record gets more.
+const firstWords, mostWords = 1 << 10, 1 << 17
 
-func (s *space) reset() { s.free, s.reused = s.all, true }
+func (s *space) reset() {
+	if s.begun, s.free = 0, nil; len(s.blocks) > 0 {
+		s.next(0)
+	}
+}
+
+// next begins a block that has room for so many words.
+func (s *space) next(words int) {
+	for ; s.begun < len(s.blocks); s.begun++ {
+		if len(s.blocks[s.begun]) >= words {
+			break
+		}
+	}
+	if s.begun == len(s.blocks) {
+		size := firstWords
+		for size < words || size < mostWords && s.begun > 0 && size <= len(s.blocks[s.begun-1]) {
+			size *= 2
+		}
+		s.blocks = append(s.blocks, make([]uint64, size))
+	}
+	s.free = s.blocks[s.begun]
+	s.begun++
+}
 
 // fetch returns what the host has, or the number that says why it has none.
 func (s *space) fetch(what abi.Read, key string) (record []byte, n int64) {
@@ -181,10 +205,6 @@ func (s *space) fetch(what abi.Read, key string) (record []byte, n int64) {
 			s.free = s.free[words:]
 			return record, n
 		}
-		if s.reused { // it must come to hold all reads of a call: garbage isn't collected within a cycle
-			words = max(words, 2*len(s.all))
-		}
-		s.all = make([]uint64, max(words, spaceWords))
-		s.free = s.all
+		s.next(words)
 	}
 }

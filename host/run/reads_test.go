@@ -5,6 +5,8 @@ package run
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -66,6 +68,41 @@ func TestReadsOfOthers(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: want no fault, got %v", name, err)
 		}
+	}
+}
+
+// However much fuel a call has, the objects of others fill only a part of the policy's memory.
+func TestBytesOfOthers(t *testing.T) {
+	x := newArena(t, 40)
+	v := x.cp.Version
+	v.Policy.Limits.Fuel.Base = 500_000_000
+	var pods []*v1.Pod
+	for _, namespace := range []string{"one", "two", "three", x.cycle.Pod.Namespace} {
+		pod := hosttest.PodOn("n1", namespace, namespace, nil)
+		pod.Annotations = map[string]string{"text": strings.Repeat("x", 200_000)}
+		pods = append(pods, pod)
+	}
+	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	v.World.Handle.(*eventless).Snapshot = snapshot
+	nodes, _ := snapshot.NodeInfos().List()
+	v.World.Index.Update(nodes)
+	var got []int
+	err := x.inPermit(make([]byte, own+ownBytes), func(_ *goGuest, read readFunc) error {
+		for _, p := range pods {
+			shown := 0
+			for range 50 {
+				if n, err := read(abi.ReadObject, "v1/pods\x00"+p.Namespace+"\x00"+p.Name); err != nil {
+					return err
+				} else if n > 0 {
+					shown++
+				}
+			}
+			got = append(got, shown)
+		}
+		return nil
+	})
+	if want := []int{20, 20, 1, 50}; err != nil || !slices.Equal(got, want) { // 4 MiB for one, 8 MiB for all
+		t.Errorf("want %v reads answered, got %v, %v", want, got, err)
 	}
 }
 

@@ -33,14 +33,19 @@ type Reading struct {
 	purse    fuel.Purse   // what the read may take
 	writer   *view.Writer // kept from call to call
 
-	foreign bool             // others than the pod's namespace decide what the read costs
-	owner   string           // the one of them whose objects are read, if there is one
-	taken   map[string]int64 // fuel of the call, by owner
-	others  int64            // fuel of the call that foreign reads have taken
+	foreign bool              // others than the pod's namespace decide what the read costs
+	owner   string            // the one of them whose objects are read, if there is one
+	taken   map[string]intake // in the call, by owner
+	others  intake            // by all foreign reads of the call
 
 	searched fwk.NodeInfo // the last node of the call on which a pod was read
 	placed   PodFinder
 }
+
+// intake is what reads have taken.
+type intake struct{ fuel, bytes int64 }
+
+func (x intake) plus(y intake) intake { return intake{x.fuel + y.fuel, x.bytes + y.bytes} }
 
 // writers are those that wrote large records. What they have of memory is worth using again:
 // [measured] where each page is new, a record takes five times as long.
@@ -109,21 +114,21 @@ func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int
 		r.purse = fuel.NewPurse(r.Inst.LeftFuel() / 2)
 	}
 	record, code = r.answer(what, key)
-	took := r.purse.Spent() + int64(len(record))*fuel.Byte
+	took := intake{r.purse.Spent() + int64(len(record))*fuel.Byte, int64(len(record))}
 	if r.foreign {
-		r.others += took
+		r.others = r.others.plus(took)
 	}
 	if r.owner != "" {
 		if r.taken == nil {
-			r.taken = map[string]int64{}
+			r.taken = map[string]intake{}
 		}
-		r.taken[r.owner] += took
+		r.taken[r.owner] = r.taken[r.owner].plus(took)
 	}
 	return record, code, r.purse.Spent()
 }
 
 // ReadOthers says whether the call has paid for objects of other namespaces.
-func (r *Reading) ReadOthers() bool { return r.others > 0 }
+func (r *Reading) ReadOthers() bool { return r.others.fuel > 0 }
 
 // The objects of other namespaces than the pod's may take so many times as much of a call's fuel
 // as they leave: else a dozen halves would end the call.
@@ -139,7 +144,7 @@ func (r *Reading) enter(namespace string) bool {
 		return true
 	}
 	r.owner = strings.Clone(namespace)
-	return r.enterAny() && r.within(oneOtherTakes, r.taken[namespace])
+	return r.enterAny() && r.within(oneOtherTakes, r.taken[namespace].fuel)
 }
 
 // enterAny is enter for a read that goes through the objects of any namespaces.
@@ -148,13 +153,13 @@ func (r *Reading) enterAny() bool {
 		return true
 	}
 	r.foreign = true
-	return r.within(allOthersTake, r.others)
+	return r.within(allOthersTake, r.others.fuel)
 }
 
 // leaveAny ends what enterAny began: the rest of the read is paid from the purse as it was before.
 func (r *Reading) leaveAny(before fuel.Purse) {
 	took := r.purse.Spent() - before.Spent()
-	r.purse, r.foreign, r.others = before, false, r.others+took
+	r.purse, r.foreign, r.others.fuel = before, false, r.others.fuel+took
 	r.purse.Pay(took)
 }
 
@@ -228,8 +233,20 @@ func (r *Reading) lasts() bool {
 // log writes a line about the read.
 func (r *Reading) log(level uint32, line string) { r.Client.Log(NamespaceOf(r.Pod), level, line) }
 
+// othersPart is the part of a policy's memory that one call may fill with objects of other namespaces, and one
+// namespace half of it. Fuel doesn't bound that: it grows with the nodes' data, which tenants make large.
+const othersPart = 8
+
 // most is how many bytes an answer may have.
-func (r *Reading) most() int { return int(r.Client.Policy.Limits.Read) }
+func (r *Reading) most() int {
+	limits := &r.Client.Policy.Limits
+	most := int64(limits.Read)
+	if !r.foreign {
+		return int(most)
+	}
+	room := max(int64(limits.Memory)/othersPart, 2*most)
+	return int(max(min(most, room-r.others.bytes, room/2-r.taken[r.owner].bytes), 0))
+}
 
 // namespace is that of the call's pod or group.
 func (r *Reading) namespace() string {
