@@ -3,10 +3,9 @@
 package view
 
 import (
-	"slices"
-
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -111,8 +110,18 @@ func (e *Encoder) podPodAffinity(pod *v1.Pod) {
 // whose strings have no room stay as they were reserved: terms of weight 0 that match
 // nothing. Terms name their pods by place among the listed ones, so others have none.
 func (e *Encoder) nodePodAffinity(pods, listed []fwk.PodInfo) {
+	var namespaces sets.Set[string] // of pods, once a listed one has terms
 	shows := func(pod *v1.Pod) bool {
-		return pod.Spec.Affinity != nil && showsTerms(pod) && slices.ContainsFunc(pods, func(p fwk.PodInfo) bool { return p.GetPod().Namespace == pod.Namespace })
+		if pod.Spec.Affinity == nil || !showsTerms(pod) {
+			return false
+		}
+		if namespaces == nil {
+			namespaces = sets.New[string]()
+			for _, p := range pods {
+				namespaces.Insert(p.GetPod().Namespace)
+			}
+		}
+		return namespaces.Has(pod.Namespace)
 	}
 	n := 0
 	for _, pi := range listed {

@@ -39,11 +39,12 @@ type Encoder struct {
 	reads    *abi.Declared
 	usualIDs [usualResources]uint32 // 0 until they are needed
 
-	w     writer
-	last  []byte // see NodeAgain
-	owner string // namespace whose share of the strings is used; "" for the cluster's own
-	full  bool   // a string didn't fit
-	whole bool   // the record is of no use without all of its strings
+	w              writer
+	last           []byte // see NodeAgain
+	before, stamps Stamps // of last, and of this record
+	owner          string // namespace whose share of the strings is used; "" for the cluster's own
+	full           bool   // a string didn't fit
+	whole          bool   // the record is of no use without all of its strings
 
 	trying     bool // see Trial
 	tried      map[listOf][]byte
@@ -72,19 +73,19 @@ func NewEncoder(strings *intern.Table, reads []string) *Encoder {
 // record's offsets count from its own start. A section that has no room lacks entries, and
 // the record says so. On an error, which names the node, the result is dst as it was.
 func (e *Encoder) Node(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
-	return e.NodeAgain(dst, ni, nil)
+	return e.NodeAgain(dst, ni, nil, nil)
 }
 
 // NodeAgain is Node for a node of which this Encoder made the record last, when
 // the Node object was the same and only its pods may have been others: what follows
-// from the object alone is taken from there. last isn't changed, and must not
+// from the object alone is taken from there, and so are the lists of the pods with these stamps. last isn't changed, and must not
 // overlap dst's free space.
-func (e *Encoder) NodeAgain(dst []byte, ni fwk.NodeInfo, last []byte) ([]byte, error) {
+func (e *Encoder) NodeAgain(dst []byte, ni fwk.NodeInfo, last []byte, pods Stamps) ([]byte, error) {
 	if ni == nil || ni.Node() == nil {
 		return dst, errors.New("view of a node: want a node, got a node info without one")
 	}
 	head := nodeHead(last)
-	e.owner, e.last = "", last
+	e.owner, e.last, e.before = "", last, pods
 	return e.record(dst, abi.NodeRecord, abi.NodeSections, head, "node", ni.Node(), func() { e.nodeSections(ni, head != nil) })
 }
 
@@ -195,7 +196,7 @@ func (e *Encoder) release() {
 	e.pairs, e.amounts, e.rows = emptied(e.pairs), emptied(e.amounts), emptied(e.rows)
 	e.ports, e.images, e.names = emptied(e.ports), emptied(e.images), emptied(e.names)
 	clear(e.chosen)
-	e.w, e.last = writer{}, nil
+	e.w, e.last, e.before = writer{}, nil, nil
 }
 
 // emptied is a scratch buffer for the next record. That of a very large object is dropped: all

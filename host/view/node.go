@@ -52,7 +52,10 @@ func (e *Encoder) nodeSections(ni fwk.NodeInfo, headed bool) {
 			continue
 		}
 		at := len(e.w.b)
-		if e.nodeSection(index, ni, listed); e.overflows() && weights[index] != nil {
+		if e.full = index == abi.NodePods && e.stillCrowded(ni); !e.full {
+			e.nodeSection(index, ni, listed)
+		}
+		if e.overflows() && weights[index] != nil {
 			e.takeBack(index, at)
 			others := withoutHeaviest(ni, weights[index])
 			if e.nodeSection(index, others, listed); index == abi.NodePods {
@@ -284,6 +287,7 @@ func (e *Encoder) nodeImages(states map[string]*fwk.ImageStateSummary) {
 
 func (e *Encoder) nodePods(pods []fwk.PodInfo, have fwk.Resource) {
 	off := e.listSection(abi.NodePods, len(pods), abi.NodePodStructSize)
+	e.stamps = e.stamps[:0]
 	for _, pi := range pods {
 		e.nodePod(off, pi, have)
 		off += abi.NodePodStructSize
@@ -322,6 +326,27 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	e.w.i64(off+abi.NodePodStarted, seconds(pod.Status.StartTime))
 	e.w.i64(off+abi.NodePodDeletion, seconds(pod.DeletionTimestamp))
 
+	var whole bool
+	if entry := e.entryBefore(pod); entry != nil {
+		whole = e.listsAgain(off, entry)
+	} else {
+		whole = e.podLists(off, pi, have)
+	}
+	noted := true
+	if len(e.reads.OnNode) > 0 {
+		at := len(e.w.b)
+		noted = e.notes(off+abi.NodePodAnnotations, pod)
+		noted = e.keep(at, off+abi.NodePodAnnotations) && noted
+	}
+	if !whole || !noted || !showsTerms(pod) {
+		flags |= abi.NodePodIncomplete
+	}
+	e.w.u32(off+abi.NodePodFlags, flags)
+}
+
+// podLists writes a pod's labels, requests and limits. It is false if some are left out.
+func (e *Encoder) podLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
+	pod := pi.GetPod()
 	shown := ShowsLabels(pod)
 	at := len(e.w.b)
 	if shown {
@@ -352,16 +377,7 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 		e.quantityList(off + abi.NodePodRequests)
 		e.owner = pod.Namespace
 	}
-	noted := true
-	if len(e.reads.OnNode) > 0 {
-		at = len(e.w.b)
-		noted = e.notes(off+abi.NodePodAnnotations, pod)
-		noted = e.keep(at, off+abi.NodePodAnnotations) && noted
-	}
-	if !shown || !few || !noted || !showsTerms(pod) {
-		flags |= abi.NodePodIncomplete
-	}
-	e.w.u32(off+abi.NodePodFlags, flags)
+	return shown && few
 }
 
 // notes writes the declared annotations of a pod on a node. It is false where they are

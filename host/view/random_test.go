@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -111,8 +112,9 @@ func checkAgain(t *testing.T, table *intern.Table, before, ni *framework.NodeInf
 			if err != nil {
 				t.Fatal(err)
 			}
+			pods := slices.Clone(enc.Stamps())
 			want, _ := enc.Node(nil, ni)
-			if got, err := enc.NodeAgain([]byte("head"), ni, last); err != nil || string(got) != "head"+string(want) {
+			if got, err := enc.NodeAgain([]byte("head"), ni, last, pods); err != nil || string(got) != "head"+string(want) {
 				t.Errorf("%v: want the same as anew, got %v and other bytes", reads, err)
 			}
 		}
@@ -141,7 +143,11 @@ func checkRandom(t *testing.T, f *randfill.Filler) {
 	if sketched, _ := enc.Node(nil, view.WithPods(fresh(ni), func(*v1.Pod) bool { return true })); !bytes.Equal(first, sketched) {
 		t.Error("a sketch of the node: want the same bytes")
 	}
-	checkAgain(t, table, nodeInfo(node, plainPod(f)), ni)
+	before := nodeInfo(node, plainPod(f))
+	for _, i := range []int{1, 3, 0} { // one keeps its place
+		before.AddPodInfo(ni.Pods[i])
+	}
+	checkAgain(t, table, before, ni)
 	for _, v := range []any{node, pod} {
 		rec, err := view.ValueOf(v)
 		if err != nil {
