@@ -14,13 +14,16 @@ var policy = berth.Policy{
 		Name:   quotas,
 		Fields: []string{"spec"},
 	}},
-	Actions: []berth.Action{berth.ActionEvict, berth.ActionReclaim, berth.ActionStore},
+	Aggregates: []string{byNamespace},
+	Actions:    []berth.Action{berth.ActionEvict, berth.ActionReclaim, berth.ActionStore},
 }
 
 func init() { berth.Register(&policy, newElastic()) }
 
 // quotas are the quotas; of a namespace's several the first by name counts.
 const quotas = "example.com/v1alpha1/quotas"
+
+const byNamespace = "namespace"
 
 // elastic is the plugin.
 type elastic struct {
@@ -77,11 +80,12 @@ type usage struct {
 	places map[berth.ID]int    // in quotas, by namespace
 	ahead  map[string][]*claim // by node, see aheadOf
 	gang   gang
+	hidden bool // some pods aren't shown
 }
 
 // Clone copies what AddPod and RemovePod change.
 func (u *usage) Clone() berth.State {
-	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.places, u.ahead, u.gang}
+	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.places, u.ahead, u.gang, u.hidden}
 	for i := range copied.quotas {
 		q := &copied.quotas[i]
 		q.amounts = append([]amount(nil), q.amounts...)
@@ -197,6 +201,7 @@ func (a *amount) add(request int64, node berth.Node, sign int64) {
 // PreFilterNode counts what a node's pods ask for.
 func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
+	u.hidden = u.hidden || node.Incomplete(berth.NodePods)
 	for other := range node.Pods().All() {
 		if q := u.of(other.Namespace()); q != nil {
 			if len(p.claims)+len(p.kept) > 0 {
@@ -215,9 +220,22 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *b
 	return nil
 }
 
+// countHidden takes the usage of the pod's namespace from the scheduler's sum. A namespace
+// can crowd a node until its pods there aren't shown.
+func (u *usage) countHidden(c *berth.Cycle) {
+	own := u.quotas[u.own]
+	sum, _ := c.Aggregate(byNamespace, own.namespace.String()) // it may be missing just after a start, which must not stop others
+	for i, a := range own.amounts {
+		own.amounts[i].used = max(a.used, min(sum.Get("requests", a.resource.String()).Int(), unlimited/4))
+	}
+}
+
 // PreFilterEnd turns the pod away if the quotas don't have it.
 func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
+	if u.hidden {
+		u.countHidden(c)
+	}
 	if s := p.review(c, pod.Namespace()); s != nil {
 		return s
 	}

@@ -96,6 +96,7 @@ var cases = []struct {
 	{"PostFilter in a running scheduler", testRunningPostFilter},
 	{"Strict budgets", testStrictBudgets},
 	{"Crowds of pods", testCrowds},
+	{"Crowds that hide usage", testHiddenUsage},
 	{"Large pods that may tolerate preemption", testLargeTolerating},
 	{"Names and reports", testNames},
 	{"Views", testViews},
