@@ -172,13 +172,12 @@ func (r *records) node(slot uint32, ni fwk.NodeInfo, group uint64) (*nodeView, u
 	} else {
 		nv.object = weak.Make(ni.Node())
 	}
-	record, err := r.encoder.NodeAgain(r.buf[:0], ni, last, nv.pods)
+	record, err := r.encoder.NodeAgain(r.buf[:0], ni, last, &nv.pods)
 	if err != nil {
 		*nv = nodeView{}
 		return nil, 0, guest.Unfit(err)
 	}
 	r.buf, r.spare = record, r.packer.Pack(r.spare[:0], record)
-	nv.pods = append(nv.pods[:0], r.encoder.Stamps()...)
 	change := answers.Unchanged
 	if !bytes.Equal(nv.packed, r.spare) {
 		if len(r.spare) > cap(nv.packed) { // append would double it

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
-	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -16,8 +15,14 @@ import (
 // When one pod of a node changes, the node is encoded again in the next attempt, whoever's that is. Tenants decide how
 // long the lists of their pods take, so those of unchanged pods are copied from the last record.
 
-// Stamps say which versions of pods a node's record has, in its order. They keep no pod in memory.
-type Stamps []uint64
+// Stamps say which versions of pods a node's record has. They keep no pod in memory.
+type Stamps struct {
+	pods  []uint64 // in the record's order
+	crowd int      // how many pods the node had when they were found to have no room; 0 if they have
+}
+
+// retryAfter is how many pods must leave such a node before the others are tried again, which takes up to 50 ms.
+const retryAfter = 32
 
 var stampSeed = maphash.MakeSeed()
 
@@ -29,40 +34,28 @@ func stampOf(pod *v1.Pod) uint64 {
 	return maphash.Comparable(stampSeed, pod) ^ maphash.Comparable(stampSeed, [2]string{string(pod.UID), pod.ResourceVersion})
 }
 
-// Stamps are those of the last node that was encoded. They are good until the next one.
-func (e *Encoder) Stamps() Stamps { return e.stamps }
+// stillCrowded says whether so many pods are taken to have no room, without a try.
+func (e *Encoder) stillCrowded(pods int) bool {
+	return e.before.crowd > 0 && pods > e.before.crowd-retryAfter
+}
 
 // entryBefore stamps the next pod of a node, and returns its entry in the last record; nil if there is none.
 func (e *Encoder) entryBefore(pod *v1.Pod) []byte {
-	stamp, place := stampOf(pod), len(e.stamps)
-	if e.stamps = append(e.stamps, stamp); stamp == 0 || e.last == nil {
+	stamp, place := stampOf(pod), len(e.stamps.pods)
+	if e.stamps.pods = append(e.stamps.pods, stamp); stamp == 0 {
 		return nil
 	}
-	if place >= len(e.before) || e.before[place] != stamp {
-		place = slices.Index(e.before, stamp)
+	if place >= len(e.before.pods) || e.before.pods[place] != stamp {
+		if place = slices.Index(e.before.pods, stamp); place < 0 {
+			return nil
+		}
 	}
-	entries, n := e.podsBefore()
-	if place < 0 || place >= n { // the section had no room
+	le := binary.LittleEndian
+	list := e.last[le.Uint32(e.last[abi.RecordTable+4*abi.NodePods:]):]
+	if place >= int(le.Uint32(list[abi.ListCount:])) { // the section had no room
 		return nil
 	}
-	return entries[place*abi.NodePodStructSize:]
-}
-
-func (e *Encoder) podsBefore() (entries []byte, n int) {
-	list := e.last[binary.LittleEndian.Uint32(e.last[abi.RecordTable+4*abi.NodePods:]):]
-	return list[abi.ListEntries:], int(binary.LittleEndian.Uint32(list[abi.ListCount:]))
-}
-
-// maxRetried is how many pods may be missing from the last record for the next one to try them again.
-const maxRetried = 256
-
-// stillCrowded says whether pods that had no room are taken to have none now. To find out takes up to 50 ms.
-func (e *Encoder) stillCrowded(ni fwk.NodeInfo) bool {
-	if e.last == nil || Incomplete(e.last)&(1<<abi.NodePods) == 0 {
-		return false
-	}
-	_, shown := e.podsBefore()
-	return len(ni.GetPods())-shown > maxRetried
+	return list[abi.ListEntries+place*abi.NodePodStructSize:]
 }
 
 // listsAgain is podLists by a pod's entry in the last record. Strings that had no room have none now either.

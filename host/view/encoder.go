@@ -78,15 +78,21 @@ func (e *Encoder) Node(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
 
 // NodeAgain is Node for a node of which this Encoder made the record last, when
 // the Node object was the same and only its pods may have been others: what follows
-// from the object alone is taken from there, and so are the lists of the pods with these stamps. last isn't changed, and must not
-// overlap dst's free space.
-func (e *Encoder) NodeAgain(dst []byte, ni fwk.NodeInfo, last []byte, pods Stamps) ([]byte, error) {
+// from the object alone is taken from there, and so are the lists of unchanged pods. last isn't
+// changed, and must not overlap dst's free space. stamps are those of last, and become those of the new record.
+func (e *Encoder) NodeAgain(dst []byte, ni fwk.NodeInfo, last []byte, stamps *Stamps) ([]byte, error) {
 	if ni == nil || ni.Node() == nil {
 		return dst, errors.New("view of a node: want a node, got a node info without one")
 	}
 	head := nodeHead(last)
-	e.owner, e.last, e.before = "", last, pods
-	return e.record(dst, abi.NodeRecord, abi.NodeSections, head, "node", ni.Node(), func() { e.nodeSections(ni, head != nil) })
+	if e.owner, e.last, e.stamps.crowd = "", last, 0; last != nil {
+		e.before = *stamps
+	}
+	record, err := e.record(dst, abi.NodeRecord, abi.NodeSections, head, "node", ni.Node(), func() { e.nodeSections(ni, head != nil) })
+	if err == nil && stamps != nil {
+		*stamps = Stamps{append(stamps.pods[:0], e.stamps.pods...), e.stamps.crowd}
+	}
+	return record, err
 }
 
 // Pod appends the record of a pod to dst. It is whole, or there is an error: a policy
@@ -196,7 +202,7 @@ func (e *Encoder) release() {
 	e.pairs, e.amounts, e.rows = emptied(e.pairs), emptied(e.amounts), emptied(e.rows)
 	e.ports, e.images, e.names = emptied(e.ports), emptied(e.images), emptied(e.names)
 	clear(e.chosen)
-	e.w, e.last, e.before = writer{}, nil, nil
+	e.w, e.last, e.before = writer{}, nil, Stamps{}
 }
 
 // emptied is a scratch buffer for the next record. That of a very large object is dropped: all

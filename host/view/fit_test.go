@@ -3,9 +3,7 @@
 package view_test
 
 import (
-	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -95,11 +93,11 @@ func TestIncompleteNode(t *testing.T) {
 			if got := fmt.Sprint(incomplete); got != c.want || view.Misleads(rec) != c.misleads {
 				t.Errorf("want %s, misleads %t, got %s, %t", c.want, c.misleads, got, view.Misleads(rec))
 			}
-			again, err := enc.NodeAgain(nil, info, rec, nil)
+			again, err := enc.NodeAgain(nil, info, rec, &view.Stamps{})
 			if err != nil || string(again) != string(rec) {
 				t.Errorf("want the same from the record before, got %d bytes, not %d: %v", len(again), len(rec), err)
 			}
-			fewer, err := enc.NodeAgain(nil, nodeInfo(c.node), rec, nil)
+			fewer, err := enc.NodeAgain(nil, nodeInfo(c.node), rec, &view.Stamps{})
 			if _, left := sections(t, fewer, c.table, abi.NodeSections); err != nil || strings.Contains(fmt.Sprint(left), "node.pods") {
 				t.Errorf("want the pods' section whole when they are gone, got %v, %v", left, err)
 			}
@@ -126,50 +124,13 @@ func TestIncompletePodOnNode(t *testing.T) {
 	}
 }
 
-// A pod's lists are read once for each of its versions, also if they have no room. The test sees that by
-// changing labels in place, which the scheduler never does.
-func TestUnchangedPodsCopied(t *testing.T) {
-	for name, table := range map[string]*intern.Table{"shown": newTable(), "no room": intern.New(1<<20, 40)} {
-		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", UID: "1", ResourceVersion: "1", Labels: numbered(view.MaxPodLabels)}}
-		enc, ni := view.NewEncoder(table, []string{"node.pods"}), nodeInfo(&v1.Node{}, pod)
-		last, err := enc.Node(nil, ni)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pods := slices.Clone(enc.Stamps())
-		pod.Labels = nil
-		for version, same := range map[string]bool{"1": true, "2": false, "": false} {
-			pod.ResourceVersion = version
-			if again, err := enc.NodeAgain(nil, ni, last, pods); err != nil || bytes.Equal(again, last) != same {
-				t.Errorf("%s, version %q: want the same record %t, got %v", name, version, same, err)
-			}
-		}
-	}
-}
-
-// Pods that had no room aren't tried with each change of their node, but when few are left.
-func TestStillCrowded(t *testing.T) {
-	pods := []*v1.Pod{{ObjectMeta: metav1.ObjectMeta{Namespace: "other"}}}
-	for range 3000 {
-		pods = append(pods, &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Labels: numbered(view.MaxPodLabels)}})
-	}
-	enc := view.NewEncoder(newTable(), []string{"node.pods"})
-	last, err := enc.Node(nil, nodeInfo(&v1.Node{}, pods...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for n, same := range map[int]bool{500: true, 200: false} {
-		again, err := enc.NodeAgain(nil, nodeInfo(&v1.Node{}, pods[:n]...), last, nil)
-		if err != nil || bytes.Equal(again, last) != same || view.Misleads(again) != same {
-			t.Errorf("%d pods: want them left out %t, got %d bytes, %v", n, same, len(again), err)
-		}
-	}
-}
-
-// A pod can't hide behind its containers what a device provides, which is none of its node's resources.
+// A pod can't hide behind its containers or empty requests what a device provides, which is none of its node's resources.
 func TestDeviceOfIncompletePod(t *testing.T) {
 	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", UID: "1"}, Spec: v1.PodSpec{Containers: make([]v1.Container, 100)}}
 	pod.Spec.Containers[0].Resources.Requests = v1.ResourceList{"example.com/gpu": resource.MustParse("8")}
+	for i := range 2000 {
+		pod.Spec.Containers[0].Resources.Requests[v1.ResourceName(fmt.Sprint("a.io/", i))] = resource.Quantity{}
+	}
 	table := newTable()
 	rec, err := view.NewEncoder(table, []string{"node.pods"}).Node(nil, nodeInfo(&v1.Node{}, pod))
 	if err != nil {

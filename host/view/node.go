@@ -52,8 +52,10 @@ func (e *Encoder) nodeSections(ni fwk.NodeInfo, headed bool) {
 			continue
 		}
 		at := len(e.w.b)
-		if e.full = index == abi.NodePods && e.stillCrowded(ni); !e.full {
-			e.nodeSection(index, ni, listed)
+		if index == abi.NodePods && e.stillCrowded(len(listed)) {
+			e.full, e.stamps.crowd = true, e.before.crowd
+		} else if e.nodeSection(index, ni, listed); index == abi.NodePods && e.overflows() {
+			e.stamps.crowd = len(listed)
 		}
 		if e.overflows() && weights[index] != nil {
 			e.takeBack(index, at)
@@ -287,7 +289,7 @@ func (e *Encoder) nodeImages(states map[string]*fwk.ImageStateSummary) {
 
 func (e *Encoder) nodePods(pods []fwk.PodInfo, have fwk.Resource) {
 	off := e.listSection(abi.NodePods, len(pods), abi.NodePodStructSize)
-	e.stamps = e.stamps[:0]
+	e.stamps.pods = e.stamps.pods[:0]
 	for _, pi := range pods {
 		e.nodePod(off, pi, have)
 		off += abi.NodePodStructSize
@@ -319,7 +321,12 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	case max(len(owner.Kind), len(owner.Name), len(owner.UID)) > abi.MaxNameBytes: // the API server takes any length
 		flags |= abi.NodePodIncomplete
 	default:
-		e.w.u32(off+abi.NodePodOwnerKind, e.id(owner.Kind))
+		kind, ok := e.strings.IDOf(pod.Namespace, owner.Kind)
+		if !ok {
+			flags |= abi.NodePodIncomplete
+			break
+		}
+		e.w.u32(off+abi.NodePodOwnerKind, kind)
 		e.w.text(off+abi.NodePodOwnerName, owner.Name)
 		e.w.text(off+abi.NodePodOwnerUID, string(owner.UID))
 	}
@@ -327,7 +334,7 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	e.w.i64(off+abi.NodePodDeletion, seconds(pod.DeletionTimestamp))
 
 	var whole bool
-	if entry := e.entryBefore(pod); entry != nil {
+	if entry := e.entryBefore(pod); entry != nil && !e.full {
 		whole = e.listsAgain(off, entry)
 	} else {
 		whole = e.podLists(off, pi, have)
@@ -369,7 +376,10 @@ func (e *Encoder) podLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
 	}
 	few = e.keep(at, off+abi.NodePodRequests, off+abi.NodePodLimits) && few
 	if !few { // what it takes of the node is shown in any case, or it would escape every quota
-		if e.owner = ""; len(total.GetScalarResources()) <= MaxPodResources { // as of any pod that fits: a device may provide them
+		if len(total.GetScalarResources()) > MaxPodResources {
+			total = placedNeeds(pod)
+		}
+		if e.owner = ""; len(total.GetScalarResources()) <= MaxPodResources { // as for any pod that fits: devices may provide them
 			e.addRequested(0, total, have)
 		} else {
 			e.addOffered(0, total, have)

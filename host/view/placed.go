@@ -20,6 +20,7 @@ import (
 // A pod on a node is shown again and again, also in the attempts of other tenants. So its lists are read only once.
 var (
 	placedTotal  = oncePerPod(totalOf)
+	placedNeeds  = oncePerPod(needsOf)
 	placedLimits = oncePerPod(podLimits)
 	placedPorts  = oncePerPod(util.GetHostPorts)
 	ownerOfMany  = oncePerPod(func(pod *v1.Pod) *metav1.OwnerReference { return metav1.GetControllerOfNoCopy(pod) })
@@ -28,6 +29,18 @@ var (
 		return slices.DeleteFunc(slices.Collect(framework.PodPVCKeys(pod)), impossible)
 	})
 )
+
+// needsOf is what a pod requests, without zeros. A pod fits with any number of those.
+func needsOf(pod *v1.Pod) fwk.Resource {
+	total := totalOf(pod).Resource
+	needs := &framework.Resource{MilliCPU: total.GetMilliCPU(), Memory: total.GetMemory(), EphemeralStorage: total.GetEphemeralStorage()}
+	for name, n := range total.GetScalarResources() {
+		if n != 0 {
+			needs.SetScalar(name, n)
+		}
+	}
+	return needs
+}
 
 // placedOwner is a pod's controller. A look at the usual single owner costs less than small.
 func placedOwner(pod *v1.Pod) *metav1.OwnerReference {

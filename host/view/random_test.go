@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
-	"slices"
 	"testing"
 	"time"
 
@@ -108,13 +107,13 @@ func checkAgain(t *testing.T, table *intern.Table, before, ni *framework.NodeInf
 	for n := range len(allSections()) + 1 {
 		for _, reads := range [][]string{allSections()[:n], allSections()[n:]} {
 			enc := view.NewEncoder(table, reads)
-			last, err := enc.Node(nil, before)
+			var pods view.Stamps
+			last, err := enc.NodeAgain(nil, before, nil, &pods)
 			if err != nil {
 				t.Fatal(err)
 			}
-			pods := slices.Clone(enc.Stamps())
 			want, _ := enc.Node(nil, ni)
-			if got, err := enc.NodeAgain([]byte("head"), ni, last, pods); err != nil || string(got) != "head"+string(want) {
+			if got, err := enc.NodeAgain([]byte("head"), ni, last, &pods); err != nil || string(got) != "head"+string(want) {
 				t.Errorf("%v: want the same as anew, got %v and other bytes", reads, err)
 			}
 		}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/host/intern"
+	"github.com/berth-scheduler/berth/host/view"
+)
+
+// changing is a node that is encoded after each change of its pods.
+type changing struct {
+	*view.Encoder
+	last   []byte
+	stamps view.Stamps
+}
+
+func newChanging(table *intern.Table) *changing {
+	return &changing{Encoder: view.NewEncoder(table, []string{"node.pods"})}
+}
+
+func (c *changing) with(t *testing.T, pods ...*v1.Pod) []byte {
+	t.Helper()
+	var err error
+	if c.last, err = c.NodeAgain(nil, nodeInfo(&v1.Node{}, pods...), c.last, &c.stamps); err != nil {
+		t.Fatal(err)
+	}
+	return c.last
+}
+
+// A pod's lists are read once for each of its versions, also if they have no room. The test sees that by
+// changing labels in place, which the scheduler never does.
+func TestUnchangedPodsCopied(t *testing.T) {
+	for name, room := range map[string]int{"shown": 1000, "no room": 40} {
+		for version, same := range map[string]bool{"1": true, "2": false, "": false} {
+			pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", UID: "1", ResourceVersion: "1", Labels: numbered(view.MaxPodLabels)}}
+			node := newChanging(intern.New(1<<20, room))
+			first := node.with(t, pod)
+			if pod.Labels, pod.ResourceVersion = nil, version; bytes.Equal(node.with(t, pod), first) != same {
+				t.Errorf("%s, version %q: want the same record %t", name, version, same)
+			}
+		}
+	}
+}
+
+// Pods come and go, and one namespace soon has no room for its strings. Copying must change nothing, least of all for others.
+func TestAgainWithoutRoom(t *testing.T) {
+	r, table := rand.New(rand.NewPCG(1, 2)), intern.New(1<<20, 400)
+	node := newChanging(table)
+	var pods []*v1.Pod
+	for i := range 2000 {
+		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "honest", UID: types.UID(fmt.Sprint(i)), ResourceVersion: "1", Labels: map[string]string{"app": "x"}}}
+		name := fmt.Sprint("a.io/", i)
+		switch r.IntN(6) {
+		case 0:
+			pod.Namespace, pod.Labels = "evil", map[string]string{name: ""}
+		case 1:
+			pod.Namespace, pod.OwnerReferences = "evil", []metav1.OwnerReference{{Kind: name, Controller: new(true)}}
+		case 2:
+			pod.Namespace = "evil"
+			pod.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{v1.ResourceName(name): resource.MustParse("1")}}}}
+		}
+		if pods = append(pods, pod); len(pods) > 8 {
+			at := r.IntN(len(pods))
+			pods = slices.Delete(pods, at, at+1)
+		}
+		newChanging(table).with(t, pod) // a resource's name can find room after the first try
+		got := node.with(t, pods...)
+		if want := newChanging(table).with(t, pods...); !bytes.Equal(got, want) || view.Misleads(got) {
+			t.Fatalf("change %d: want the %d bytes of a new record with all pods, got %d", i, len(want), len(got))
+		}
+	}
+}
+
+// Pods that had no room aren't tried with each change of their node, but whenever some have left.
+func TestStillCrowded(t *testing.T) {
+	large := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Labels: numbered(view.MaxPodLabels)}}
+	small := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}}
+	node := newChanging(newTable())
+	for _, step := range []struct {
+		pod    *v1.Pod
+		n      int
+		hidden bool
+	}{{large, 3000, true}, {small, 2990, true}, {large, 2900, true}, {small, 2890, true}, {small, 2860, false}, {small, 2900, false}} {
+		if got := view.Misleads(node.with(t, slices.Repeat([]*v1.Pod{step.pod}, step.n)...)); got != step.hidden {
+			t.Errorf("%d pods: want them left out %t", step.n, step.hidden)
+		}
+	}
+}
