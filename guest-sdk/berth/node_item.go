@@ -121,8 +121,8 @@ func (p NodePod) Guaranteed() bool {
 }
 
 // Incomplete says that the pod has more labels, annotations, resources or affinity terms than a
-// policy is shown of another pod. Each list that is too long is empty, except for its requests of resources
-// that the node has. It is also true if the owner's name is too long, which is left out.
+// policy is shown of another pod. Each list that is too long is empty. Requests for the node's resources are always
+// shown, and other requests if there are at most 16. It is also true if the owner has no room, and is left out.
 func (p NodePod) Incomplete() bool {
 	return item(p).u32(abi.NodePodFlags)&abi.NodePodIncomplete != 0
 }

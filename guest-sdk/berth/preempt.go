@@ -27,7 +27,7 @@ func (c *PostFilterCycle) MayPreempt() *Status {
 // doesn't fit all the same. It reads NodePods, and asks: the node is gone
 // afterwards.
 //
-// Its work is bounded. It finds at most [MaxEligible] pods, and of several hundred it tries only the least important.
+// Its work is bounded. It looks at the first [MaxEligible] eligible pods only. Of several hundred it tries the least important.
 //
 // Disruption budgets aren't looked at: SelectVictimsWithin does that. The host keeps
 // them, or not, by Nomination.ViolatePDBs.

@@ -183,7 +183,10 @@ func (s *space) next(words int) {
 	}
 	if s.begun == len(s.blocks) {
 		size := firstWords
-		for size < words || size < mostWords && s.begun > 0 && size <= len(s.blocks[s.begun-1]) {
+		if s.begun > 0 {
+			size = min(2*len(s.blocks[s.begun-1]), mostWords)
+		}
+		for size < words {
 			size *= 2
 		}
 		s.blocks = append(s.blocks, make([]uint64, size))

@@ -22,8 +22,7 @@ const waiting = 32
 
 // Recorder keeps the scheduler's recent attempts. It is safe for concurrent use.
 type Recorder struct {
-	events  chan any      // *watched, *failure
-	spare   chan []uint16 // see reuse
+	events  chan any // *watched, *failure
 	lost    atomic.Int64
 	causes  causes
 	index   nodes.Index // for the scheduling goroutine, as is names
@@ -37,7 +36,7 @@ type Recorder struct {
 func New(ctx context.Context, bytes int) *Recorder { return newRecorder(ctx, bytes, waiting) }
 
 func newRecorder(ctx context.Context, bytes, backlog int) *Recorder {
-	r := &Recorder{events: make(chan any, backlog), spare: make(chan []uint16, 4), ring: locked.New(ring{most: bytes, latest: map[types.UID]int{}})}
+	r := &Recorder{events: make(chan any, backlog), ring: locked.New(ring{most: bytes, latest: map[types.UID]int{}})}
 	go r.run(ctx)
 	return r
 }
@@ -60,7 +59,6 @@ func (r *Recorder) run(ctx context.Context) {
 			switch e := event.(type) {
 			case *watched:
 				r.add(e)
-				r.reuse(e.refusals.of)
 			case *failure:
 				r.fail(e)
 			case chan struct{}:
@@ -96,27 +94,6 @@ func (r *Recorder) add(w *watched) {
 		a.roll = ring.roll
 	}
 	ring.add(a)
-}
-
-// reuse keeps the list of an attempt's refusals for a later one. At 5,000 nodes it is 1 % of an attempt's garbage.
-func (r *Recorder) reuse(list []uint16) {
-	clear(list)
-	select {
-	case r.spare <- list:
-	default:
-	}
-}
-
-// noRefusals is such a list with a zero for each slot.
-func (r *Recorder) noRefusals() []uint16 {
-	select {
-	case list := <-r.spare:
-		if len(list) == len(r.names) {
-			return list
-		}
-	default:
-	}
-	return make([]uint16, len(r.names))
 }
 
 // fail adds to a pod's latest attempt what became of it.

@@ -95,7 +95,7 @@ func (r *Recorder) watched(f framework.Framework, pod *framework.QueuedPodInfo) 
 		r.index.Update(list)
 		r.list, r.names = list, r.index.Names()
 	}
-	w.attempt.Nodes, w.index, w.names, w.refusals.of = len(list), &r.index, r.names, r.noRefusals()
+	w.attempt.Nodes, w.index, w.names, w.refusals.of = len(list), &r.index, r.names, make([]uint16, len(r.names))
 	return w
 }
 

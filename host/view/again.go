@@ -21,8 +21,8 @@ type Stamps struct {
 	crowd int      // how many pods the node had when they were found to have no room; 0 if they have
 }
 
-// retryAfter is how many pods must leave such a node before the others are tried again, which takes up to 50 ms.
-const retryAfter = 32
+// To try the pods of such a node again takes up to 50 ms. That is done when mustLeave have left, or few remain.
+const mustLeave, fewPods = 32, 128
 
 var stampSeed = maphash.MakeSeed()
 
@@ -36,7 +36,7 @@ func stampOf(pod *v1.Pod) uint64 {
 
 // stillCrowded says whether so many pods are taken to have no room, without a try.
 func (e *Encoder) stillCrowded(pods int) bool {
-	return e.before.crowd > 0 && pods > e.before.crowd-retryAfter
+	return e.before.crowd > 0 && pods > max(e.before.crowd-mustLeave, fewPods)
 }
 
 // entryBefore stamps the next pod of a node, and returns its entry in the last record; nil if there is none.
@@ -58,7 +58,7 @@ func (e *Encoder) entryBefore(pod *v1.Pod) []byte {
 	return list[abi.ListEntries+place*abi.NodePodStructSize:]
 }
 
-// listsAgain is podLists by a pod's entry in the last record. Strings that had no room have none now either.
+// listsAgain is podLists by a pod's entry in the last record. An incomplete pod stays so until it changes.
 func (e *Encoder) listsAgain(off uint32, entry []byte) (whole bool) {
 	le := binary.LittleEndian
 	for _, l := range [...]struct{ field, stride uint32 }{

@@ -85,7 +85,8 @@ func TestIncompleteNode(t *testing.T) {
 				c.table = newTable()
 			}
 			enc, info := view.NewEncoder(c.table, allSections()), nodeInfo(c.node, c.pods...)
-			rec, err := enc.Node(nil, info)
+			var stamps view.Stamps
+			rec, err := enc.NodeAgain(nil, info, nil, &stamps)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -93,11 +94,11 @@ func TestIncompleteNode(t *testing.T) {
 			if got := fmt.Sprint(incomplete); got != c.want || view.Misleads(rec) != c.misleads {
 				t.Errorf("want %s, misleads %t, got %s, %t", c.want, c.misleads, got, view.Misleads(rec))
 			}
-			again, err := enc.NodeAgain(nil, info, rec, &view.Stamps{})
+			again, err := enc.NodeAgain(nil, info, rec, &stamps)
 			if err != nil || string(again) != string(rec) {
 				t.Errorf("want the same from the record before, got %d bytes, not %d: %v", len(again), len(rec), err)
 			}
-			fewer, err := enc.NodeAgain(nil, nodeInfo(c.node), rec, &view.Stamps{})
+			fewer, err := enc.NodeAgain(nil, nodeInfo(c.node), rec, &stamps)
 			if _, left := sections(t, fewer, c.table, abi.NodeSections); err != nil || strings.Contains(fmt.Sprint(left), "node.pods") {
 				t.Errorf("want the pods' section whole when they are gone, got %v, %v", left, err)
 			}

@@ -379,7 +379,7 @@ func (e *Encoder) podLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
 		if len(total.GetScalarResources()) > MaxPodResources {
 			total = placedNeeds(pod)
 		}
-		if e.owner = ""; len(total.GetScalarResources()) <= MaxPodResources { // as for any pod that fits: devices may provide them
+		if e.owner = ""; len(total.GetScalarResources()) <= MaxPodResources { // devices may provide them; more would take long in each trial
 			e.addRequested(0, total, have)
 		} else {
 			e.addOffered(0, total, have)

@@ -4,7 +4,9 @@ package conformance
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,9 +47,9 @@ func testCrowds(t *testing.T, e Engine) {
 		t.Run(name, func(t *testing.T) {
 			w := e.NewWorld(t, Setting{Fit: true, Options: host.Options{Dynamic: manyQuotas(), Evict: func([]*v1.Pod) {}}})
 			c.fill(w)
-			for folder, guest := range preemptors {
-				name := w.Load(Policy{Name: folder, Module: goGuest(t, guest), Fields: shippedFor(t, folder)})
-				p := workers("lender", folder, 1, 1)[0]
+			for _, folder := range slices.Sorted(maps.Keys(preemptors)) {
+				name := w.Load(Policy{Name: folder, Module: goGuest(t, preemptors[folder]), Fields: shippedFor(t, folder)})
+				p := workers(folder, folder, 1, 1)[0] // a namespace has limited time for preemption
 				p.Labels["policy"], p.Spec.Priority = folder, new(int32(1000))
 				p.Spec.Affinity = &v1.Affinity{PodAntiAffinity: &v1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{
 					{TopologyKey: v1.LabelTopologyZone, LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"a": "b"}}},
@@ -65,14 +67,14 @@ func testCrowds(t *testing.T, e Engine) {
 // testHiddenUsage has a namespace use its whole quota on a node, and crowd the node until no policy sees its pods there.
 func testHiddenUsage(t *testing.T, e Engine) {
 	w := e.NewWorld(t, Setting{Run: true, Fit: true, Options: host.Options{Dynamic: manyQuotas()}, Objects: func() []runtime.Object {
-		objects := []runtime.Object{node("n0", "a", 10), node("n1", "a", 10), pod("work").Namespace("lender").Node("n0").Req(cpus(10)).Obj()}
+		objects := []runtime.Object{node("n0", "a", 10), node("n1", "a", 10), pod("work").Namespace("quota").Node("n0").Req(cpus(10)).Obj()}
 		for i := range 1500 {
-			objects = append(objects, pod(fmt.Sprintf("%0253d", i)).Namespace("lender").Node("n0").Labels(numbered("l", 64)).Obj())
+			objects = append(objects, pod(fmt.Sprintf("%0253d", i)).Namespace("quota").Node("n0").Labels(numbered("l", 64)).Obj())
 		}
 		return objects
 	}()})
 	name := w.Load(Policy{Name: "quota", Module: goGuest(t, quotas), Fields: shippedFor(t, "quota")})
-	more := pod("more").Namespace("lender").Label("policy", "quota").Req(cpus(1)).Obj()
+	more := pod("more").Namespace("quota").Label("policy", "quota").Req(cpus(1)).Obj()
 	w.Create(more)
 	w.Pending(more, name, "the namespace's minimum is used up")
 }
@@ -109,9 +111,9 @@ func shippedFor(t *testing.T, folder string) string {
 	return strings.ReplaceAll(spec, "\n  ", "\n")
 }
 
-// manyQuotas are those of the example quota. Only the namespace lender has a minimum.
+// manyQuotas are those of the example quota. Only the namespace quota has a minimum.
 func manyQuotas() *dynamicfake.FakeDynamicClient {
-	least := map[string]string{"lender": "10", "borrower": "0", crowdOwner: "0"}
+	least := map[string]string{"quota": "10", "borrower": "0", crowdOwner: "0"}
 	for i := range 400 {
 		least[fmt.Sprint("team-", i)] = "0"
 	}
