@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -58,15 +59,43 @@ func (e *Encoder) entryBefore(pod *v1.Pod) []byte {
 	return list[abi.ListEntries+place*abi.NodePodStructSize:]
 }
 
-// listsAgain is podLists by a pod's entry in the last record. An incomplete pod stays so until it changes.
-func (e *Encoder) listsAgain(off uint32, entry []byte) (whole bool) {
+// podLists are the labels, requests and limits of a pod on a node. They hold no offsets, so any record can have a copy.
+type podLists struct {
+	bytes [len(podListFields)][]byte
+	whole bool // an incomplete pod stays so until it changes
+}
+
+var podListFields = [...]struct{ at, stride uint32 }{
+	{abi.NodePodLabels, abi.PairSize}, {abi.NodePodRequests, abi.QuantitySize}, {abi.NodePodLimits, abi.QuantitySize},
+}
+
+// listsOf are those of an entry, within its record.
+func listsOf(record, entry []byte) (l podLists) {
 	le := binary.LittleEndian
-	for _, l := range [...]struct{ field, stride uint32 }{
-		{abi.NodePodLabels, abi.PairSize}, {abi.NodePodRequests, abi.QuantitySize}, {abi.NodePodLimits, abi.QuantitySize},
-	} {
-		from, n := le.Uint32(entry[l.field:]), le.Uint32(entry[l.field+4:])
-		to := e.w.list(off+l.field, int(n), l.stride)
-		copy(e.w.b[e.w.base+int(to):], e.last[from:from+n*l.stride])
+	for i, f := range podListFields {
+		l.bytes[i] = record[le.Uint32(entry[f.at:]):][:le.Uint32(entry[f.at+4:])*f.stride]
 	}
-	return le.Uint32(entry[abi.NodePodFlags:])&abi.NodePodIncomplete == 0
+	l.whole = le.Uint32(entry[abi.NodePodFlags:])&abi.NodePodIncomplete == 0
+	return l
+}
+
+// putLists writes a pod's lists for the entry at off, and says whether they are whole. They are copied if they are known.
+func (e *Encoder) putLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
+	var l podLists
+	var known bool
+	if entry := e.entryBefore(pi.GetPod()); entry != nil {
+		l, known = listsOf(e.last, entry), true
+	} else if e.trying {
+		l, known = e.tried[pi.GetPod()]
+	}
+	if !known || e.full { // the table had no room even for its namespace
+		whole := e.encodeLists(off, pi, have)
+		e.keepTried(pi.GetPod(), off, whole)
+		return whole
+	}
+	for i, f := range podListFields {
+		to := e.w.list(off+f.at, len(l.bytes[i])/int(f.stride), f.stride)
+		copy(e.w.b[e.w.base+int(to):], l.bytes[i])
+	}
+	return l.whole
 }

@@ -53,6 +53,35 @@ func TestUnchangedPodsCopied(t *testing.T) {
 	}
 }
 
+// Preemption shows a pod hundreds of times. Its lists are read once, also if they have no room.
+func TestTriedPodsCopied(t *testing.T) {
+	for name, room := range map[string]int{"shown": 1000, "no room": 40} {
+		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", Labels: numbered(view.MaxPodLabels)}}
+		enc, ni := newChanging(intern.New(1<<20, room)), nodeInfo(&v1.Node{}, pod)
+		first, _ := enc.Trial(nil, ni)
+		pod.Labels = nil
+		if second, err := enc.Trial(nil, ni); err != nil || !bytes.Equal(first, second) {
+			t.Errorf("%s: want the same record, got %v", name, err)
+		}
+	}
+}
+
+// Thousands of empty requests are gone through once, and not added up again.
+func TestEmptyRequestsReadOnce(t *testing.T) {
+	for _, n := range []int{30, 3000} {
+		requests := v1.ResourceList{}
+		for i := range n {
+			requests[v1.ResourceName(fmt.Sprint("a.io/", i))] = resource.Quantity{}
+		}
+		pod := &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: requests}}}}}
+		enc, ni := newChanging(newTable()), nodeInfo(&v1.Node{}, pod)
+		var record []byte
+		if allocs := testing.AllocsPerRun(10, func() { record, _ = enc.Node(record[:0], ni) }); allocs > 5 {
+			t.Errorf("%d requests: want hardly any allocations, got %v", n, allocs)
+		}
+	}
+}
+
 // Pods come and go, and one namespace soon has no room for its strings. Copying must change nothing, least of all for others.
 func TestAgainWithoutRoom(t *testing.T) {
 	r, table := rand.New(rand.NewPCG(1, 2)), intern.New(1<<20, 400)

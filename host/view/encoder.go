@@ -47,7 +47,7 @@ type Encoder struct {
 	whole          bool   // the record is of no use without all of its strings
 
 	trying     bool // see Trial
-	tried      map[listOf][]byte
+	tried      map[*v1.Pod]podLists
 	moved      map[*v1.Pod][]byte // records of OtherPod, until EndTrials
 	movedBytes int
 

@@ -333,12 +333,7 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	e.w.i64(off+abi.NodePodStarted, seconds(pod.Status.StartTime))
 	e.w.i64(off+abi.NodePodDeletion, seconds(pod.DeletionTimestamp))
 
-	var whole bool
-	if entry := e.entryBefore(pod); entry != nil && !e.full {
-		whole = e.listsAgain(off, entry)
-	} else {
-		whole = e.podLists(off, pi, have)
-	}
+	whole := e.putLists(off, pi, have)
 	noted := true
 	if len(e.reads.OnNode) > 0 {
 		at := len(e.w.b)
@@ -351,13 +346,13 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	e.w.u32(off+abi.NodePodFlags, flags)
 }
 
-// podLists writes a pod's labels, requests and limits. It is false if some are left out.
-func (e *Encoder) podLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
+// encodeLists writes a pod's labels, requests and limits. It is false if some are left out.
+func (e *Encoder) encodeLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
 	pod := pi.GetPod()
 	shown := ShowsLabels(pod)
 	at := len(e.w.b)
 	if shown {
-		e.podList(pod, off, abi.NodePodLabels, abi.PairSize, func(at uint32) { e.pairList(at, pod.Labels) })
+		e.pairList(off+abi.NodePodLabels, pod.Labels)
 	}
 	shown = e.keep(at, off+abi.NodePodLabels) && shown
 
@@ -365,22 +360,16 @@ func (e *Encoder) podLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
 	few := len(total.GetScalarResources()) <= MaxPodResources && len(pod.Spec.Containers)+len(pod.Spec.InitContainers) <= maxPodContainers
 	at = len(e.w.b)
 	if few {
-		e.podList(pod, off, abi.NodePodRequests, abi.QuantitySize, func(at uint32) {
-			e.addCounted(0, total, false)
-			e.quantityList(at)
-		})
-		e.podList(pod, off, abi.NodePodLimits, abi.QuantitySize, func(at uint32) {
-			e.addLimits(0, pod, total, placedLimits)
-			e.quantityList(at)
-		})
+		e.addCounted(0, total, false)
+		e.quantityList(off + abi.NodePodRequests)
+		e.addLimits(0, pod, total, placedLimits)
+		e.quantityList(off + abi.NodePodLimits)
 	}
 	few = e.keep(at, off+abi.NodePodRequests, off+abi.NodePodLimits) && few
 	if !few { // what it takes of the node is shown in any case, or it would escape every quota
-		if len(total.GetScalarResources()) > MaxPodResources {
-			total = placedNeeds(pod)
-		}
-		if e.owner = ""; len(total.GetScalarResources()) <= MaxPodResources { // devices may provide them; more would take long in each trial
-			e.addRequested(0, total, have)
+		e.owner = ""
+		if needs := fewNeeds(pod, total); needs != nil { // devices may provide them
+			e.addRequested(0, needs, have)
 		} else {
 			e.addOffered(0, total, have)
 		}

@@ -20,7 +20,6 @@ import (
 // A pod on a node is shown again and again, also in the attempts of other tenants. So its lists are read only once.
 var (
 	placedTotal  = oncePerPod(totalOf)
-	placedNeeds  = oncePerPod(needsOf)
 	placedLimits = oncePerPod(podLimits)
 	placedPorts  = oncePerPod(util.GetHostPorts)
 	ownerOfMany  = oncePerPod(func(pod *v1.Pod) *metav1.OwnerReference { return metav1.GetControllerOfNoCopy(pod) })
@@ -30,16 +29,26 @@ var (
 	})
 )
 
-// needsOf is what a pod requests, without zeros. A pod fits with any number of those.
-func needsOf(pod *v1.Pod) fwk.Resource {
-	total := totalOf(pod).Resource
-	needs := &framework.Resource{MilliCPU: total.GetMilliCPU(), Memory: total.GetMemory(), EphemeralStorage: total.GetEphemeralStorage()}
-	for name, n := range total.GetScalarResources() {
-		if n != 0 {
-			needs.SetScalar(name, n)
-		}
+var needsOfPods perPod[fwk.Resource]
+
+// fewNeeds is a pod's total without zeros, of which a pod that fits can have any number. It is nil if
+// more than MaxPodResources remain.
+func fewNeeds(pod *v1.Pod, total fwk.Resource) fwk.Resource {
+	if len(total.GetScalarResources()) <= MaxPodResources {
+		return total
 	}
-	return needs
+	return needsOfPods.get(pod, func(*v1.Pod) fwk.Resource {
+		needs := &framework.Resource{MilliCPU: total.GetMilliCPU(), Memory: total.GetMemory(), EphemeralStorage: total.GetEphemeralStorage()}
+		for name, n := range total.GetScalarResources() {
+			if n == 0 {
+				continue
+			}
+			if needs.SetScalar(name, n); len(needs.ScalarResources) > MaxPodResources {
+				return nil
+			}
+		}
+		return needs
+	})
 }
 
 // placedOwner is a pod's controller. A look at the usual single owner costs less than small.
@@ -50,22 +59,29 @@ func placedOwner(pod *v1.Pod) *metav1.OwnerReference {
 	return metav1.GetControllerOfNoCopy(pod)
 }
 
-// oncePerPod keeps the results for pods that aren't small, for as long as the object lives. They must not point to it.
+// oncePerPod keeps the results for pods that aren't small.
 func oncePerPod[T any](read func(*v1.Pod) T) func(*v1.Pod) T {
-	var results sync.Map // by a weak pointer to the pod
+	var results perPod[T]
 	return func(pod *v1.Pod) T {
 		if small(pod) {
 			return read(pod)
 		}
-		key := weak.Make(pod)
-		result, known := results.Load(key)
-		if !known {
-			if result, known = results.LoadOrStore(key, sync.OnceValue(func() T { return read(pod) })); !known {
-				runtime.AddCleanup(pod, results.Delete, any(key))
-			}
-		}
-		return result.(func() T)()
+		return results.get(pod, read)
 	}
+}
+
+// perPod keeps a result for as long as its pod lives. It must not point to the pod.
+type perPod[T any] struct{ results sync.Map } // by a weak pointer
+
+func (p *perPod[T]) get(pod *v1.Pod, read func(*v1.Pod) T) T {
+	key := weak.Make(pod)
+	result, known := p.results.Load(key)
+	if !known {
+		if result, known = p.results.LoadOrStore(key, sync.OnceValue(func() T { return read(pod) })); !known {
+			runtime.AddCleanup(pod, p.results.Delete, any(key))
+		}
+	}
+	return result.(func() T)()
 }
 
 // small says whether a pod's containers, volumes and owners are read in microseconds.

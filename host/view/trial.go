@@ -3,7 +3,6 @@
 package view
 
 import (
-	"encoding/binary"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -13,20 +12,14 @@ import (
 // Preemption shows a node once for each pod that it might spare, and tenants decide how long their
 // pods take to encode. The lists of these pods are therefore encoded once, and then copied.
 
-// maxTried is how many lists are kept: those of 16 nodes of 300 pods, which are tried at once.
-const maxTried = 16 * 300 * 3
-
-// listOf names a list of a pod by its field in abi.NodePod.
-type listOf struct {
-	pod   *v1.Pod
-	field uint32
-}
+// maxTried is of how many pods the lists are kept: 16 nodes of 300 pods are tried at once.
+const maxTried = 16 * 300
 
 // Trial is Node for one that may be shown many times, with more or fewer pods. The Encoder keeps
 // its pods until EndTrials, and they must not be changed meanwhile.
 func (e *Encoder) Trial(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
 	if e.tried == nil || len(e.tried) > maxTried {
-		e.tried = map[listOf][]byte{}
+		e.tried = map[*v1.Pod]podLists{}
 	}
 	e.trying = true
 	defer func() { e.trying = false }()
@@ -51,20 +44,16 @@ func (e *Encoder) keepMoved(pod *v1.Pod, record []byte) {
 	e.movedBytes += len(record)
 }
 
-// podList has write fill a field of the entry at off with a list that holds no offsets.
-func (e *Encoder) podList(pod *v1.Pod, off, field, stride uint32, write func(at uint32)) {
-	at, key := off+field, listOf{pod, field}
-	if !e.trying {
-		write(at)
+// keepTried keeps the lists of the entry at off during trials.
+func (e *Encoder) keepTried(pod *v1.Pod, off uint32, whole bool) {
+	if !e.trying || e.overflows() {
 		return
 	}
-	if list, ok := e.tried[key]; ok {
-		first := e.w.list(at, len(list)/int(stride), stride)
-		copy(e.w.b[e.w.base+int(first):], list)
-		return
+	record := e.w.b[e.w.base:]
+	l := listsOf(record, record[off:])
+	for i := range l.bytes {
+		l.bytes[i] = slices.Clone(l.bytes[i])
 	}
-	if write(at); !e.overflows() {
-		entries := binary.LittleEndian.Uint32(e.w.b[e.w.base+int(at)+4:])
-		e.tried[key] = slices.Clone(e.w.b[len(e.w.b)-int(entries*stride):])
-	}
+	l.whole = whole
+	e.tried[pod] = l
 }
