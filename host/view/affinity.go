@@ -130,6 +130,7 @@ func (e *Encoder) nodePodAffinity(pods, listed []fwk.PodInfo) {
 		}
 	}
 	off := e.listSection(abi.NodePodAffinity, n, abi.PodTermSize)
+	written := n * abi.PodTermSize // also what is taken back, which takes as long
 	for i, pi := range listed {
 		pod := pi.GetPod()
 		if !shows(pod) {
@@ -137,11 +138,11 @@ func (e *Encoder) nodePodAffinity(pods, listed []fwk.PodInfo) {
 		}
 		e.owner = pod.Namespace
 		at, next := len(e.w.b), e.podTerms(off, pod, uint32(i))
-		if e.full {
-			e.w.b, e.full = e.w.b[:at], false
+		if written += len(e.w.b) - at; e.full {
+			e.w.b = e.w.b[:at]
 			clear(e.w.b[e.w.base+int(off) : e.w.base+int(next)])
 		}
-		if off = next; e.tooLarge() {
+		if off, e.full = next, written > maxHarmless; e.full {
 			return
 		}
 	}

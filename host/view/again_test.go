@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/view"
 )
@@ -78,6 +79,33 @@ func TestEmptyRequestsReadOnce(t *testing.T) {
 		var record []byte
 		if allocs := testing.AllocsPerRun(10, func() { record, _ = enc.Node(record[:0], ni) }); allocs > 5 {
 			t.Errorf("%d requests: want hardly any allocations, got %v", n, allocs)
+		}
+	}
+}
+
+// A tenant's pods have far more of a section than fits. They are left out before all their strings are looked at.
+func TestSectionsEndEarly(t *testing.T) {
+	const pods = 100
+	for index, fill := range map[uint32]func(spec *v1.PodSpec, i int){
+		abi.NodePodAffinity: func(spec *v1.PodSpec, i int) {
+			selector := &metav1.LabelSelector{MatchLabels: numbered(250)}
+			selector.MatchLabels["own"] = fmt.Sprint("of-", i)
+			spec.Affinity = &v1.Affinity{PodAffinity: &v1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{{LabelSelector: selector}}}}
+		},
+		abi.NodePorts: func(spec *v1.PodSpec, i int) {
+			ports := slices.Repeat([]v1.ContainerPort{{HostIP: fmt.Sprint("of-", i), HostPort: 80}}, 1000)
+			spec.Containers = []v1.Container{{Ports: ports}}
+		},
+	} {
+		var list []*v1.Pod
+		for i := range pods {
+			list = append(list, &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "evil"}})
+			fill(&list[i].Spec, i)
+		}
+		table, name := newTable(), abi.NodeSections[index].Name
+		record, err := view.NewEncoder(table, []string{name}).Node(nil, nodeInfo(&v1.Node{}, list...))
+		if last := fmt.Sprint("of-", pods-1); err != nil || view.Incomplete(record) != 1<<index || slices.Contains(table.Since(0), last) {
+			t.Errorf("%s: want it incomplete, and the last pod not looked at, got %d strings, %v", name, table.Len(), err)
 		}
 	}
 }

@@ -157,15 +157,22 @@ type hostPort struct {
 	port             int32
 }
 
+const maxPorts = maxHarmless / abi.PortSize
+
 // maxAddress is longer than any IP address. The API server takes a megabyte, which would be read with each change of the node.
 const maxAddress = 64
 
 // addresses interns the host addresses of pods, each within the share of its pod's namespace. Those
 // without room are missing.
 func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
-	ids := map[string]uint32{}
+	ids, left := map[string]uint32{}, maxPorts
 	for _, p := range pods {
-		for _, port := range placedPorts(p.GetPod()) {
+		ports := placedPorts(p.GetPod())
+		if left -= len(ports); left < 0 { // pods that name their node can all have the same ones
+			e.full = true
+			break
+		}
+		for _, port := range ports {
 			if len(port.HostIP) > maxAddress {
 				continue
 			}
@@ -180,7 +187,7 @@ func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
 // usedPorts is false if they are too many. Only a Sketch takes them from its pods: if two pods
 // have the same port, the scheduler frees it when the first one leaves.
 func usedPorts(ni fwk.NodeInfo) (fwk.HostPortInfo, bool) {
-	left := maxHarmless / abi.PortSize
+	left := maxPorts
 	if used := ni.GetUsedPorts(); used != nil {
 		return used, len(used) <= left && used.Len() <= left
 	}
