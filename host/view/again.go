@@ -83,10 +83,10 @@ func listsOf(record, entry []byte) (l podLists) {
 func (e *Encoder) putLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
 	var l podLists
 	var known bool
-	if entry := e.entryBefore(pi.GetPod()); entry != nil {
-		l, known = listsOf(e.last, entry), true
-	} else if e.trying {
+	if e.trying { // a trial has no last record, and nobody keeps its stamps
 		l, known = e.tried[pi.GetPod()]
+	} else if entry := e.entryBefore(pi.GetPod()); entry != nil {
+		l, known = listsOf(e.last, entry), true
 	}
 	if !known || e.full { // the table had no room even for its namespace
 		whole := e.encodeLists(off, pi, have)
