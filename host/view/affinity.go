@@ -3,9 +3,10 @@
 package view
 
 import (
+	"iter"
+
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -103,49 +104,45 @@ func (e *Encoder) selector(at uint32, s *metav1.LabelSelector) {
 }
 
 func (e *Encoder) podPodAffinity(pod *v1.Pod) {
-	e.podTerms(e.listSection(abi.PodPodAffinity, podTerms(pod), abi.PodTermSize), pod, 0)
+	e.podTerms(e.listSection(abi.PodPodAffinity, countTerms(pod), abi.PodTermSize), pod)
 }
 
-// nodePodAffinity writes the terms of a node's pods. Few pods have any. Those of a pod
-// whose strings have no room stay as they were reserved: terms of weight 0 that match
-// nothing. Terms name their pods by place among the listed ones, so others have none.
+// nodePodAffinity writes the terms of some listed pods, which are in the same order. Those of a pod
+// whose strings have no room stay as they were reserved: terms of weight 0 that match nothing.
 func (e *Encoder) nodePodAffinity(pods, listed []fwk.PodInfo) {
-	var namespaces sets.Set[string] // of pods, once a listed one has terms
-	shows := func(pod *v1.Pod) bool {
-		if pod.Spec.Affinity == nil || !showsTerms(pod) {
-			return false
-		}
-		if namespaces == nil {
-			namespaces = sets.New[string]()
-			for _, p := range pods {
-				namespaces.Insert(p.GetPod().Namespace)
-			}
-		}
-		return namespaces.Has(pod.Namespace)
+	all, place := 0, 0
+	for _, pi := range pods {
+		all += shownTerms(pi.GetPod())
 	}
-	n := 0
-	for _, pi := range listed {
-		if shows(pi.GetPod()) {
-			n += podTerms(pi.GetPod())
-		}
-	}
-	off := e.listSection(abi.NodePodAffinity, n, abi.PodTermSize)
-	written := n * abi.PodTermSize // also what is taken back, which takes as long
-	for i, pi := range listed {
-		pod := pi.GetPod()
-		if !shows(pod) {
+	off := e.listSection(abi.NodePodAffinity, all, abi.PodTermSize)
+	e.stamps.terms, e.next = e.stamps.terms[:0], 0
+	for _, pi := range pods {
+		n := shownTerms(pi.GetPod())
+		if n == 0 {
 			continue
 		}
-		e.owner = pod.Namespace
-		at, next := len(e.w.b), e.podTerms(off, pod, uint32(i))
-		if written += len(e.w.b) - at; e.full {
-			e.w.b = e.w.b[:at]
-			clear(e.w.b[e.w.base+int(off) : e.w.base+int(next)])
+		if !e.putTerms(off, pi.GetPod(), n) {
+			e.lacks(abi.NodePodAffinity)
 		}
-		if off, e.full = next, written > maxHarmless; e.full {
-			return
+		for listed[place] != pi {
+			place++
+		}
+		for range n {
+			e.w.u32(off+abi.PodTermPod, uint32(place))
+			off += abi.PodTermSize
 		}
 	}
+}
+
+// encodeTerms writes the n terms of a pod on a node, and says whether their strings have room.
+func (e *Encoder) encodeTerms(off uint32, pod *v1.Pod, n int) bool {
+	at := len(e.w.b)
+	e.owner = pod.Namespace
+	if e.podTerms(off, pod); e.keep(at) {
+		return true
+	}
+	clear(e.w.from(off)[:n*abi.PodTermSize])
+	return false
 }
 
 // showsTerms says whether a pod's terms of affinity to pods are shown on its node.
@@ -153,61 +150,92 @@ func showsTerms(pod *v1.Pod) bool {
 	return pod.Spec.Affinity == nil || termEntries(pod.Spec.Affinity) <= maxPodTerms
 }
 
-// podTerms is the number of a pod's terms of affinity and anti-affinity to pods.
-func podTerms(pod *v1.Pod) (n int) {
-	if a := pod.Spec.Affinity; a != nil {
-		if p := a.PodAffinity; p != nil {
-			n += len(p.RequiredDuringSchedulingIgnoredDuringExecution) + len(p.PreferredDuringSchedulingIgnoredDuringExecution)
-		}
-		if p := a.PodAntiAffinity; p != nil {
-			n += len(p.RequiredDuringSchedulingIgnoredDuringExecution) + len(p.PreferredDuringSchedulingIgnoredDuringExecution)
-		}
+func shownTerms(pod *v1.Pod) int {
+	if !showsTerms(pod) {
+		return 0
+	}
+	return countTerms(pod)
+}
+
+func countTerms(pod *v1.Pod) (n int) {
+	for range termsOf(pod.Spec.Affinity) {
+		n++
 	}
 	return n
 }
 
-// podTerms writes a pod's terms from off on and returns the offset behind them.
-func (e *Encoder) podTerms(off uint32, pod *v1.Pod, place uint32) uint32 {
-	a := pod.Spec.Affinity
-	if a == nil {
-		return off
+// termBytes is the most that a pod's terms take on its node.
+func termBytes(pod *v1.Pod) (n int) {
+	if !showsTerms(pod) {
+		return 0
 	}
-	put := func(t *v1.PodAffinityTerm, flags uint32, weight int32) {
-		e.podTerm(off, pod, t, flags, weight)
-		e.w.u32(off+abi.PodTermPod, place)
+	ids := func(n int) int { return (n + 1) / 2 * 8 } // lists are aligned
+	selector := func(s *metav1.LabelSelector) (n int) {
+		if s == nil {
+			return 0
+		}
+		for i := range s.MatchExpressions {
+			n += abi.RequirementSize + ids(len(s.MatchExpressions[i].Values))
+		}
+		return n + len(s.MatchLabels)*(abi.RequirementSize+ids(1))
+	}
+	for t := range termsOf(pod.Spec.Affinity) {
+		n += abi.PodTermSize + ids(max(len(t.Namespaces), 1)) + selector(t.LabelSelector) + selector(t.NamespaceSelector)
+	}
+	return n
+}
+
+// term is one of affinity or anti-affinity to pods.
+type term struct {
+	*v1.PodAffinityTerm
+	flags  uint32
+	weight int32
+}
+
+// termsOf has them in the order of a record.
+func termsOf(a *v1.Affinity) iter.Seq[term] {
+	return func(yield func(term) bool) {
+		if a == nil {
+			return
+		}
+		var lists [2]v1.PodAffinity
+		if a.PodAffinity != nil {
+			lists[0] = *a.PodAffinity
+		}
+		if a.PodAntiAffinity != nil {
+			lists[1] = v1.PodAffinity(*a.PodAntiAffinity)
+		}
+		flags := [2]uint32{0, abi.PodTermAnti}
+		for kind := range lists {
+			for i := range lists[kind].RequiredDuringSchedulingIgnoredDuringExecution {
+				if !yield(term{&lists[kind].RequiredDuringSchedulingIgnoredDuringExecution[i], flags[kind] | abi.PodTermRequired, 0}) {
+					return
+				}
+			}
+		}
+		for kind := range lists {
+			for i := range lists[kind].PreferredDuringSchedulingIgnoredDuringExecution {
+				if t := &lists[kind].PreferredDuringSchedulingIgnoredDuringExecution[i]; !yield(term{&t.PodAffinityTerm, flags[kind], t.Weight}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// podTerms writes a pod's terms from off on.
+func (e *Encoder) podTerms(off uint32, pod *v1.Pod) {
+	for t := range termsOf(pod.Spec.Affinity) {
+		e.podTerm(off, pod, t)
 		off += abi.PodTermSize
 	}
-	required := func(terms []v1.PodAffinityTerm, flags uint32) {
-		for i := range terms {
-			put(&terms[i], flags|abi.PodTermRequired, 0)
-		}
-	}
-	preferred := func(terms []v1.WeightedPodAffinityTerm, flags uint32) {
-		for i := range terms {
-			put(&terms[i].PodAffinityTerm, flags, terms[i].Weight)
-		}
-	}
-	affinity, anti := a.PodAffinity, a.PodAntiAffinity
-	if affinity != nil {
-		required(affinity.RequiredDuringSchedulingIgnoredDuringExecution, 0)
-	}
-	if anti != nil {
-		required(anti.RequiredDuringSchedulingIgnoredDuringExecution, abi.PodTermAnti)
-	}
-	if affinity != nil {
-		preferred(affinity.PreferredDuringSchedulingIgnoredDuringExecution, 0)
-	}
-	if anti != nil {
-		preferred(anti.PreferredDuringSchedulingIgnoredDuringExecution, abi.PodTermAnti)
-	}
-	return off
 }
 
 // podTerm writes a term. The API server has merged matchLabelKeys into the
 // label selector when the pod was created.
-func (e *Encoder) podTerm(off uint32, pod *v1.Pod, t *v1.PodAffinityTerm, flags uint32, weight int32) {
-	e.w.u32(off+abi.PodTermFlags, flags)
-	e.w.i32(off+abi.PodTermWeight, weight)
+func (e *Encoder) podTerm(off uint32, pod *v1.Pod, t term) {
+	e.w.u32(off+abi.PodTermFlags, t.flags)
+	e.w.i32(off+abi.PodTermWeight, t.weight)
 	e.w.u32(off+abi.PodTermTopologyKey, e.id(t.TopologyKey))
 	e.selector(off+abi.PodTermSelector, t.LabelSelector)
 	if len(t.Namespaces) == 0 && t.NamespaceSelector == nil {

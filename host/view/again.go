@@ -14,12 +14,12 @@ import (
 )
 
 // When one pod of a node changes, the node is encoded again in the next attempt, whoever's that is. Tenants decide how
-// long the lists of their pods take, so those of unchanged pods are copied from the last record.
+// long the lists and terms of their pods take, so those of unchanged pods are copied from the last record.
 
 // Stamps say which versions of pods a node's record has. They keep no pod in memory.
 type Stamps struct {
-	pods  []uint64 // in the record's order
-	crowd int      // how many pods the node had when they were found to have no room; 0 if they have
+	pods, terms []uint64 // for each entry of these sections
+	crowd       int      // how many pods the node had when they were found to have no room; 0 if they have
 }
 
 // To try the pods of such a node again takes up to 50 ms. That is done when mustLeave have left, or few remain.
@@ -40,23 +40,33 @@ func (e *Encoder) stillCrowded(pods int) bool {
 	return e.before.crowd > 0 && pods > max(e.before.crowd-mustLeave, fewPods)
 }
 
-// entryBefore stamps the next pod of a node, and returns its entry in the last record; nil if there is none.
-func (e *Encoder) entryBefore(pod *v1.Pod) []byte {
-	stamp, place := stampOf(pod), len(e.stamps.pods)
-	if e.stamps.pods = append(e.stamps.pods, stamp); stamp == 0 {
+// entriesBefore stamps the next n entries of a section, which are those of a pod. It returns the last
+// record from the pod's entries on; nil if it has none.
+func (e *Encoder) entriesBefore(section uint32, pod *v1.Pod, n int) []byte {
+	stamps, before := &e.stamps.pods, e.before.pods
+	if section == abi.NodePodAffinity {
+		stamps, before = &e.stamps.terms, e.before.terms
+	}
+	stamp := stampOf(pod)
+	for range n {
+		*stamps = append(*stamps, stamp)
+	}
+	if stamp == 0 {
 		return nil
 	}
-	if place >= len(e.before.pods) || e.before.pods[place] != stamp {
-		if place = slices.Index(e.before.pods, stamp); place < 0 {
-			return nil
-		}
+	place := slices.Index(before[e.next:], stamp) // most pods keep their order
+	if place >= 0 {
+		place += e.next
+	} else if place = slices.Index(before[:e.next], stamp); place < 0 {
+		return nil
 	}
 	le := binary.LittleEndian
-	list := e.last[le.Uint32(e.last[abi.RecordTable+4*abi.NodePods:]):]
-	if place >= int(le.Uint32(list[abi.ListCount:])) { // the section had no room
+	list := e.last[le.Uint32(e.last[abi.RecordTable+4*section:]):]
+	if place+n > int(le.Uint32(list[abi.ListCount:])) { // the section had no room
 		return nil
 	}
-	return list[abi.ListEntries+place*abi.NodePodStructSize:]
+	e.next = place + n
+	return list[abi.ListEntries+place*int(le.Uint32(list[abi.ListStride:])):]
 }
 
 // podLists are the labels, requests and limits of a pod on a node. They hold no offsets, so any record can have a copy.
@@ -85,7 +95,7 @@ func (e *Encoder) putLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
 	var known bool
 	if e.trying { // a trial has no last record, and nobody keeps its stamps
 		l, known = e.tried[pi.GetPod()]
-	} else if entry := e.entryBefore(pi.GetPod()); entry != nil {
+	} else if entry := e.entriesBefore(abi.NodePods, pi.GetPod(), 1); entry != nil {
 		l, known = listsOf(e.last, entry), true
 	}
 	if !known || e.full { // the table had no room even for its namespace
@@ -95,7 +105,39 @@ func (e *Encoder) putLists(off uint32, pi fwk.PodInfo, have fwk.Resource) bool {
 	}
 	for i, f := range podListFields {
 		to := e.w.list(off+f.at, len(l.bytes[i])/int(f.stride), f.stride)
-		copy(e.w.b[e.w.base+int(to):], l.bytes[i])
+		copy(e.w.from(to), l.bytes[i])
 	}
 	return l.whole
+}
+
+// putTerms is encodeTerms, or copies them if they are known.
+func (e *Encoder) putTerms(off uint32, pod *v1.Pod, n int) bool {
+	terms := e.entriesBefore(abi.NodePodAffinity, pod, n)
+	if terms == nil {
+		return e.encodeTerms(off, pod, n)
+	}
+	copy(e.w.from(off), terms[:n*abi.PodTermSize])
+	for range n {
+		e.copySelector(off + abi.PodTermSelector)
+		e.copyList(off+abi.PodTermNamespaces, 4)
+		e.copySelector(off + abi.PodTermNamespaceSelector)
+		off += abi.PodTermSize
+	}
+	le := binary.LittleEndian // a term that had room names namespaces or selects them
+	return le.Uint32(terms[abi.PodTermNamespaces:])|le.Uint32(terms[abi.PodTermNamespaceSelector+abi.SelectorKind:]) != 0
+}
+
+func (e *Encoder) copySelector(at uint32) {
+	off, n := e.copyList(at+abi.SelectorRequirements, abi.RequirementSize)
+	for i := range n {
+		e.copyList(off+i*abi.RequirementSize+abi.RequirementValues, 4)
+	}
+}
+
+// copyList brings over the entries of the list at, which still points into the last record.
+func (e *Encoder) copyList(at, stride uint32) (off, n uint32) {
+	from, n := binary.LittleEndian.Uint32(e.w.from(at)), binary.LittleEndian.Uint32(e.w.from(at+4))
+	off = e.w.list(at, int(n), stride)
+	copy(e.w.from(off), e.last[from:][:n*stride])
+	return off, n
 }

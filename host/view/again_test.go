@@ -27,7 +27,7 @@ type changing struct {
 }
 
 func newChanging(table *intern.Table) *changing {
-	return &changing{Encoder: view.NewEncoder(table, []string{"node.pods"})}
+	return &changing{Encoder: view.NewEncoder(table, []string{"node.pods", "node.pod_affinity"})}
 }
 
 func (c *changing) with(t *testing.T, pods ...*v1.Pod) []byte {
@@ -39,16 +39,31 @@ func (c *changing) with(t *testing.T, pods ...*v1.Pod) []byte {
 	return c.last
 }
 
-// A pod's lists are read once for each of its versions, also if they have no room. The test sees that by
+func near(labels map[string]string) *v1.Affinity {
+	term := v1.PodAffinityTerm{LabelSelector: &metav1.LabelSelector{MatchLabels: labels}}
+	return &v1.Affinity{PodAffinity: &v1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{term}}}
+}
+
+// A pod's lists and terms are read once for each of its versions, also if they have no room. The test sees that by
 // changing labels in place, which the scheduler never does.
 func TestUnchangedPodsCopied(t *testing.T) {
 	for name, room := range map[string]int{"shown": 1000, "no room": 40} {
 		for version, same := range map[string]bool{"1": true, "2": false, "": false} {
-			pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", UID: "1", ResourceVersion: "1", Labels: numbered(view.MaxPodLabels)}}
-			node := newChanging(intern.New(1<<20, room))
-			first := node.with(t, pod)
-			if pod.Labels, pod.ResourceVersion = nil, version; bytes.Equal(node.with(t, pod), first) != same {
-				t.Errorf("%s, version %q: want the same record %t", name, version, same)
+			for _, terms := range []bool{false, true} {
+				labels := numbered(view.MaxPodLabels)
+				pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", UID: "1", ResourceVersion: "1", Labels: labels}}
+				if terms {
+					pod.Labels, pod.Spec.Affinity = nil, near(labels)
+				}
+				node := newChanging(intern.New(1<<20, room))
+				first := node.with(t, pod)
+				if lacks := view.Incomplete(first) == 1<<abi.NodePodAffinity; lacks != (terms && name == "no room") {
+					t.Errorf("%s, terms %t: want the section marked incomplete %t", name, terms, !lacks)
+				}
+				clear(labels)
+				if pod.ResourceVersion = version; bytes.Equal(node.with(t, pod), first) != same {
+					t.Errorf("%s, version %q, terms %t: want the same record %t", name, version, terms, same)
+				}
 			}
 		}
 	}
@@ -83,14 +98,12 @@ func TestEmptyRequestsReadOnce(t *testing.T) {
 	}
 }
 
-// A tenant's pods have far more of a section than fits. They are left out before all their strings are looked at.
+// A tenant's pods have far more of a section than fits. They are left out before their strings are looked at.
 func TestSectionsEndEarly(t *testing.T) {
 	const pods = 100
 	for index, fill := range map[uint32]func(spec *v1.PodSpec, i int){
 		abi.NodePodAffinity: func(spec *v1.PodSpec, i int) {
-			selector := &metav1.LabelSelector{MatchLabels: numbered(250)}
-			selector.MatchLabels["own"] = fmt.Sprint("of-", i)
-			spec.Affinity = &v1.Affinity{PodAffinity: &v1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{{LabelSelector: selector}}}}
+			spec.Affinity = near(numbered(250))
 		},
 		abi.NodePorts: func(spec *v1.PodSpec, i int) {
 			ports := slices.Repeat([]v1.ContainerPort{{HostIP: fmt.Sprint("of-", i), HostPort: 80}}, 1000)
@@ -104,8 +117,8 @@ func TestSectionsEndEarly(t *testing.T) {
 		}
 		table, name := newTable(), abi.NodeSections[index].Name
 		record, err := view.NewEncoder(table, []string{name}).Node(nil, nodeInfo(&v1.Node{}, list...))
-		if last := fmt.Sprint("of-", pods-1); err != nil || view.Incomplete(record) != 1<<index || slices.Contains(table.Since(0), last) {
-			t.Errorf("%s: want it incomplete, and the last pod not looked at, got %d strings, %v", name, table.Len(), err)
+		if err != nil || view.Incomplete(record) != 1<<index || table.Len() != newTable().Len() {
+			t.Errorf("%s: want it incomplete, and no string added, got %d strings, %v", name, table.Len(), err)
 		}
 	}
 }
@@ -118,7 +131,7 @@ func TestAgainWithoutRoom(t *testing.T) {
 	for i := range 2000 {
 		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "honest", UID: types.UID(fmt.Sprint(i)), ResourceVersion: "1", Labels: map[string]string{"app": "x"}}}
 		name := fmt.Sprint("a.io/", i)
-		switch r.IntN(6) {
+		switch r.IntN(8) {
 		case 0:
 			pod.Namespace, pod.Labels = "evil", map[string]string{name: ""}
 		case 1:
@@ -126,6 +139,10 @@ func TestAgainWithoutRoom(t *testing.T) {
 		case 2:
 			pod.Namespace = "evil"
 			pod.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{v1.ResourceName(name): resource.MustParse("1")}}}}
+		case 3:
+			pod.Namespace, pod.Spec.Affinity = "evil", near(map[string]string{name: ""})
+		case 4:
+			pod.Spec.Affinity = near(pod.Labels)
 		}
 		if pods = append(pods, pod); len(pods) > 8 {
 			at := r.IntN(len(pods))

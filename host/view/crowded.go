@@ -9,22 +9,32 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 )
 
-// weights say about how much a pod adds to the sections of its node that pods can fill.
+// weights say how many bytes a pod can add to the sections of its node that pods can fill. In the section
+// of pods they only compare: see stillCrowded.
 var weights = map[uint32]func(*v1.Pod) int{
-	abi.NodePods:  func(*v1.Pod) int { return 1 },
-	abi.NodePorts: func(pod *v1.Pod) int { return len(placedPorts(pod)) },
+	abi.NodePods:        func(*v1.Pod) int { return 1 },
+	abi.NodePorts:       func(pod *v1.Pod) int { return len(placedPorts(pod)) * abi.PortSize },
+	abi.NodePodAffinity: termBytes,
 	abi.NodePVCs: func(pod *v1.Pod) (n int) {
 		for _, name := range placedClaims(pod) {
 			n += abi.NodePVCSize + len(name)
 		}
 		return n
 	},
-	abi.NodePodAffinity: func(pod *v1.Pod) int {
-		if pod.Spec.Affinity == nil {
-			return 0
+}
+
+// hasRoom says whether pods fit a harmless section. That is known before any of their strings is looked up.
+func (e *Encoder) hasRoom(section uint32, pods []fwk.PodInfo) bool {
+	if harmless&(1<<section) == 0 || weights[section] == nil {
+		return true
+	}
+	weight, left := weights[section], min(maxHarmless, e.room()-2*abi.ListEntries) // the list's head, aligned
+	for _, p := range pods {
+		if left -= weight(p.GetPod()); left < 0 {
+			return false
 		}
-		return termEntries(pod.Spec.Affinity)
-	},
+	}
+	return true
 }
 
 // withoutHeaviest is a node without the pods of the namespace that weighs most. A tenant who fills

@@ -166,3 +166,23 @@ func TestOtherPodFullToTheBrim(t *testing.T) {
 		}
 	}
 }
+
+// Terms weigh what they take, so a section is neither too large nor given up in vain.
+func TestTermBytes(t *testing.T) {
+	for n := range 4 {
+		names := strings.Split("abc"[:n], "")
+		selector := &metav1.LabelSelector{MatchLabels: map[string]string{"a": "b"}, MatchExpressions: []metav1.LabelSelectorRequirement{{Values: names}}}
+		pod := &v1.Pod{Spec: v1.PodSpec{Affinity: &v1.Affinity{PodAntiAffinity: &v1.PodAntiAffinity{
+			RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{{Namespaces: names}, {LabelSelector: selector, Namespaces: []string{"a"}, NamespaceSelector: selector}},
+		}}}}
+		size := func(pods ...*v1.Pod) int {
+			ni := framework.NewNodeInfo(pods...)
+			ni.SetNode(&v1.Node{})
+			record, _ := NewEncoder(intern.New(1<<20, 1<<10), []string{"node.pod_affinity"}).Node(nil, ni)
+			return len(record)
+		}
+		if want, got := size(pod)-size(), termBytes(pod); want != got {
+			t.Errorf("%d names: want %d bytes, got %d", n, want, got)
+		}
+	}
+}

@@ -42,6 +42,7 @@ type Encoder struct {
 	w              writer
 	last           []byte // see NodeAgain
 	before, stamps Stamps // of last, and of this record
+	next           int    // see entriesBefore
 	owner          string // namespace whose share of the strings is used; "" for the cluster's own
 	full           bool   // a string didn't fit
 	whole          bool   // the record is of no use without all of its strings
@@ -78,19 +79,20 @@ func (e *Encoder) Node(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
 
 // NodeAgain is Node for a node of which this Encoder made the record last, when
 // the Node object was the same and only its pods may have been others: what follows
-// from the object alone is taken from there, and so are the lists of unchanged pods. last isn't
+// from the object alone is taken from there, and so are the lists and terms of unchanged pods. last isn't
 // changed, and must not overlap dst's free space. stamps are those of last, and become those of the new record.
 func (e *Encoder) NodeAgain(dst []byte, ni fwk.NodeInfo, last []byte, stamps *Stamps) ([]byte, error) {
 	if ni == nil || ni.Node() == nil {
 		return dst, errors.New("view of a node: want a node, got a node info without one")
 	}
 	head := nodeHead(last)
-	if e.owner, e.last, e.stamps.crowd = "", last, 0; last != nil {
+	e.owner, e.last, e.stamps = "", last, Stamps{pods: e.stamps.pods[:0], terms: e.stamps.terms[:0]}
+	if last != nil {
 		e.before = *stamps
 	}
 	record, err := e.record(dst, abi.NodeRecord, abi.NodeSections, head, "node", ni.Node(), func() { e.nodeSections(ni, head != nil) })
 	if err == nil && stamps != nil {
-		*stamps = Stamps{append(stamps.pods[:0], e.stamps.pods...), e.stamps.crowd}
+		*stamps = Stamps{append(stamps.pods[:0], e.stamps.pods...), append(stamps.terms[:0], e.stamps.terms...), e.stamps.crowd}
 	}
 	return record, err
 }
@@ -155,7 +157,10 @@ func (e *Encoder) settle(section *abi.Section, at int) {
 	e.listSection(section.Index, 0, section.Entry.Size)
 }
 
-func (e *Encoder) overflows() bool { return e.full || len(e.w.b)-e.w.base > MaxRecordBytes-spareBytes }
+// room is how many more bytes a record's sections may take.
+func (e *Encoder) room() int { return MaxRecordBytes - spareBytes - (len(e.w.b) - e.w.base) }
+
+func (e *Encoder) overflows() bool { return e.full || e.room() < 0 }
 
 func (e *Encoder) takeBack(section uint32, at int) {
 	e.w.b, e.full = e.w.b[:at], false

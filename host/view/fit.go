@@ -155,29 +155,10 @@ func nodeEntries(a *v1.NodeAffinity) (n int) {
 
 // termEntries are the terms of affinity and anti-affinity to pods, with what is in them.
 func termEntries(a *v1.Affinity) (n int) {
-	required := func(terms []v1.PodAffinityTerm) {
-		for i := range terms {
-			n += podTermEntries(&terms[i])
-		}
-	}
-	preferred := func(terms []v1.WeightedPodAffinityTerm) {
-		for i := range terms {
-			n += podTermEntries(&terms[i].PodAffinityTerm)
-		}
-	}
-	if p := a.PodAffinity; p != nil {
-		required(p.RequiredDuringSchedulingIgnoredDuringExecution)
-		preferred(p.PreferredDuringSchedulingIgnoredDuringExecution)
-	}
-	if p := a.PodAntiAffinity; p != nil {
-		required(p.RequiredDuringSchedulingIgnoredDuringExecution)
-		preferred(p.PreferredDuringSchedulingIgnoredDuringExecution)
+	for t := range termsOf(a) {
+		n += 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector) + selectorEntries(t.NamespaceSelector)
 	}
 	return n
-}
-
-func podTermEntries(t *v1.PodAffinityTerm) int {
-	return 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector) + selectorEntries(t.NamespaceSelector)
 }
 
 func selectorEntries(s *metav1.LabelSelector) int {

@@ -40,37 +40,43 @@ const (
 
 // nodeSections writes a node's sections, or only those behind nodeHead.
 func (e *Encoder) nodeSections(ni fwk.NodeInfo, headed bool) {
-	node, listed := ni.Node(), ni.GetPods()
-	if headed { // what is said of the sections behind it will be said anew
+	listed := ni // with the pods that the section of pods has
+	if headed {  // what is said of the sections behind it will be said anew
 		e.w.u32(abi.RecordIncomplete, Incomplete(e.w.b[e.w.base:])&(1<<firstOfPods-1))
 	} else {
-		e.nodeMeta(node)
+		e.nodeMeta(ni.Node())
 	}
 	for i := range abi.NodeSections {
 		index := abi.NodeSections[i].Index
 		if e.reads.Node&(1<<index) == 0 || headed && index < firstOfPods {
 			continue
 		}
-		at := len(e.w.b)
-		if index == abi.NodePods && e.stillCrowded(len(listed)) {
+		at, shown := len(e.w.b), ni
+		if index == abi.NodePodAffinity { // terms name their pods by place
+			shown = listed
+		}
+		if index == abi.NodePods && e.stillCrowded(len(ni.GetPods())) {
 			e.full, e.stamps.crowd = true, e.before.crowd
-		} else if e.nodeSection(index, ni, listed); index == abi.NodePods && e.overflows() {
-			e.stamps.crowd = len(listed)
+		} else if e.nodeSection(index, shown, listed); index == abi.NodePods && e.overflows() {
+			e.stamps.crowd = len(ni.GetPods())
 		}
 		if e.overflows() && weights[index] != nil {
 			e.takeBack(index, at)
-			others := withoutHeaviest(ni, weights[index])
-			if e.nodeSection(index, others, listed); index == abi.NodePods {
-				listed = others.GetPods()
+			shown = withoutHeaviest(shown, weights[index])
+			if e.nodeSection(index, shown, listed); index == abi.NodePods {
+				listed = shown
 			}
 		}
 		e.settle(&abi.NodeSections[i], at)
 	}
 }
 
-// nodeSection writes one. listed are the pods that the section of pods has.
-func (e *Encoder) nodeSection(index uint32, ni fwk.NodeInfo, listed []fwk.PodInfo) {
-	node, at := ni.Node(), len(e.w.b)
+// nodeSection writes one, unless its pods weigh too much.
+func (e *Encoder) nodeSection(index uint32, ni, listed fwk.NodeInfo) {
+	if e.full = !e.hasRoom(index, ni.GetPods()); e.full {
+		return
+	}
+	node := ni.Node()
 	e.owner = ""
 	switch index {
 	case abi.NodeLabels:
@@ -94,9 +100,8 @@ func (e *Encoder) nodeSection(index uint32, ni fwk.NodeInfo, listed []fwk.PodInf
 	case abi.NodeFeatures:
 		e.nodeFeatures(node.Status.DeclaredFeatures)
 	case abi.NodePodAffinity:
-		e.nodePodAffinity(ni.GetPods(), listed)
+		e.nodePodAffinity(ni.GetPods(), listed.GetPods())
 	}
-	e.full = e.full || harmless&(1<<index) != 0 && len(e.w.b)-at > maxHarmless
 }
 
 func (e *Encoder) nodeMeta(node *v1.Node) {
@@ -157,22 +162,15 @@ type hostPort struct {
 	port             int32
 }
 
-const maxPorts = maxHarmless / abi.PortSize
-
 // maxAddress is longer than any IP address. The API server takes a megabyte, which would be read with each change of the node.
 const maxAddress = 64
 
 // addresses interns the host addresses of pods, each within the share of its pod's namespace. Those
 // without room are missing.
 func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
-	ids, left := map[string]uint32{}, maxPorts
+	ids := map[string]uint32{}
 	for _, p := range pods {
-		ports := placedPorts(p.GetPod())
-		if left -= len(ports); left < 0 { // pods that name their node can all have the same ones
-			e.full = true
-			break
-		}
-		for _, port := range ports {
+		for _, port := range placedPorts(p.GetPod()) {
 			if len(port.HostIP) > maxAddress {
 				continue
 			}
@@ -184,33 +182,24 @@ func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
 	return ids
 }
 
-// usedPorts is false if they are too many. Only a Sketch takes them from its pods: if two pods
+// usedPorts are those of a node. Only a Sketch takes them from its pods: if two pods
 // have the same port, the scheduler frees it when the first one leaves.
-func usedPorts(ni fwk.NodeInfo) (fwk.HostPortInfo, bool) {
-	left := maxPorts
+func usedPorts(ni fwk.NodeInfo) fwk.HostPortInfo {
 	if used := ni.GetUsedPorts(); used != nil {
-		return used, len(used) <= left && used.Len() <= left
+		return used
 	}
 	used := fwk.HostPortInfo{}
 	for _, pi := range ni.GetPods() {
-		ports := placedPorts(pi.GetPod())
-		if left -= len(ports); left < 0 {
-			return nil, false
-		}
-		for _, p := range ports {
+		for _, p := range placedPorts(pi.GetPod()) {
 			used.Add(p.HostIP[:min(len(p.HostIP), maxAddress+1)], string(p.Protocol), p.HostPort)
 		}
 	}
-	return used, true
+	return used
 }
 
 func (e *Encoder) nodePorts(ni fwk.NodeInfo) {
-	used, fit := usedPorts(ni)
-	if e.full = !fit; e.full {
-		return
-	}
 	ports := e.ports[:0]
-	for ip, list := range used {
+	for ip, list := range usedPorts(ni) {
 		if len(ip) > maxAddress {
 			e.lacks(abi.NodePorts)
 			continue
@@ -260,6 +249,9 @@ type image struct {
 }
 
 func (e *Encoder) nodeImages(states map[string]*fwk.ImageStateSummary) {
+	if e.full = len(states)*abi.NodeImageSize > maxHarmless; e.full {
+		return
+	}
 	list, known := e.images[:0], true
 	ids := e.strings.RLock()
 	for name, s := range states {
@@ -296,7 +288,7 @@ func (e *Encoder) nodeImages(states map[string]*fwk.ImageStateSummary) {
 
 func (e *Encoder) nodePods(pods []fwk.PodInfo, have fwk.Resource) {
 	off := e.listSection(abi.NodePods, len(pods), abi.NodePodStructSize)
-	e.stamps.pods = e.stamps.pods[:0]
+	e.stamps.pods, e.next = e.stamps.pods[:0], 0
 	for _, pi := range pods {
 		e.nodePod(off, pi, have)
 		off += abi.NodePodStructSize
@@ -416,11 +408,7 @@ func (e *Encoder) keep(at int, lists ...uint32) bool {
 func (e *Encoder) nodePVCs(pods []fwk.PodInfo) {
 	e.names = e.names[:0]
 	for _, pi := range pods {
-		list := placedClaims(pi.GetPod())
-		if e.full = len(e.names)+len(list) > maxHarmless/abi.NodePVCSize; e.full {
-			return
-		}
-		e.names = append(e.names, list...)
+		e.names = append(e.names, placedClaims(pi.GetPod())...)
 	}
 	counts := map[string]int{}
 	for _, name := range e.names {

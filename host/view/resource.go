@@ -204,7 +204,7 @@ func (e *Encoder) usualAgain(used, least fwk.Resource, pods int) bool {
 		return false
 	}
 	off := e.listSection(abi.NodeResources, usualResources, abi.NodeResourceSize)
-	copy(e.w.b[e.w.base+int(off):], list[abi.ListEntries:])
+	copy(e.w.from(off), list[abi.ListEntries:])
 	requested := [usualResources]int64{used.GetMilliCPU(), used.GetEphemeralStorage(), used.GetMemory(), int64(pods)}
 	nonZero := [usualResources]int64{least.GetMilliCPU(), requested[1], least.GetMemory(), requested[3]}
 	for row := range uint32(usualResources) {

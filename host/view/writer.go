@@ -27,6 +27,9 @@ func (w *writer) reserve(n int) uint32 {
 	return uint32(size + pad)
 }
 
+// from is the record from an offset on, until it grows.
+func (w *writer) from(off uint32) []byte { return w.b[w.base+int(off):] }
+
 func (w *writer) u32(at, v uint32) {
 	binary.LittleEndian.PutUint32(w.b[w.base+int(at):], v)
 }
