@@ -12,6 +12,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // What all calls of one conversation may use together: StepFuel times the fuel of one call,
@@ -42,6 +43,8 @@ type Conversation struct {
 	// Answer looks for what a question wants: nodes to be shown, or an argument. An error is
 	// a fault of the policy.
 	Answer func(ctx context.Context, question abi.Value, until time.Time) (nodes []fwk.NodeInfo, arg []byte, err error)
+
+	kept world.Intake
 }
 
 // Run asks until there is an answer. When ctx ends there is none.
@@ -89,7 +92,7 @@ func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, used *uint64
 	if err != nil {
 		return r, err
 	}
-	call.Nodes = refs
+	call.Nodes, t.intake = refs, &q.kept
 	reading := t.inst.ReadingFuel(&guest.Call{Nodes: refs})
 	err = t.call(call)
 	*used += t.inst.LastFuel() - min(t.inst.LastFuel(), reading)

@@ -87,7 +87,9 @@ func TestBytesOfOthers(t *testing.T) {
 	nodes, _ := snapshot.NodeInfos().List()
 	v.World.Index.Update(nodes)
 	var got []int
-	err := x.inPermit(make([]byte, own+ownBytes), func(_ *goGuest, read readFunc) error {
+	memory := make([]byte, own+ownBytes)
+	reads := func(_ *goGuest, read readFunc) error {
+		got = nil
 		for _, p := range pods {
 			shown := 0
 			for range 50 {
@@ -100,9 +102,16 @@ func TestBytesOfOthers(t *testing.T) {
 			got = append(got, shown)
 		}
 		return nil
-	})
-	if want := []int{20, 20, 1, 50}; err != nil || !slices.Equal(got, want) { // 4 MiB for one, 8 MiB for all
-		t.Errorf("want %v reads answered, got %v, %v", want, got, err)
+	}
+	first := []int{20, 20, 1, 50} // 4 MiB for one, 8 MiB for all
+	q := Conversation{Part: x.reader(memory, reads), Point: abi.Permit}
+	for step, want := range [][]int{first, {0, 0, 0, 50}} { // the policy still has what it read before
+		if _, err := q.step(&guest.Call{}, nil, new(uint64)); err != nil || !slices.Equal(got, want) {
+			t.Errorf("step %d: want %v reads answered, got %v, %v", step, want, got, err)
+		}
+	}
+	if err := x.inPermit(memory, reads); err != nil || !slices.Equal(got, first) {
+		t.Errorf("another call: want %v reads answered, got %v, %v", first, got, err)
 	}
 }
 
@@ -196,6 +205,13 @@ type readFunc func(what abi.Read, key string) (int64, error)
 
 // inPermit has a new guest make reads in a call that it answers with success. The error is the call's.
 func (x *arena) inPermit(memory []byte, reads func(g *goGuest, read readFunc) error) error {
+	talk := x.reader(memory, reads).talk(abi.Permit)
+	defer talk.end()
+	return talk.call(&guest.Call{})
+}
+
+// reader is a policy that makes these reads in each call.
+func (x *arena) reader(memory []byte, reads func(g *goGuest, read readFunc) error) Part {
 	g := newGoGuest(x.TB, x.cp.Version, memory)
 	g.answer = func(_ *goGuest, result []byte) error {
 		binary.LittleEndian.PutUint32(result[abi.ResultCode:], uint32(abi.Success))
@@ -205,7 +221,5 @@ func (x *arena) inPermit(memory []byte, reads func(g *goGuest, read readFunc) er
 			return int64(stack[0]), err
 		})
 	}
-	talk := Part{Cp: x.cp, scene: &x.cycle.Scene, state: new(uint32)}.talk(abi.Permit)
-	defer talk.end()
-	return talk.call(&guest.Call{})
+	return Part{Cp: x.cp, scene: &x.cycle.Scene, state: new(uint32)}
 }

@@ -38,6 +38,7 @@ type Talk struct {
 	trying   bool                     // the calls count as time for preemption
 	former   *former                  // the instance that the state is in, if that isn't the one of new cycles
 	proposed []fwk.ProposedAssignment // by the placement that is being scored
+	intake   *world.Intake            // by the conversation, if this is a step of one
 }
 
 // talk waits for the policy's instance.
@@ -235,7 +236,7 @@ func (t *Talk) call(call *guest.Call) error {
 	}
 	if !t.Desc.Pure { // else it has no clock, and can't read
 		call.Now, call.Total = c.Now.UnixNano(), c.Nodes
-		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed}
+		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed, Kept: t.intake}
 		if !Rules[t.point].Outside {
 			next.Scene = c
 		}

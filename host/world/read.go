@@ -3,6 +3,7 @@
 package world
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -28,24 +29,35 @@ type Reading struct {
 	Scene    *Scene                   // nil at points outside of a scheduling cycle: no snapshot may be read
 	Inst     *guest.Instance          // that calls; nil has fuel without end
 	Proposed []fwk.ProposedAssignment // of the placement that is being scored
+	Kept     *Intake                  // bytes of all steps of a conversation, whose guest keeps what it reads; nil outside of one
 	what     abi.Read
 	key      []string
 	purse    fuel.Purse   // what the read may take
 	writer   *view.Writer // kept from call to call
 
-	foreign bool              // others than the pod's namespace decide what the read costs
-	owner   string            // the one of them whose objects are read, if there is one
-	taken   map[string]intake // in the call, by owner
-	others  intake            // by all foreign reads of the call
+	foreign     bool   // others than the pod's namespace decide what the read costs
+	owner       string // the one of them whose objects are read, if there is one
+	fuel, bytes Intake // of the call
 
 	searched fwk.NodeInfo // the last node of the call on which a pod was read
 	placed   PodFinder
 }
 
-// intake is what reads have taken.
-type intake struct{ fuel, bytes int64 }
+// Intake is how much foreign reads have taken of something.
+type Intake struct {
+	all int64
+	by  map[string]int64 // owner
+}
 
-func (x intake) plus(y intake) intake { return intake{x.fuel + y.fuel, x.bytes + y.bytes} }
+func (x *Intake) add(owner string, n int64) {
+	if x.all += n; owner == "" {
+		return
+	}
+	if x.by == nil {
+		x.by = map[string]int64{}
+	}
+	x.by[owner] += n
+}
 
 // writers are those that wrote large records. What they have of memory is worth using again:
 // [measured] where each page is new, a record takes five times as long.
@@ -114,21 +126,17 @@ func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int
 		r.purse = fuel.NewPurse(r.Inst.LeftFuel() / 2)
 	}
 	record, code = r.answer(what, key)
-	took := intake{r.purse.Spent() + int64(len(record))*fuel.Byte, int64(len(record))}
 	if r.foreign {
-		r.others = r.others.plus(took)
-	}
-	if r.owner != "" {
-		if r.taken == nil {
-			r.taken = map[string]intake{}
-		}
-		r.taken[r.owner] = r.taken[r.owner].plus(took)
+		r.fuel.add(r.owner, r.purse.Spent()+int64(len(record))*fuel.Byte)
+		r.kept().add(r.owner, int64(len(record)))
 	}
 	return record, code, r.purse.Spent()
 }
 
+func (r *Reading) kept() *Intake { return cmp.Or(r.Kept, &r.bytes) }
+
 // ReadOthers says whether the call has paid for objects of other namespaces.
-func (r *Reading) ReadOthers() bool { return r.others.fuel > 0 }
+func (r *Reading) ReadOthers() bool { return r.fuel.all > 0 }
 
 // The objects of other namespaces than the pod's may take so many times as much of a call's fuel
 // as they leave: else a dozen halves would end the call.
@@ -144,7 +152,7 @@ func (r *Reading) enter(namespace string) bool {
 		return true
 	}
 	r.owner = strings.Clone(namespace)
-	return r.enterAny() && r.within(oneOtherTakes, r.taken[namespace].fuel)
+	return r.enterAny() && r.within(oneOtherTakes, r.fuel.by[namespace])
 }
 
 // enterAny is enter for a read that goes through the objects of any namespaces.
@@ -153,13 +161,13 @@ func (r *Reading) enterAny() bool {
 		return true
 	}
 	r.foreign = true
-	return r.within(allOthersTake, r.others.fuel)
+	return r.within(allOthersTake, r.fuel.all)
 }
 
 // leaveAny ends what enterAny began: the rest of the read is paid from the purse as it was before.
 func (r *Reading) leaveAny(before fuel.Purse) {
 	took := r.purse.Spent() - before.Spent()
-	r.purse, r.foreign, r.others.fuel = before, false, r.others.fuel+took
+	r.purse, r.foreign, r.fuel.all = before, false, r.fuel.all+took
 	r.purse.Pay(took)
 }
 
@@ -233,7 +241,7 @@ func (r *Reading) lasts() bool {
 // log writes a line about the read.
 func (r *Reading) log(level uint32, line string) { r.Client.Log(NamespaceOf(r.Pod), level, line) }
 
-// othersPart is the part of a policy's memory that one call may fill with objects of other namespaces, and one
+// othersPart is the part of a policy's memory that one call or conversation may fill with objects of other namespaces, and one
 // namespace half of it. Fuel doesn't bound that: it grows with the nodes' data, which tenants make large.
 const othersPart = 8
 
@@ -245,7 +253,7 @@ func (r *Reading) most() int {
 		return int(most)
 	}
 	room := max(int64(limits.Memory)/othersPart, 2*most)
-	return int(max(min(most, room-r.others.bytes, room/2-r.taken[r.owner].bytes), 0))
+	return int(max(min(most, room-r.kept().all, room/2-r.kept().by[r.owner]), 0))
 }
 
 // namespace is that of the call's pod or group.
