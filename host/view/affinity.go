@@ -117,11 +117,9 @@ func (e *Encoder) nodePodAffinity(pods, listed []fwk.PodInfo) {
 	off := e.listSection(abi.NodePodAffinity, all, abi.PodTermSize)
 	e.stamps.terms, e.next = e.stamps.terms[:0], 0
 	for _, pi := range pods {
-		n := shownTerms(pi.GetPod())
-		if n == 0 {
-			continue
-		}
-		if !e.putTerms(off, pi.GetPod(), n) {
+		pod := pi.GetPod()
+		n := shownTerms(pod)
+		if n == 0 && !showsTerms(pod) || n > 0 && !e.putTerms(off, pod, n) {
 			e.lacks(abi.NodePodAffinity)
 		}
 		for listed[place] != pi {
@@ -147,7 +145,7 @@ func (e *Encoder) encodeTerms(off uint32, pod *v1.Pod, n int) bool {
 
 // showsTerms says whether a pod's terms of affinity to pods are shown on its node.
 func showsTerms(pod *v1.Pod) bool {
-	return pod.Spec.Affinity == nil || termEntries(pod.Spec.Affinity) <= maxPodTerms
+	return pod.Spec.Affinity == nil || termEntries(pod.Spec.Affinity, maxPodTerms) <= maxPodTerms
 }
 
 func shownTerms(pod *v1.Pod) int {

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -184,5 +185,55 @@ func TestTermBytes(t *testing.T) {
 		if want, got := size(pod)-size(), termBytes(pod); want != got {
 			t.Errorf("%d names: want %d bytes, got %d", n, want, got)
 		}
+	}
+}
+
+// Each trial asks whether a pod's terms are shown, so long ones aren't counted to their end. The section says that it lacks them.
+func TestLongTerms(t *testing.T) {
+	const long = 2 * maxPodTerms
+	selector := &metav1.LabelSelector{MatchExpressions: slices.Repeat([]metav1.LabelSelectorRequirement{{Values: []string{"a"}}}, long)}
+	pod := &v1.Pod{Spec: v1.PodSpec{Affinity: &v1.Affinity{PodAffinity: &v1.PodAffinity{
+		RequiredDuringSchedulingIgnoredDuringExecution: slices.Repeat([]v1.PodAffinityTerm{{LabelSelector: selector}}, long),
+	}}}}
+	if got := termEntries(pod.Spec.Affinity, maxPodTerms); got != 1+long {
+		t.Errorf("want one term counted without its values, got %d entries", got)
+	}
+	ni := framework.NewNodeInfo(pod)
+	ni.SetNode(&v1.Node{})
+	record, err := NewEncoder(intern.New(1<<20, 1<<10), []string{"node.pod_affinity"}).Node(nil, ni)
+	if err != nil || Incomplete(record) != 1<<abi.NodePodAffinity {
+		t.Errorf("want the section incomplete, got %v", err)
+	}
+}
+
+// Terms name their pods by place, so there are none of pods that are left out.
+func TestTermsOfListedPods(t *testing.T) {
+	ni := framework.NewNodeInfo()
+	ni.SetNode(&v1.Node{})
+	for _, step := range []struct {
+		namespace  string
+		pods, want int
+	}{{"evil", 12_000, 0}, {"victim", 0, 1}, {"another", 12_000, 0}} {
+		for range step.pods {
+			ni.AddPod(st.MakePod().Namespace(step.namespace).Obj())
+		}
+		ni.AddPod(st.MakePod().Namespace(step.namespace).PodAntiAffinityExists("app", "zone", st.PodAntiAffinityWithRequiredReq).Obj())
+		record, err := NewEncoder(intern.New(1<<20, 1<<10), []string{"node.pods", "node.pod_affinity"}).Node(nil, ni)
+		if err != nil || Incomplete(record) != 1<<abi.NodePods {
+			t.Fatalf("%s: want pods left out, got %v", step.namespace, err)
+		}
+		le := binary.LittleEndian
+		terms := record[le.Uint32(record[abi.RecordTable+4*abi.NodePodAffinity:]):]
+		if got := int(le.Uint32(terms[abi.ListCount:])); got != step.want || got > 0 && le.Uint32(terms[abi.ListEntries+abi.PodTermPod:]) != 0 {
+			t.Errorf("%s: want %d terms, of the first pod, got %d", step.namespace, step.want, got)
+		}
+	}
+}
+
+// A name that isn't UTF-8 grows when it is written.
+func TestClaimBytes(t *testing.T) {
+	pod := st.MakePod().Namespace("a").PVC("\xff").Obj()
+	if want, got := abi.NodePVCSize+len("a/\uFFFD"), weights[abi.NodePVCs](pod); got != want {
+		t.Errorf("want %d bytes, got %d", want, got)
 	}
 }

@@ -4,6 +4,7 @@ package view
 
 import (
 	"fmt"
+	"math"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -59,10 +60,10 @@ func Entries(pod *v1.Pod) int {
 	n := len(pod.Labels) + len(pod.Annotations) + len(pod.OwnerReferences) + len(spec.NodeSelector) + len(spec.Tolerations) +
 		len(spec.Volumes) + len(spec.SchedulingGates) + len(spec.TopologySpreadConstraints) + containerEntries(spec)
 	for i := range spec.TopologySpreadConstraints {
-		n += selectorEntries(spec.TopologySpreadConstraints[i].LabelSelector) + len(spec.TopologySpreadConstraints[i].MatchLabelKeys)
+		n += selectorEntries(spec.TopologySpreadConstraints[i].LabelSelector, math.MaxInt) + len(spec.TopologySpreadConstraints[i].MatchLabelKeys)
 	}
 	if a := spec.Affinity; a != nil {
-		n += nodeEntries(a.NodeAffinity) + termEntries(a)
+		n += nodeEntries(a.NodeAffinity) + termEntries(a, math.MaxInt)
 	}
 	return n
 }
@@ -153,21 +154,24 @@ func nodeEntries(a *v1.NodeAffinity) (n int) {
 	return n
 }
 
-// termEntries are the terms of affinity and anti-affinity to pods, with what is in them.
-func termEntries(a *v1.Affinity) (n int) {
+// termEntries are the terms of affinity and anti-affinity to pods, with what is in them. Counting ends
+// once they are more than most.
+func termEntries(a *v1.Affinity, most int) (n int) {
 	for t := range termsOf(a) {
-		n += 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector) + selectorEntries(t.NamespaceSelector)
+		if n += 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector, most) + selectorEntries(t.NamespaceSelector, most); n > most {
+			break
+		}
 	}
 	return n
 }
 
-func selectorEntries(s *metav1.LabelSelector) int {
+func selectorEntries(s *metav1.LabelSelector, most int) int {
 	if s == nil {
 		return 0
 	}
-	n := len(s.MatchLabels)
-	for i := range s.MatchExpressions {
-		n += 1 + len(s.MatchExpressions[i].Values)
+	n := len(s.MatchLabels) + len(s.MatchExpressions)
+	for i := 0; i < len(s.MatchExpressions) && n <= most; i++ {
+		n += len(s.MatchExpressions[i].Values)
 	}
 	return n
 }

@@ -63,8 +63,11 @@ func (e *Encoder) nodeSections(ni fwk.NodeInfo, headed bool) {
 		if e.overflows() && weights[index] != nil {
 			e.takeBack(index, at)
 			shown = withoutHeaviest(shown, weights[index])
-			if e.nodeSection(index, shown, listed); index == abi.NodePods {
-				listed = shown
+			e.nodeSection(index, shown, listed)
+		}
+		if index == abi.NodePods {
+			if listed = shown; e.overflows() {
+				listed = Sketch(ni.Node(), nil, nil)
 			}
 		}
 		e.settle(&abi.NodeSections[i], at)

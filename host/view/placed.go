@@ -15,6 +15,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/intern"
 )
 
 // A pod on a node is shown again and again, also in the attempts of other tenants. So its lists are read only once.
@@ -23,9 +24,13 @@ var (
 	placedLimits = oncePerPod(podLimits)
 	placedPorts  = oncePerPod(util.GetHostPorts)
 	ownerOfMany  = oncePerPod(func(pod *v1.Pod) *metav1.OwnerReference { return metav1.GetControllerOfNoCopy(pod) })
-	placedClaims = oncePerPod(func(pod *v1.Pod) []string {
-		impossible := func(name string) bool { return len(name) > abi.MaxNamePartBytes }
-		return slices.DeleteFunc(slices.Collect(framework.PodPVCKeys(pod)), impossible)
+	placedClaims = oncePerPod(func(pod *v1.Pod) (names []string) {
+		for name := range framework.PodPVCKeys(pod) {
+			if len(name) <= abi.MaxNamePartBytes { // others can't exist
+				names = append(names, intern.UTF8(name))
+			}
+		}
+		return names
 	})
 )
 
