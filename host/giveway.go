@@ -113,6 +113,9 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		case w.piledUp(pods):
 			w.tell(pods, "deleted pods of this namespace are still being cleaned up")
 		case len(w.cycles.Active.Load().Entries) == 0 || w.begin(pods):
+			for _, pod := range pods {
+				w.desk.BeginAttempt(pod) // not in PreFilter, which an earlier plugin can keep the pod from
+			}
 			return entity, nil
 		default:
 			w.tell(pods, "scheduling attempts in this namespace are slow")

@@ -35,6 +35,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
@@ -273,6 +274,22 @@ func TestUntriedMemberBacksOff(t *testing.T) {
 		l.fail(entity)
 		if l.desk.TryAgain("p", l.pods); len(l.PodsInActiveQ()) > 0 {
 			t.Error("want the group to back off, got it back at once")
+		}
+	})
+}
+
+// A pod that is put off or answered late comes back by Activate, which skips the queue's back-off.
+func TestBackoffBeforePreFilter(t *testing.T) {
+	inBubble(t, "an earlier plugin rejects", func(t *testing.T) {
+		l := newStreet(t, strings.Repeat("a", 3*queue.EarlyBurst))
+		l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{runtest.Entry(runtest.Version(t, "p", "match: {namespaces: [b]}", abi.PreEnqueue))}))
+		for range l.pods {
+			p := l.next()
+			p.UnschedulablePlugins = sets.New("VolumeBinding")
+			l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+		}
+		if l.desk.TryAgain("p", l.pods); len(l.PodsInActiveQ()) > len(l.pods)/2 {
+			t.Errorf("want most pods to back off, got %d back at once", len(l.PodsInActiveQ()))
 		}
 	})
 }

@@ -17,7 +17,6 @@ import (
 // nodes. It answers Skip when no policy has anything to filter.
 func (b *Berth) PreFilter(_ context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
 	b.host.commit.end() // the snapshot is new
-	b.host.desk.BeginAttempt(pod)
 	return b.host.cycles.PreFilter(state, b.profile, pod, nodes)
 }
 

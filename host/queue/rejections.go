@@ -68,7 +68,7 @@ func (r *rejections) Clear(pod *v1.Pod) {
 	defer r.records.Unlock()
 	if rec := x.pods[pod.UID]; rec != nil {
 		now := time.Now()
-		if now.Sub(rec.tried) >= backoffBase { // a group's attempt may begin often
+		if now.Sub(rec.tried) >= backoffBase { // an early attempt doesn't count
 			rec.tries++
 		}
 		x.free(rec)
