@@ -21,12 +21,8 @@ type Object struct {
 	meta     metav1.Object
 }
 
-// NewObject wraps an object, which must not be changed any more. One of a built-in
-// kind is kept in its Go type, in which quantities have numbers.
+// NewObject wraps an object, which must not be changed any more.
 func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
-	if u, ok := obj.(*unstructured.Unstructured); ok && !isIncomplete(u) {
-		obj = typed(u)
-	}
 	m, err := apimeta.Accessor(obj)
 	if err != nil {
 		return nil, err
@@ -58,10 +54,10 @@ func (o *Object) same(other *Object) bool {
 	return err == nil && bytes.Equal(a, b)
 }
 
-// typed is an object of a built-in kind in its Go type, any other as it is.
+// typed is a whole object of a built-in kind in its Go type, in which quantities have numbers. Any other stays as it is.
 func typed(u *unstructured.Unstructured) runtime.Object {
 	obj, err := scheme.Scheme.New(u.GroupVersionKind())
-	if err != nil {
+	if err != nil || isIncomplete(u) {
 		return u
 	}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj); err != nil {

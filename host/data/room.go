@@ -3,6 +3,7 @@
 package data
 
 import (
+	"math"
 	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -74,11 +75,14 @@ func (r *room) resize(o metav1.Object, size int) bool {
 	return fits
 }
 
-// fit is an object as there is room for it.
+// fit is an object as there is room for it, in the form in which it is kept.
 func (r *room) fit(obj any) any {
 	u, ok := obj.(*unstructured.Unstructured)
-	if !ok || r.resize(u, sizeOf(u.Object)) {
+	if !ok {
 		return obj
+	}
+	if kept := typed(u); r.resize(u, sizeOf(kept)) {
+		return kept
 	}
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": u.GetAPIVersion(), "kind": u.GetKind(), incomplete: true,
@@ -92,29 +96,7 @@ func isIncomplete(obj any) bool {
 	return ok && u.Object[incomplete] == true
 }
 
-// sizeOf is about what a tree takes of memory, in bytes.
-func sizeOf(v any) int {
-	const value = 16 // an interface, or the head of a string
-	const slots = 8  // the least that a map with entries has room for
-	n := value
-	switch v := v.(type) {
-	case int64, float64:
-		n += value / 2
-	case string:
-		n += value + len(v)
-	case map[string]any:
-		n += 3 * value
-		if len(v) > 0 {
-			n += 2 * value * max(slots-len(v), len(v)/2) // free slots
-		}
-		for k, x := range v {
-			n += value + len(k) + sizeOf(x)
-		}
-	case []any:
-		n += 2 * value
-		for _, x := range v {
-			n += sizeOf(x)
-		}
-	}
-	return n
+func sizeOf(obj any) int {
+	bytes, _ := Weigh(obj, math.MaxInt)
+	return bytes
 }

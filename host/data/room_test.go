@@ -74,7 +74,7 @@ func TestRoomOfReplaced(t *testing.T) {
 	s.room.fit(again)
 	s.put(old, true)
 	s.put(again, false)
-	if want := sizeOf(again.Object); s.room.all != want {
+	if want := sizeOf(again); s.room.all != want {
 		t.Errorf("want %d bytes counted, got %d", want, s.room.all)
 	}
 	if s.put(again, true); s.room.all != 0 || len(s.room.sizes)+len(s.room.by) != 0 {
@@ -85,7 +85,7 @@ func TestRoomOfReplaced(t *testing.T) {
 // A namespace can still change what it has, however much another one has taken since.
 func TestRoomStaysWritable(t *testing.T) {
 	object := func(namespace string, i int) any { return quota(namespace, fmt.Sprintf("o-%03d", i), 1, nil) }
-	r := newRoom(100 * sizeOf(quota("aaa", "o-000", 1, nil).Object))
+	r := newRoom(100 * sizeOf(quota("aaa", "o-000", 1, nil)))
 	for i := range 50 {
 		r.fit(object("aaa", i))
 	}
@@ -111,14 +111,15 @@ func TestRoomReserve(t *testing.T) {
 	}
 }
 
+func heap() int {
+	var m goruntime.MemStats
+	goruntime.GC()
+	goruntime.ReadMemStats(&m)
+	return int(m.HeapAlloc)
+}
+
 // Whatever shape a tenant gives an object, it takes about the memory that is counted.
 func TestSizeOfShapes(t *testing.T) {
-	heap := func() int {
-		var m goruntime.MemStats
-		goruntime.GC()
-		goruntime.ReadMemStats(&m)
-		return int(m.HeapAlloc)
-	}
 	for _, item := range []string{`{}`, `[]`, `[[[]]]`, `"a"`, `1.5`, `{"a":{"a":{"a":null}}}`, `{"a":1,"b":1,"c":1,"d":1,"e":1,"f":1,"g":1,"h":1,"i":1}`} {
 		text := []byte("[" + strings.Repeat(item+",", 100_000) + item + "]")
 		var tree any
@@ -130,6 +131,32 @@ func TestSizeOfShapes(t *testing.T) {
 			t.Errorf("list of %s: want about the %d bytes that are counted, got %d", item, counted, took)
 		}
 		goruntime.KeepAlive(text)
+	}
+}
+
+// A container of which no field is left still has its whole Go type. A key that no policy sees still takes memory.
+func TestRoomCountsWhatIsKept(t *testing.T) {
+	const deployment = `"apiVersion":"apps/v1","kind":"Deployment","spec":{"template":{"spec":{"containers":[%s{}]}}}`
+	const custom = `"apiVersion":"example.com/v1","kind":"Quota"`
+	for name, versions := range map[string][]string{
+		"many containers": {fmt.Sprintf(deployment, strings.Repeat(`{"name":"a"},`, 8000))},
+		"a hidden key":    {custom + `,"incomplete":"` + strings.Repeat("x", 1<<20) + `"`, custom},
+	} {
+		s, before := testSet(), heap()
+		s.fields, _ = ParseFields([]string{"spec.template.spec.containers.ports"})
+		for i := range 10 {
+			for _, text := range versions {
+				u := &unstructured.Unstructured{}
+				if err := json.Unmarshal(fmt.Appendf(nil, `{"metadata":{"name":"o-%d"},%s}`, i, text), u); err != nil {
+					t.Fatal(err)
+				}
+				kept, _ := s.transform()(u)
+				s.put(kept, false)
+			}
+		}
+		if took := heap() - before; took > 2*s.room.all+4<<20 || len(s.objects) != 10 {
+			t.Errorf("%s: want about the %d bytes that are counted, got %d in %d objects", name, s.room.all, took, len(s.objects))
+		}
 	}
 }
 

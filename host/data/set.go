@@ -66,7 +66,7 @@ func (s *set) list(namespace string) []*Object {
 }
 
 // put takes an object as it is now, nil if it is gone, and tells the watchers
-// unless it looks the same to them.
+// unless it looks the same to them. Even then it replaces the old one, which may be much larger.
 func (s *set) put(obj any, gone bool) {
 	if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		obj = t.Obj
@@ -87,9 +87,8 @@ func (s *set) put(obj any, gone bool) {
 	if gone || !s.selector.Matches(labels.Set(o.meta.GetLabels())) && !isIncomplete(r) { // which has no labels
 		o = nil
 	}
-	// Without the lock: it takes long to compare large objects, and only the informer's goroutine puts.
-	old := s.get(key.Namespace, key.Name)
-	if old == nil && o == nil || old != nil && o != nil && old.same(o) {
+	old := s.get(key.Namespace, key.Name) // only the informer's goroutine puts
+	if old == nil && o == nil {
 		return
 	}
 	s.mu.Lock()
@@ -116,6 +115,9 @@ func (s *set) put(obj any, gone bool) {
 	}
 	watchers := slices.Collect(maps.Values(s.watchers))
 	s.mu.Unlock()
+	if old != nil && o != nil && old.same(o) { // without the lock: it takes long for large objects
+		return
+	}
 	for _, tell := range watchers {
 		tell(s.key.resource, old, o)
 	}

@@ -3,9 +3,6 @@
 package queue
 
 import (
-	"reflect"
-	"time"
-
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/data"
@@ -49,54 +46,9 @@ func (w *weights) of(object any) int {
 
 // weigh is about what the object of an event takes of memory, in bytes.
 func weigh(object any) int {
-	var s scale
-	if s.add(reflect.ValueOf(object)); s.parts > maxWeighed {
-		return s.bytes + unweighed
+	bytes, all := data.Weigh(object, maxWeighed)
+	if !all {
+		bytes += unweighed
 	}
-	return s.bytes
-}
-
-type scale struct{ parts, bytes int }
-
-// add counts what a value points to.
-func (s *scale) add(v reflect.Value) {
-	s.parts++
-	switch v.Kind() {
-	case reflect.String:
-		s.bytes += v.Len()
-	case reflect.Pointer, reflect.Interface:
-		if !v.IsNil() {
-			s.bytes += int(v.Elem().Type().Size())
-			s.add(v.Elem())
-		}
-	case reflect.Struct:
-		for i := 0; i < v.NumField() && v.Type() != reflect.TypeFor[time.Time](); i++ { // its zone is shared
-			s.add(v.Field(i))
-		}
-	case reflect.Slice:
-		s.bytes += v.Len() * int(v.Type().Elem().Size())
-		for i := 0; i < v.Len() && s.parts <= maxWeighed && v.Type().Elem().Kind() != reflect.Uint8; i++ {
-			s.add(v.Index(i))
-		}
-	case reflect.Map:
-		s.bytes += 2 * v.Len() * int(v.Type().Key().Size()+v.Type().Elem().Size()) // with free slots
-		s.addEntries(v)
-	}
-}
-
-func (s *scale) addEntries(v reflect.Value) {
-	const slow = 10 // an entry that is got by reflection takes as long as so many fields
-	if v.CanInterface() && v.Len() <= maxWeighed-s.parts {
-		if texts, ok := reflect.TypeAssert[map[string]string](v); ok {
-			for key, text := range texts {
-				s.parts, s.bytes = s.parts+1, s.bytes+len(key)+len(text)
-			}
-			return
-		}
-	}
-	s.parts += slow * v.Len()
-	for entry := v.MapRange(); s.parts <= maxWeighed && entry.Next(); {
-		s.add(entry.Key())
-		s.add(entry.Value())
-	}
+	return bytes
 }
