@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -58,6 +59,9 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 		if why != nil {
 			m.retireCopy(d.Key)
 			return nil, notAllowed(err, why, good.ModuleDigest)
+		}
+		if errors.Is(problem, errExcluded) {
+			return nil, problem
 		}
 	}
 	if problem != nil {
@@ -121,6 +125,9 @@ func (m *Manager) forgetCopy(key string, uid types.UID) {
 func (m *Manager) retireIfForbidden(d *source.Document) {
 	rules := m.policies.RLock().known[d.Key].rules
 	m.policies.RUnlock()
+	if rules == nil {
+		return
+	}
 	lost := func(p policy.Permission) bool { return !rules.Allows(p) }
 	c, err := m.storedCopy(d)
 	if c != nil {

@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,8 +52,12 @@ func (m *Manager) postpone(key string) bool {
 }
 
 // provide gets a version what it reads. That may take long, and tenants decide how long: other
-// policies have the loader's turn meanwhile.
-func (m *Manager) provide(ctx context.Context, v *run.Version) error {
+// policies have the loader's turn meanwhile. A newer document may exclude the version before or during that.
+func (m *Manager) provide(ctx context.Context, v *run.Version) (err error) {
+	if err := m.allowed(v); err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(m.allowed(v), err) }()
 	if len(v.Desc.Resources) > 0 {
 		<-m.turns
 		defer func() { m.turns <- struct{}{} }()
@@ -122,7 +127,7 @@ func (m *Manager) apply(d *source.Document) {
 		}
 		return // the scheduler's end is no fault of the policy
 	}
-	if err != nil && (before.current == nil || before.lost) {
+	if err != nil && !errors.Is(err, errExcluded) && (before.current == nil || before.lost) {
 		next, err = m.lastGood(d, err)
 	}
 	goOn := func() {}

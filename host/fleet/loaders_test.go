@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,6 +41,41 @@ func TestSlowListTakesNoTurn(t *testing.T) {
 	}()
 	if err := m.provide(ctx, v); !errors.Is(err, context.Canceled) || len(m.turns) != 1 {
 		t.Errorf("want the wait ended by the other policy, and the turn taken again, got %v and %d turns", err, len(m.turns))
+	}
+}
+
+// A module that is excluded while it is compiled, or while it waits for its list, isn't started.
+func TestExcludedWhileLoading(t *testing.T) {
+	for name, c := range map[string]struct {
+		newer *source.Document
+		early bool
+	}{
+		"a permission is taken back": {&source.Document{Policy: hosttest.Policy(t, "a", "")}, true},
+		"the policy is deleted":      {nil, true},
+		"during the list":            {&source.Document{Policy: hosttest.Policy(t, "a", "")}, false},
+	} {
+		m, _ := testManager(t, klog.Logger{})
+		v := testVersion(t, "a", "permissions: [{resource: example.com/v1/things}]")
+		m.peek().add(&source.Document{Key: v.Key, Name: "a", Policy: v.Policy})
+		exclude := func() {
+			m.policies.Lock().told(v.Key, c.newer, false)
+			m.policies.Unlock()
+		}
+		var asked atomic.Bool
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			asked.Store(true)
+			exclude()
+			http.NotFound(w, r)
+		}))
+		t.Cleanup(server.Close)
+		v.Desc.Resources, v.World.Handle = []abi.Resource{{Name: "example.com/v1/things"}}, &hosttest.Handle{}
+		v.World.Connect(t.Context(), dynamic.NewForConfigOrDie(&rest.Config{Host: server.URL}), "")
+		if m.turns <- struct{}{}; c.early {
+			exclude()
+		}
+		if err := m.provide(t.Context(), v); !errors.Is(err, errExcluded) || asked.Load() == c.early {
+			t.Errorf("%s: want it excluded, got %v after a request: %t", name, err, asked.Load())
+		}
 	}
 }
 

@@ -202,7 +202,7 @@ func (p *policies) plan(d *source.Document) (before standing, build bool, err er
 func (p *policies) loaded(d *source.Document, next *run.Version, err error) effects {
 	s := p.known[d.Key]
 	newer, overtaken := p.pending[s.key]
-	if overtaken && next != nil && s.forbids(next) != nil { // by what came while it was loaded
+	if errors.Is(err, errExcluded) || next != nil && p.excludes(next) {
 		return effects{excluded: true}
 	}
 	if next != nil && p.doubted[s.key] {

@@ -118,9 +118,9 @@ func TestDecisions(t *testing.T) {
 			good("a", "weight: 2"), "", "excluded",
 		},
 		"it is deleted at once":        {[]input{good("a", "")}, tell(nil), "a off", "changed a; load a"},
-		"it is deleted during a load":  {[]input{good("a", ""), tell(nil)}, good("a", "weight: 2"), "a off", "changed a; next a; replaced a; report"},
+		"it is deleted during a load":  {[]input{good("a", ""), tell(nil)}, good("a", "weight: 2"), "a off", "excluded"},
 		"its deletion was overtaken":   {[]input{good("a", "")}, tell(recreated), "a off", "changed a; load a"},
-		"it is replaced during a load": {[]input{good("a", ""), tell(recreated)}, good("a", "weight: 2"), "a off", "changed a; next a; replaced a; report"},
+		"it is replaced during a load": {[]input{good("a", ""), tell(recreated)}, good("a", "weight: 2"), "a off", "excluded"},
 		"its compiled code is gone":    {[]input{good("a", ""), good("b", "")}, func(p *policies) effects { return p.lost(current(p, "a")) }, "a, b", "load a"},
 		"another object has the key":   {[]input{good("a", "")}, func(p *policies) effects { d := doc("a", ""); d.UID = "2"; return p.replaced(d) }, "", "changed a; forget a; replaced a; removed a"},
 	} {

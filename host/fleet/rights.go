@@ -4,6 +4,7 @@ package fleet
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -87,6 +88,24 @@ func (s *standing) forbids(v *run.Version) error {
 		return nil
 	}
 	return module.CheckRights(v.Desc, v.Module.Digest, v.Policy, s.rules)
+}
+
+// excludes says whether a version is forbidden by what came while it was loaded.
+func (p *policies) excludes(v *run.Version) bool {
+	s := p.known[v.Key]
+	newer, overtaken := p.pending[v.Key]
+	return overtaken && (s.deletedBy(newer) || s.forbids(v) != nil)
+}
+
+var errExcluded = errors.New("policy.yaml: a newer one excludes this version")
+
+// allowed is errExcluded if a version that is being made may not go on.
+func (m *Manager) allowed(v *run.Version) error {
+	defer m.policies.RUnlock()
+	if m.policies.RLock().excludes(v) {
+		return errExcluded
+	}
+	return nil
 }
 
 // overdue stops a version that isn't allowed, if the next one is still on its way.
