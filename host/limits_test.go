@@ -169,6 +169,7 @@ var loadLimits = []limit{
 	{"levels of `allOf`, `anyOf`, `oneOf` and `not` in a config schema", policy.MaxAlternativeDepth, "", refusedLoad, "levels of alternatives", "host/policy/schema_test.go TestCheckSchema"},
 	{"alternatives and missing fields when `config` is checked", policy.MaxExtraChecks, "", refusedLoad, "missing fields to check", "host/policy/schema_test.go TestChecksBounded"},
 	{"complexity of all patterns in a config schema", policy.MaxPatternSteps, "", refusedLoad, "steps in all", "host/policy/schema_test.go TestCheckSchema"},
+	{"this complexity times the bytes of `config` that the patterns check", policy.MaxMatching, "", refusedLoad, "steps to match texts", "host/policy/schema_test.go TestMatchingBounded"},
 	{"size of the module's description, bytes", abi.MaxDescribeBytes, "", refusedLoad, "got 262145", "test/conformance/hostile.go testLoad"},
 	{"selector of a resource that a module declares, bytes", world.MaxSelector, "", refusedLoad, "selector: want at most", "host/world/read_test.go TestWatchResourcesRefuses"},
 	{"requirements of a selector in `match`", policy.MaxRequirements, "", refusedLoad, "want at most 64 requirements", "host/policy/parse_test.go TestLongMatch"},

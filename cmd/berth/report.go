@@ -139,7 +139,7 @@ func newReport(wasm []byte, info *module.Info) report {
 // look for a reason.
 func (r report) writeText(out io.Writer, wide bool) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	line := func(key, value string) { fmt.Fprintf(w, "%s:\t%s\n", key, value) }
+	line := func(key, value string) { fmt.Fprintf(w, "%s:\t%s\n", key, printable(value)) }
 	list := func(key string, values []string) {
 		if len(values) == 0 {
 			values = []string{"none"}
@@ -147,8 +147,8 @@ func (r report) writeText(out io.Writer, wide bool) error {
 		line(key, strings.Join(values, ", "))
 	}
 	if r.Name != "" {
-		line("name", printable(r.Name))
-		line("version", printable(r.Version))
+		line("name", r.Name)
+		line("version", r.Version)
 	} else {
 		line("name", "unknown before it runs")
 	}
@@ -157,7 +157,7 @@ func (r report) writeText(out io.Writer, wide bool) error {
 		list("reads", r.Reads)
 		resources := make([]string, len(r.Resources))
 		for i, x := range r.Resources {
-			resources[i] = printable(x.String())
+			resources[i] = x.String()
 		}
 		list("resources", resources)
 		list("actions", r.Intents)
@@ -180,10 +180,10 @@ func (r report) writeText(out io.Writer, wide bool) error {
 	line("digest", r.Digest)
 	if wide {
 		for _, f := range r.Imports {
-			line("import", printable(f.Module+"."+f.Name)+" "+f.Signature)
+			line("import", f.Module+"."+f.Name+" "+f.Signature)
 		}
 		for _, f := range r.Exports {
-			line("export", printable(f.Name)+" "+f.Kind+f.Signature)
+			line("export", f.Name+" "+f.Kind+f.Signature)
 		}
 		if r.Memory != nil {
 			most := "no limit of its own"
@@ -215,7 +215,7 @@ func configKeys(schema any) []string {
 		if t, ok := property["type"].(string); ok {
 			name += " (" + t + ")"
 		}
-		keys = append(keys, printable(name))
+		keys = append(keys, name)
 	}
 	if schema != nil && keys == nil {
 		return []string{"an object"}

@@ -24,14 +24,15 @@ import (
 
 // Bounds of a schema and of a config that is checked against one.
 const (
-	MaxSchemas          = 512    // schemas within schemas
-	MaxPattern          = 256    // bytes of a pattern
-	MaxPatternSteps     = 50_000 // of all patterns together, once their repetitions are written out
-	MaxConfigValues     = 16_384 // values in a config
-	MaxSchemaName       = 253    // bytes of a field's name, or of a text in an enum: errors repeat them
-	MaxEnum             = 1024   // values of an enum
-	MaxAlternativeDepth = 3      // levels of allOf, anyOf, oneOf and not: the library merges all errors at each
-	MaxExtraChecks      = 8192   // see checks
+	MaxSchemas          = 512         // schemas within schemas
+	MaxPattern          = 256         // bytes of a pattern
+	MaxPatternSteps     = 50_000      // of all patterns together, once their repetitions are written out
+	MaxConfigValues     = 16_384      // values in a config
+	MaxSchemaName       = 253         // bytes of a field's name, or of a text in an enum: errors repeat them
+	MaxEnum             = 1024        // values of an enum
+	MaxAlternativeDepth = 3           // levels of allOf, anyOf, oneOf and not: the library merges all errors at each
+	MaxExtraChecks      = 8192        // see effort
+	MaxMatching         = 200_000_000 // steps of a pattern times bytes of a text, for all texts: a few seconds at worst
 )
 
 // schemaTypes are the words that "type" may be.
@@ -107,8 +108,13 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 	if values > MaxConfigValues {
 		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d values, got %d", MaxConfigValues, values)}}
 	}
-	if n := checks(compiled, config) - values; n > MaxExtraChecks {
+	work := effort{steps: map[string]int{}}
+	work.add(compiled, config)
+	if n := work.checks - values; n > MaxExtraChecks {
 		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d alternatives and missing fields to check, got %d", MaxExtraChecks, n)}}
+	}
+	if work.matching > MaxMatching {
+		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d steps to match texts with patterns, got %d; use less text or simpler patterns", MaxMatching, work.matching)}}
 	}
 	if config == nil {
 		config = map[string]any{}
@@ -225,16 +231,22 @@ func countValues(v any) int {
 	return n
 }
 
-// checks is how often the library compares a value with a schema, plus the names that its errors list. It
-// compares each error with all before, and can't be stopped.
-func checks(s *spec.Schema, v any) int {
+// effort is the library's work for a config. It compares each error with all before, and can't be stopped.
+type effort struct {
+	checks   int            // how often it compares a value with a schema, plus the names that its errors list
+	matching int            // steps of patterns
+	steps    map[string]int // by pattern, for each byte
+}
+
+func (e *effort) add(s *spec.Schema, v any) {
 	if s == nil {
-		return 0
+		return
 	}
-	n := 1 + checks(s.Not, v)
+	e.checks++
+	e.add(s.Not, v)
 	for _, alternatives := range [][]spec.Schema{s.AllOf, s.AnyOf, s.OneOf} {
 		for i := range alternatives {
-			n += checks(&alternatives[i], v)
+			e.add(&alternatives[i], v)
 		}
 	}
 	known := v
@@ -242,28 +254,45 @@ func checks(s *spec.Schema, v any) int {
 		known = float64(whole) // as the library has read the schema's numbers
 	}
 	if !slices.Contains(s.Enum, known) {
-		n += len(s.Enum)
+		e.checks += len(s.Enum)
 	}
 	switch v := v.(type) {
+	case string:
+		e.matching += e.stepsOf(s.Pattern) * (1 + len(v))
 	case map[string]any:
-		for _, name := range s.Required {
-			if _, ok := v[name]; !ok {
-				n++
-			}
-		}
-		for name, item := range v {
-			if field, ok := s.Properties[name]; ok {
-				n += checks(&field, item)
-			} else if s.AdditionalProperties != nil {
-				n += max(1, checks(s.AdditionalProperties.Schema, item))
-			}
-		}
+		e.addFields(s, v)
 	case []any:
 		for i := 0; i < len(v) && s.Items != nil; i++ {
-			n += checks(s.Items.Schema, v[i])
+			e.add(s.Items.Schema, v[i])
 		}
 	}
-	return n
+}
+
+func (e *effort) addFields(s *spec.Schema, fields map[string]any) {
+	for _, name := range s.Required {
+		if _, ok := fields[name]; !ok {
+			e.checks++
+		}
+	}
+	for name, item := range fields {
+		switch field, ok := s.Properties[name]; {
+		case ok:
+			e.add(&field, item)
+		case s.AdditionalProperties == nil:
+		case s.AdditionalProperties.Schema == nil:
+			e.checks++
+		default:
+			e.add(s.AdditionalProperties.Schema, item)
+		}
+	}
+}
+
+func (e *effort) stepsOf(pattern string) int {
+	if pattern != "" && e.steps[pattern] == 0 {
+		parsed, _ := syntax.Parse(pattern, syntax.Perl) // the schema is checked
+		e.steps[pattern] = patternSteps(parsed)
+	}
+	return e.steps[pattern]
 }
 
 func compileSchema(tree any) (*spec.Schema, error) {

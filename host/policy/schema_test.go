@@ -104,6 +104,19 @@ func TestChecksBounded(t *testing.T) {
 	}
 }
 
+func TestMatchingBounded(t *testing.T) {
+	for pattern, want := range map[string]string{
+		`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$`: "",
+		strings.Repeat(`(?:.?){1000}`, 16) + `\x00`:                                   "steps to match texts",
+	} {
+		schema := object{"type": "object", "properties": object{"nodes": object{"items": object{"pattern": pattern}}}}
+		err := CheckConfig(schema, object{"nodes": slices.Repeat(list{"ip-10-0-0-1.eu-west-1.compute.internal"}, 5000)})
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: want the error %q, got %v", pattern, want, err)
+		}
+	}
+}
+
 func TestCheckSchema(t *testing.T) {
 	many := list{}
 	for range MaxSchemas + 1 {
