@@ -120,9 +120,13 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		default:
 			w.tell(pods, "scheduling attempts in this namespace are slow")
 		}
-		namespace := entity.GetNamespace()
+		namespace, begun := entity.GetNamespace(), time.Now()
 		w.handBack(logger, entity, handedBack[namespace])
-		handedBack[namespace] += len(pods)
+		took, t := time.Since(begun), w.times.Lock()
+		t.namespaces.Lost(took)
+		t.cohorts.Lost(took)
+		w.times.Unlock()
+		handedBack[namespace] += max(len(pods), int(took/ordinaryHandBack))
 	}
 }
 

@@ -238,6 +238,30 @@ func TestKeptPlacesBounded(t *testing.T) {
 	})
 }
 
+// slowQueue takes as long to take a pod back as DynamicResources does for 20,000 claims.
+type slowQueue struct{ upstream.SchedulingQueue }
+
+func (q slowQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, p *framework.QueuedPodInfo, cycle int64) error {
+	time.Sleep(5 * time.Millisecond)
+	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, p, cycle)
+}
+
+// To hand pods back may take longer than their back-off, and longer than others go first.
+func TestSlowHandBacks(t *testing.T) {
+	for _, letter := range []string{"a", "h"} {
+		inBubble(t, letter, func(t *testing.T) {
+			l := newStreet(t, strings.Repeat(letter, 1200)+"b")
+			l.way.queue = slowQueue{l.way.queue}
+			l.Done(l.next().Pod.UID)
+			time.Sleep(slowAttempts + time.Second)
+			begun := time.Now()
+			if p, took := l.next().Pod, time.Since(begun); p.Namespace != "b" || took > 2*slowAttempts {
+				t.Errorf("want the other namespace soon, got %s after %s", p.Namespace, took)
+			}
+		})
+	}
+}
+
 // Events don't move a resting group. It returns with its back-off, even if all its pods are replaced.
 func TestRestingGroup(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)

@@ -43,7 +43,10 @@ const (
 
 // Of a namespace's pods in a row, the first keptPlaces keep their places. They are handed back again and again
 // while others wait, so the back-off doubles after each samePace pods, up to a few times.
+// A pod counts as several if that takes long, as PreEnqueue does for thousands of claims.
 const (
+	ordinaryHandBack = 250 * time.Microsecond
+
 	keptPlaces = 8192
 	samePace   = 1024
 	doublings  = 3

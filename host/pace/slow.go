@@ -29,9 +29,12 @@ func (s *Slow) now() time.Time { return time.Now().Add(-s.delays) }
 
 // Took notes a delay that has just ended, and says whether the party is behind others from now on.
 func (s *Slow) Took(party string, d time.Duration) bool {
-	s.delays += d
+	s.Lost(d)
 	return s.Owes(party, d)
 }
+
+// Lost notes time in which others couldn't go first.
+func (s *Slow) Lost(d time.Duration) { s.delays += d }
 
 // Owes is Took for a delay of some time ago. To turn the clock back now would keep others behind for longer.
 func (s *Slow) Owes(party string, d time.Duration) bool {
