@@ -98,7 +98,7 @@ func trim(b view.Keep, v any) any {
 	}
 	switch v := v.(type) {
 	case map[string]any:
-		out := make(map[string]any, min(len(b), len(v)))
+		out := map[string]any{} // room made in advance would stay, and Weigh can't see it
 		for k, below := range b {
 			if x, ok := v[k]; ok {
 				out[k] = trim(below, x)

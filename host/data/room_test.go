@@ -138,12 +138,14 @@ func TestSizeOfShapes(t *testing.T) {
 func TestRoomCountsWhatIsKept(t *testing.T) {
 	const deployment = `"apiVersion":"apps/v1","kind":"Deployment","spec":{"template":{"spec":{"containers":[%s{}]}}}`
 	const custom = `"apiVersion":"example.com/v1","kind":"Quota"`
+	const others = `{"1":0,"2":0,"3":0,"4":0,"5":0,"6":0,"7":0,"8":0,"9":0},`
 	for name, versions := range map[string][]string{
 		"many containers": {fmt.Sprintf(deployment, strings.Repeat(`{"name":"a"},`, 8000))},
 		"a hidden key":    {custom + `,"incomplete":"` + strings.Repeat("x", 1<<20) + `"`, custom},
+		"other keys":      {custom + `,"l":[` + strings.Repeat(others, 8000) + `{}]`},
 	} {
 		s, before := testSet(), heap()
-		s.fields, _ = ParseFields([]string{"spec.template.spec.containers.ports"})
+		s.fields, _ = ParseFields(strings.Fields("spec.template.spec.containers.ports l.a l.b l.c l.d l.e l.f l.g l.h l.i"))
 		for i := range 10 {
 			for _, text := range versions {
 				u := &unstructured.Unstructured{}
