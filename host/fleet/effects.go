@@ -42,8 +42,11 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	e = decide(p)
 	before := m.Cycles.Active.Load()
 	var earlier []*run.Version
-	if e.standing != nil {
+	if s := e.standing; s != nil {
 		earlier = e.enforce()
+		if v := s.building; v != nil && v != s.current && p.excludes(v) {
+			v.Stop()
+		}
 	}
 	if len(e.changed) > 0 {
 		m.publish(p)

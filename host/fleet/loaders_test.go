@@ -31,6 +31,7 @@ func TestSlowListTakesNoTurn(t *testing.T) {
 	v.Desc.Resources, v.World.Handle = []abi.Resource{{Name: "example.com/v1/things"}}, &hosttest.Handle{}
 	v.World.Connect(t.Context(), dynamic.NewForConfigOrDie(&rest.Config{Host: server.URL}), "")
 
+	m.peek().add(&source.Document{Key: v.Key})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	m.turns <- struct{}{}
@@ -57,10 +58,7 @@ func TestExcludedWhileLoading(t *testing.T) {
 		m, _ := testManager(t, klog.Logger{})
 		v := testVersion(t, "a", "permissions: [{resource: example.com/v1/things}]")
 		m.peek().add(&source.Document{Key: v.Key, Name: "a", Policy: v.Policy})
-		exclude := func() {
-			m.policies.Lock().told(v.Key, c.newer, false)
-			m.policies.Unlock()
-		}
+		exclude := func() { m.change(func(p *policies) effects { return p.told(v.Key, c.newer, false) }) }
 		var asked atomic.Bool
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			asked.Store(true)
@@ -75,6 +73,9 @@ func TestExcludedWhileLoading(t *testing.T) {
 		}
 		if err := m.provide(t.Context(), v); !errors.Is(err, errExcluded) || asked.Load() == c.early {
 			t.Errorf("%s: want it excluded, got %v after a request: %t", name, err, asked.Load())
+		}
+		if !c.early && !v.Stopped() {
+			t.Errorf("%s: want its rights ended at once", name)
 		}
 	}
 }

@@ -163,6 +163,9 @@ func (p *policies) end(key string) (loads int) {
 	if d := p.loading[key]; d != nil && d.Again != nil {
 		d.Module = nil // a retry reads it again
 	}
+	if s := p.known[key]; s != nil {
+		s.building = nil
+	}
 	delete(p.loading, key)
 	delete(p.doubted, key)
 	if _, again := p.pending[key]; !again {

@@ -94,15 +94,16 @@ func (s *standing) forbids(v *run.Version) error {
 func (p *policies) excludes(v *run.Version) bool {
 	s := p.known[v.Key]
 	newer, overtaken := p.pending[v.Key]
-	return overtaken && (s.deletedBy(newer) || s.forbids(v) != nil)
+	return v.Stopped() || overtaken && (s.deletedBy(newer) || s.forbids(v) != nil)
 }
 
 var errExcluded = errors.New("policy.yaml: a newer one excludes this version")
 
-// allowed is errExcluded if a version that is being made may not go on.
+// allowed is errExcluded if a version that is being made may not go on. From now on, a document that excludes it stops it.
 func (m *Manager) allowed(v *run.Version) error {
-	defer m.policies.RUnlock()
-	if m.policies.RLock().excludes(v) {
+	p := m.policies.Lock()
+	defer m.policies.Unlock()
+	if p.known[v.Key].building = v; p.excludes(v) {
 		return errExcluded
 	}
 	return nil

@@ -25,6 +25,7 @@ type standing struct {
 	name        string // of current; without one, what the source says
 	doc         *source.Document
 	current     *run.Version   // the last good one; nil if there is none that may run
+	building    *run.Version   // that a loader makes
 	rules       *policy.Policy // the newest policy.yaml that could be read: see heed
 	narrow      *policy.Policy // that of current, if rules leaves it fewer pods
 	off         bool           // the operator turned the policy off

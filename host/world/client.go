@@ -53,6 +53,9 @@ func (c *Client) LetGo() {
 // Stop ends a version's rights for good: its last cycles may still be under way.
 func (c *Client) Stop() { c.stopped.Store(true) }
 
+// Stopped says whether Stop was called.
+func (c *Client) Stopped() bool { return c.stopped.Load() }
+
 // Orphan is for a version whose policy is deleted or renamed. Its last calls do nothing under the name, and read no
 // stored values: both may be another policy's by then.
 func (c *Client) Orphan() { c.orphaned.Store(true) }
