@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/cache"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -140,8 +141,8 @@ func (w *way) cohort(pod *v1.Pod) string { return cohortOf(pod.Namespace, w.matc
 // ranking is who goes first: among namespaces, or among the cohorts of each.
 type ranking struct {
 	pace.Slow
-	seen  time.Time // when others were last seen waiting,
-	among string    // and for which prefix
+	among sets.Set[string] // prefixes for which others were seen waiting,
+	since time.Time        // since then
 }
 
 // yields says whether pods are behind others that wait. Only those compete whose keys have a prefix.
@@ -153,13 +154,19 @@ func (w *way) yields(r *ranking, pods []*v1.Pod, prefix string, keyOf func(names
 		names := w.policies(pod)
 		return len(names) > 0 && r.Behind(keyOf(pod.Namespace, names)) && !w.outranks(pod)
 	}
+	if time.Since(r.since) >= lookEvery {
+		r.among = nil
+	}
 	switch {
 	case !slices.ContainsFunc(pods, behind):
 		return false
-	case r.among == prefix && time.Since(r.seen) < lookEvery:
+	case r.among.Has(prefix):
 		return true
 	case slices.ContainsFunc(w.queue.PodsInActiveQ(), func(pod *v1.Pod) bool { return !behind(pod) }):
-		r.seen, r.among = time.Now(), prefix
+		if r.among == nil {
+			r.among, r.since = sets.New[string](), time.Now()
+		}
+		r.among.Insert(prefix)
 		return true
 	}
 	r.Level(prefix)

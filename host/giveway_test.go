@@ -238,6 +238,36 @@ func TestKeptPlacesBounded(t *testing.T) {
 	})
 }
 
+// searchedQueue counts how often it is searched.
+type searchedQueue struct {
+	upstream.SchedulingQueue
+	searches int
+}
+
+func (q *searchedQueue) PodsInActiveQ() []*v1.Pod {
+	q.searches++
+	return q.SchedulingQueue.PodsInActiveQ()
+}
+
+// Pods of two namespaces alternate, and give way to those with other policies in their own namespace.
+func TestFewSearchesOfQueue(t *testing.T) {
+	inBubble(t, "for each namespace", func(t *testing.T) {
+		l := newStreet(t, strings.Repeat("ab", 100))
+		for _, namespace := range []string{"a", "b"} {
+			other := hosttest.Pod("other-" + namespace)
+			other.Namespace = namespace
+			l.Add(t.Context(), other)
+			l.way.times.Lock().cohorts.Owes(cohortOf(namespace, []string{"p"}), slowAttempts)
+			l.way.times.Unlock()
+		}
+		q := &searchedQueue{SchedulingQueue: l.way.queue}
+		l.way.queue = q
+		if p := l.next().Pod; !strings.HasPrefix(p.Name, "other") || q.searches != 2 {
+			t.Errorf("want another pod after 2 searches, got %s after %d", p.Name, q.searches)
+		}
+	})
+}
+
 // slowQueue takes as long to take a pod back as DynamicResources does for 20,000 claims.
 type slowQueue struct{ upstream.SchedulingQueue }
 
