@@ -63,6 +63,7 @@ type way struct {
 	vacated   atomic.Pointer[vacated] // last
 	highest   *cache.Expiring         // priority of a namespace's slow attempts; see outranks
 	delays    *cache.Expiring         // by class, until they reach slowPriority
+	efforts   *cache.Expiring         // by namespace; see effort
 }
 
 type attemptTimes struct {
@@ -81,7 +82,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	w := &way{
 		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers,
 		events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
-		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(),
+		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(),
 	}
 	h.requests.wrote = w.wrote
 	return w
@@ -94,7 +95,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	w.cycles.EndAttempt()
 	w.end(w.times.Lock())
 	w.times.Unlock()
-	handedBack := map[string]int{} // pods, by namespace
+	ahead := map[string]int{} // pods that were handed back, by namespace
 	for {
 		entity, err := w.queue.Pop(logger)
 		if entity == nil || err != nil {
@@ -122,12 +123,9 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			w.tell(pods, "scheduling attempts in this namespace are slow")
 		}
 		namespace, begun := entity.GetNamespace(), time.Now()
-		w.handBack(logger, entity, handedBack[namespace])
-		took, t := time.Since(begun), w.times.Lock()
-		t.namespaces.Lost(took)
-		t.cohorts.Lost(took)
-		w.times.Unlock()
-		handedBack[namespace] += max(len(pods), int(took/ordinaryHandBack))
+		w.handBack(logger, entity, ahead[namespace])
+		w.handedBack(namespace, pods, time.Since(begun))
+		ahead[namespace] += len(pods)
 	}
 }
 

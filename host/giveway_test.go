@@ -268,28 +268,66 @@ func TestFewSearchesOfQueue(t *testing.T) {
 	})
 }
 
-// slowQueue takes as long to take a pod back as DynamicResources does for 20,000 claims.
-type slowQueue struct{ upstream.SchedulingQueue }
+// slowQueue takes long to take a pod back, unless that is of the namespace "b".
+type slowQueue struct {
+	upstream.SchedulingQueue
+	takes func() time.Duration
+}
 
 func (q slowQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, p *framework.QueuedPodInfo, cycle int64) error {
-	time.Sleep(5 * time.Millisecond)
+	if p.Pod.Namespace != "b" {
+		time.Sleep(q.takes())
+	}
 	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, p, cycle)
 }
 
-// To hand pods back may take longer than their back-off, and longer than others go first.
+// To hand pods back may take longer than their back-off, and longer than others go first. Urgent pods come in between.
 func TestSlowHandBacks(t *testing.T) {
-	for _, letter := range []string{"a", "h"} {
-		inBubble(t, letter, func(t *testing.T) {
-			l := newStreet(t, strings.Repeat(letter, 1200)+"b")
-			l.way.queue = slowQueue{l.way.queue}
-			l.Done(l.next().Pod.UID)
-			time.Sleep(slowAttempts + time.Second)
-			begun := time.Now()
-			if p, took := l.next().Pod, time.Since(begun); p.Namespace != "b" || took > 2*slowAttempts {
-				t.Errorf("want the other namespace soon, got %s after %s", p.Namespace, took)
+	for name, c := range map[string]struct {
+		queued string
+		behind bool // "b" is, too
+	}{
+		"a higher priority":        {queued: strings.Repeat("h", 1000)},
+		"longer than any back-off": {queued: strings.Repeat("a", 2000)},
+		"others' time runs on":     {queued: strings.Repeat("a", 2000), behind: true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, c.queued+"b")
+			l.way.queue = slowQueue{l.way.queue, func() time.Duration { return 5 * time.Millisecond }} // as for 20,000 claims
+			if times := l.way.times.Lock(); c.behind {
+				times.namespaces.Owes("b", slowAttempts)
+			}
+			l.way.times.Unlock()
+			urgent := func() {
+				pod := hosttest.Pod(fmt.Sprint("urgent-", time.Now().UnixNano()))
+				pod.Spec.Priority = new(int32(2))
+				l.Add(t.Context(), pod)
+			}
+			begun, timer := time.Now(), time.AfterFunc(time.Hour, urgent)
+			defer timer.Stop()
+			for p := l.next().Pod; p.Namespace != "b"; p = l.next().Pod {
+				if l.Done(p.UID); !strings.HasPrefix(p.Name, "urgent") {
+					time.Sleep(time.Second)
+				}
+				if timer.Reset(200 * time.Millisecond); time.Since(begun) > time.Minute {
+					t.Fatal("want the other namespace within a minute")
+				}
 			}
 		})
 	}
+}
+
+// Another tenant may hold the queue's lock while a pod is handed back.
+func TestStallKeepsPlaces(t *testing.T) {
+	inBubble(t, "one long wait", func(t *testing.T) {
+		l, stall := newStreet(t, "aaab"), 2*mostEffort
+		l.way.queue = slowQueue{l.way.queue, func() time.Duration { defer func() { stall = 0 }(); return stall }}
+		l.Done(l.next().Pod.UID)
+		time.Sleep(2 * slowAttempts)
+		if p, effort := l.next().Pod, l.way.effort("a").Used; p.Namespace != "b" || effort >= sameEffort.Seconds() {
+			t.Errorf("want the other namespace, and little effort counted, got %s and %.1f s", p.Namespace, effort)
+		}
+	})
 }
 
 // Events don't move a resting group. It returns with its back-off, even if all its pods are replaced.

@@ -16,6 +16,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
 )
 
@@ -43,14 +44,47 @@ const (
 
 // Of a namespace's pods in a row, the first keptPlaces keep their places. They are handed back again and again
 // while others wait, so the back-off doubles after each samePace pods, up to a few times.
-// A pod counts as several if that takes long, as PreEnqueue does for thousands of claims.
 const (
-	ordinaryHandBack = 250 * time.Microsecond
-
 	keptPlaces = 8192
 	samePace   = 1024
 	doublings  = 3
 )
+
+// Pods may be slow to hand back: PreEnqueue takes milliseconds for thousands of claims. The first would be back before
+// the last is gone, and nobody else would be tried. So the back-off also doubles with a namespace's effort, which
+// is its time beyond handBackShare. Beyond mostEffort, its pods lose their places.
+const (
+	handBackShare   = 0.25
+	sameEffort      = 250 * time.Millisecond
+	mostEffort      = 2 * time.Second
+	effortKept      = 5 * time.Minute
+	longestHandBack = 10 * time.Millisecond // for each pod; the rest is taken for a wait for the queue's lock
+)
+
+// effort is in seconds.
+func (w *way) effort(namespace string) *pace.Budget {
+	kept, known := w.efforts.Get(namespace)
+	if !known {
+		kept = new(pace.Budget)
+		w.efforts.Set(namespace, kept, effortKept)
+	}
+	b := kept.(*pace.Budget)
+	b.Spent(time.Now(), 0, handBackShare)
+	return b
+}
+
+// handedBack notes how long that took. It isn't a part of the time in which others go first.
+func (w *way) handedBack(namespace string, pods []*v1.Pod, took time.Duration) {
+	if len(pods) == 0 {
+		return
+	}
+	b, cohort := w.effort(namespace), cohortOf(namespace, w.policies(pods...))
+	b.Used = min(b.Used+min(took, time.Duration(len(pods))*longestHandBack).Seconds(), 2*mostEffort.Seconds())
+	t := w.times.Lock()
+	defer w.times.Unlock()
+	t.namespaces.Extend(namespace, took)
+	t.cohorts.Extend(cohort, took)
+}
 
 // preEnqueue comes first in each plugin's PreEnqueue, since the queue calls these in any order.
 func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
@@ -83,7 +117,9 @@ func (p *places) returned(group *framework.QueuedPodGroupInfo) {
 // handBack has a pod or a group return soon, without any event. It keeps its nomination and its status.
 // ahead is how many pods of its namespace were handed back just before.
 func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ahead int) {
-	keepPlace, slower := ahead < keptPlaces, min(ahead/samePace, doublings)
+	effort := w.effort(entity.GetNamespace()).Used
+	keepPlace := ahead < keptPlaces && effort < mostEffort.Seconds()
+	slower := min(max(ahead/samePace, int(effort/sameEffort.Seconds())), doublings)
 	var pending []*v1.Pod
 	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
 		if !w.refresh(p) {

@@ -70,9 +70,6 @@ func (p *BerthPlacement) propose(ctx context.Context, state fwk.PodGroupCycleSta
 		return nil, fwk.AsStatus(err)
 	}
 	if cs != nil {
-		for _, pod := range cs.Pods {
-			p.host.desk.Rejections.Clear(pod)
-		}
 		for i, cp := range cs.Policies {
 			result, status := generate(cs, i, parent)
 			if status.Code() == fwk.Unschedulable || result != nil && len(result.Placements) == 0 {

@@ -54,10 +54,10 @@ func (m *Manager) postpone(key string) bool {
 // provide gets a version what it reads. That may take long, and tenants decide how long: other
 // policies have the loader's turn meanwhile. A newer document may exclude the version before or during that.
 func (m *Manager) provide(ctx context.Context, v *run.Version) (err error) {
-	if err := m.allowed(v); err != nil {
+	if err := m.supervise(v); err != nil {
 		return err
 	}
-	defer func() { err = cmp.Or(m.allowed(v), err) }()
+	defer func() { err = cmp.Or(m.supervise(v), err) }()
 	if len(v.Desc.Resources) > 0 {
 		<-m.turns
 		defer func() { m.turns <- struct{}{} }()

@@ -99,11 +99,12 @@ func (p *policies) excludes(v *run.Version) bool {
 
 var errExcluded = errors.New("policy.yaml: a newer one excludes this version")
 
-// allowed is errExcluded if a version that is being made may not go on. From now on, a document that excludes it stops it.
-func (m *Manager) allowed(v *run.Version) error {
+// supervise is errExcluded if a version that is being made may not go on. From now on, a document that excludes it stops it.
+func (m *Manager) supervise(v *run.Version) error {
 	p := m.policies.Lock()
 	defer m.policies.Unlock()
-	if p.known[v.Key].building = v; p.excludes(v) {
+	p.known[v.Key].building = v
+	if p.excludes(v) {
 		return errExcluded
 	}
 	return nil

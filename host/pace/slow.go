@@ -29,12 +29,16 @@ func (s *Slow) now() time.Time { return time.Now().Add(-s.delays) }
 
 // Took notes a delay that has just ended, and says whether the party is behind others from now on.
 func (s *Slow) Took(party string, d time.Duration) bool {
-	s.Lost(d)
+	s.delays += d
 	return s.Owes(party, d)
 }
 
-// Lost notes time in which others couldn't go first.
-func (s *Slow) Lost(d time.Duration) { s.delays += d }
+// Extend notes time in which a party that is behind didn't let others go first.
+func (s *Slow) Extend(party string, d time.Duration) {
+	if until, ok := s.until[party]; ok {
+		s.until[party] = until.Add(d)
+	}
+}
 
 // Owes is Took for a delay of some time ago. To turn the clock back now would keep others behind for longer.
 func (s *Slow) Owes(party string, d time.Duration) bool {
