@@ -95,7 +95,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	w.cycles.EndAttempt()
 	w.end(w.times.Lock())
 	w.times.Unlock()
-	ahead := map[string]int{} // pods that were handed back, by namespace
+	handedBack := map[string]int{} // pods, by namespace
 	for {
 		entity, err := w.queue.Pop(logger)
 		if entity == nil || err != nil {
@@ -122,10 +122,10 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		default:
 			w.tell(pods, "scheduling attempts in this namespace are slow")
 		}
-		namespace, begun := entity.GetNamespace(), time.Now()
-		w.handBack(logger, entity, ahead[namespace])
-		w.handedBack(namespace, pods, time.Since(begun))
-		ahead[namespace] += len(pods)
+		namespace := entity.GetNamespace()
+		w.countClaims(pods)
+		w.handBack(logger, entity, handedBack[namespace])
+		handedBack[namespace] += len(pods)
 	}
 }
 

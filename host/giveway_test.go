@@ -268,16 +268,14 @@ func TestFewSearchesOfQueue(t *testing.T) {
 	})
 }
 
-// slowQueue takes long to take a pod back, unless that is of the namespace "b".
+// slowQueue takes as long to take a pod back as DynamicResources does, after a wait for its lock.
 type slowQueue struct {
 	upstream.SchedulingQueue
-	takes func() time.Duration
+	wait time.Duration
 }
 
 func (q slowQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, p *framework.QueuedPodInfo, cycle int64) error {
-	if p.Pod.Namespace != "b" {
-		time.Sleep(q.takes())
-	}
+	time.Sleep(q.wait + time.Duration(len(p.Pod.Spec.ResourceClaims))*250*time.Nanosecond)
 	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, p, cycle)
 }
 
@@ -287,13 +285,17 @@ func TestSlowHandBacks(t *testing.T) {
 		queued string
 		behind bool // "b" is, too
 	}{
-		"a higher priority":        {queued: strings.Repeat("h", 1000)},
-		"longer than any back-off": {queued: strings.Repeat("a", 2000)},
+		"a higher priority":        {queued: strings.Repeat("h", 1300)},
+		"longer than any back-off": {queued: strings.Repeat("a", 2000)}, // beyond mostEffort
 		"others' time runs on":     {queued: strings.Repeat("a", 2000), behind: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, c.queued+"b")
-			l.way.queue = slowQueue{l.way.queue, func() time.Duration { return 5 * time.Millisecond }} // as for 20,000 claims
+			l.way.queue = slowQueue{SchedulingQueue: l.way.queue}
+			claims := make([]v1.PodResourceClaim, 20_000)
+			for _, pod := range l.pods[:len(c.queued)] {
+				pod.Spec.ResourceClaims = claims
+			}
 			if times := l.way.times.Lock(); c.behind {
 				times.namespaces.Owes("b", slowAttempts)
 			}
@@ -317,15 +319,18 @@ func TestSlowHandBacks(t *testing.T) {
 	}
 }
 
-// Another tenant may hold the queue's lock while a pod is handed back.
-func TestStallKeepsPlaces(t *testing.T) {
-	inBubble(t, "one long wait", func(t *testing.T) {
-		l, stall := newStreet(t, "aaab"), 2*mostEffort
-		l.way.queue = slowQueue{l.way.queue, func() time.Duration { defer func() { stall = 0 }(); return stall }}
+// Another tenant may hold the queue's lock while pods are handed back.
+func TestWaitsForLockArentCharged(t *testing.T) {
+	inBubble(t, "the turn ends", func(t *testing.T) {
+		l := newStreet(t, strings.Repeat("a", 1000)+"b")
+		l.way.queue = slowQueue{l.way.queue, 10 * time.Millisecond}
+		for _, pod := range l.pods {
+			pod.Spec.ResourceClaims = make([]v1.PodResourceClaim, 2)
+		}
 		l.Done(l.next().Pod.UID)
-		time.Sleep(2 * slowAttempts)
-		if p, effort := l.next().Pod, l.way.effort("a").Used; p.Namespace != "b" || effort >= sameEffort.Seconds() {
-			t.Errorf("want the other namespace, and little effort counted, got %s and %.1f s", p.Namespace, effort)
+		time.Sleep(slowAttempts + time.Second)
+		if p, effort := l.next().Pod, l.way.effort("a").Used; p.Namespace != "a" || effort >= sameEffort.Seconds() {
+			t.Errorf("want the backlog to go on with little effort counted, got %s and %.1f s", p.Namespace, effort)
 		}
 	})
 }

@@ -50,15 +50,16 @@ const (
 	doublings  = 3
 )
 
-// Pods may be slow to hand back: PreEnqueue takes milliseconds for thousands of claims. The first would be back before
+// A pod with thousands of resource claims takes milliseconds in PreEnqueue. The first of many would be back before
 // the last is gone, and nobody else would be tried. So the back-off also doubles with a namespace's effort, which
-// is its time beyond handBackShare. Beyond mostEffort, its pods lose their places.
+// is that time beyond handBackShare. Beyond mostEffort, its pods lose their places.
+// The time is estimated: a clock would also count the wait for the queue's lock, which other tenants cause.
 const (
-	handBackShare   = 0.25
-	sameEffort      = 250 * time.Millisecond
-	mostEffort      = 2 * time.Second
-	effortKept      = 5 * time.Minute
-	longestHandBack = 10 * time.Millisecond // for each pod; the rest is taken for a wait for the queue's lock
+	perClaim      = 500 * time.Nanosecond // twice what was measured
+	handBackShare = 0.25
+	sameEffort    = 250 * time.Millisecond
+	mostEffort    = 2 * time.Second
+	effortKept    = 5 * time.Minute
 )
 
 // effort is in seconds.
@@ -73,17 +74,22 @@ func (w *way) effort(namespace string) *pace.Budget {
 	return b
 }
 
-// handedBack notes how long that took. It isn't a part of the time in which others go first.
-func (w *way) handedBack(namespace string, pods []*v1.Pod, took time.Duration) {
-	if len(pods) == 0 {
+// countClaims notes the time for pods that are handed back. It isn't a part of the time in which others go first.
+func (w *way) countClaims(pods []*v1.Pod) {
+	var takes time.Duration
+	for _, pod := range pods {
+		takes += time.Duration(len(pod.Spec.ResourceClaims)) * perClaim
+	}
+	if takes == 0 {
 		return
 	}
+	namespace := pods[0].Namespace
 	b, cohort := w.effort(namespace), cohortOf(namespace, w.policies(pods...))
-	b.Used = min(b.Used+min(took, time.Duration(len(pods))*longestHandBack).Seconds(), 2*mostEffort.Seconds())
+	b.Used = min(b.Used+takes.Seconds(), 2*mostEffort.Seconds())
 	t := w.times.Lock()
 	defer w.times.Unlock()
-	t.namespaces.Extend(namespace, took)
-	t.cohorts.Extend(cohort, took)
+	t.namespaces.Extend(namespace, takes)
+	t.cohorts.Extend(cohort, takes)
 }
 
 // preEnqueue comes first in each plugin's PreEnqueue, since the queue calls these in any order.

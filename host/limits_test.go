@@ -118,7 +118,7 @@ var callLimits = []limit{
 	{"additional time that doesn't count as slow, in which the API server updates the status of a rejected pod", ordinaryWrite, "", "", "ordinaryWrite", "host/giveway_test.go TestSlowStatus"},
 	{"time after a policy's pending pod has lost its node or nomination, in which repeated attempts of all pods count in full", vacatedFor, "", "", "vacatedFor", "host/vacated_test.go TestVacatedRoom"},
 	{"time of slow attempts in one namespace, after which [other pods go first](failures.md#slow-attempts)", slowAttempts, "", noFault + `{limit="attempts"}`, "other pods go first", "host/giveway_test.go TestGiveWay"},
-	{"time to queue such a namespace's pods again, beyond a quarter of the time, before they lose their places", mostEffort, "", "", "mostEffort", "host/giveway_test.go TestStallKeepsPlaces"},
+	{"estimated time to check the resource claims of such pods, beyond a quarter of the time, before they lose their places", mostEffort, "", "", "mostEffort", "host/giveway_test.go TestSlowHandBacks"},
 	{"pods of such a namespace in a row that keep their places in the queue", keptPlaces, "", "", "keptPlaces", "host/giveway_test.go TestKeptPlacesBounded"},
 	{"time of a version's calls after `permit`, once its policy is suspended, deleted, renamed or set to mode Shadow. Further calls are [left out](failures.md#last-calls).", run.OffTime, "", "", "OffTime", "host/run/bindings_test.go TestOffTime"},
 	{"deleted pods that are still being cleaned up, per namespace and set of policies. At this limit, other pods of that namespace with the same policies wait.", maxLeftovers, "", "", "still being cleaned up", "host/leftovers_test.go TestLeftovers"},
