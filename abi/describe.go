@@ -230,9 +230,6 @@ func (d *Description) check() error {
 	if len(d.Version) > MaxNameBytes {
 		return DescribeError("version: want at most " + itoa(MaxNameBytes) + " bytes, got " + itoa(uint64(len(d.Version))))
 	}
-	if hasControls(d.Name + d.Version) {
-		return DescribeError("name and version: want no control characters, got " + quoted(d.Name) + " and " + quoted(d.Version))
-	}
 	if d.Minor < 0 || d.Minor > Minor {
 		got := itoa(uint64(d.Minor))
 		if d.Minor < 0 {
@@ -323,7 +320,7 @@ func checkNames(key string, names []string, known func(string) bool) error {
 		return DescribeError(key + ": want at most " + itoa(MaxNamed) + ", got " + itoa(uint64(len(names))))
 	}
 	for i, s := range names {
-		if !known(s) || hasControls(s) {
+		if !known(s) {
 			return DescribeError(key + ": " + quoted(s) + " is unknown here")
 		}
 		if contains(names[:i], s) {

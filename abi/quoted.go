@@ -21,13 +21,3 @@ func quoted(s string) string {
 	}
 	return string(append(b, '"'))
 }
-
-// hasControls says whether a text could break a line of a log, or move a terminal's cursor.
-func hasControls(s string) bool {
-	for _, r := range s {
-		if r < ' ' || r >= 0x7f && r < 0xa0 {
-			return true
-		}
-	}
-	return false
-}

@@ -48,6 +48,15 @@ func checkDescription(d *abi.Description, i *weave.Interface) Problems {
 			ps.add("describe: name and version: %v", err)
 		}
 	}
+	declared := slices.Concat(d.Reads, d.DataSets, d.Aggregates)
+	for _, r := range d.Resources {
+		declared = append(declared, r.Name)
+	}
+	for _, text := range declared { // errors repeat them
+		if err := guest.CheckText(text); err != nil {
+			ps.add("describe: %s: %v", repeated(text), err)
+		}
+	}
 	exported := pointsOf(i)
 	for _, name := range d.Points {
 		switch p, _ := abi.PointByName(name); {

@@ -103,6 +103,10 @@ func TestInspectProblems(t *testing.T) {
 			`describe: schema: keyword "$ref" is not served`},
 		{"version for a terminal", pure(func(d *abi.Description) { d.Version = "1\x1b[2J" }),
 			"describe: name and version: want printable text, got U+001B at byte 1"},
+		{"resource for a log", pure(func(d *abi.Description) { d.Resources = []abi.Resource{{Name: "v1/a\nb"}} }),
+			`describe: v1/a?b: want printable text, got U+000A at byte 4`},
+		{"data set for a terminal", pure(func(d *abi.Description) { d.DataSets = []string{"\x1b[2J"} }),
+			`describe: ?[2J: want printable text, got U+001B at byte 0`},
 		{"section that isn't a record", func(a *assembly) { a.data = []byte("{}") },
 			`section berth.describe: describe document: value record: want 24 to`},
 		{"instruction", func(a *assembly) { a.with(assemblyFunc{"gc", nil, nil, []byte{0x08, 0}}) }, // throw
