@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // benchReport is what berth bench prints as JSON and YAML. Fields are only
@@ -202,9 +203,9 @@ func (r *benchReport) write(out io.Writer, format string) error {
 func (r *benchReport) writeText(out io.Writer, wide bool) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	line := func(key, format string, args ...any) { fmt.Fprintf(w, key+":\t"+format+"\n", args...) }
-	line("policy", "%s", printable(strings.TrimSpace(r.Policy+" "+r.Version)))
+	line("policy", "%s", clip.Printable(strings.TrimSpace(r.Policy+" "+r.Version)))
 	c := r.Cluster
-	line("cluster", "%s: %d nodes with %d pods", printable(c.From), c.Nodes, c.Running)
+	line("cluster", "%s: %d nodes with %d pods", clip.Printable(c.From), c.Nodes, c.Running)
 	asked := fmt.Sprintf("%d asked about", c.Asked)
 	if c.Copies > 0 {
 		asked += fmt.Sprintf(", %d of them as one more of a running one", c.Copies)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/buildtags"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/points"
 	"github.com/berth-scheduler/berth/host/source"
@@ -154,7 +155,7 @@ func writeModule(wasm []byte, file string, io streams) error {
 		fmt.Fprintf(io.err, "warning: the module takes %s, gzipped, and a ConfigMap holds %s: berth pack splits it; without net, fmt, encoding/json and reflect it is smaller\n", kilobytes(r.GzipSize), kilobytes(maxConfigMap))
 	}
 	_, err = fmt.Fprintf(summary, "%s %s: points %s; %s, %s gzipped; %s\n",
-		printable(r.Name), printable(r.Version), strings.Join(r.Points, ", "), kilobytes(r.Size), kilobytes(r.GzipSize), r.Digest)
+		clip.Printable(r.Name), clip.Printable(r.Version), strings.Join(r.Points, ", "), kilobytes(r.Size), kilobytes(r.GzipSize), r.Digest)
 	return err
 }
 

@@ -118,12 +118,12 @@ func (c *checker) problem(where string, err error) {
 		if filepath.Base(where) == source.PolicyFile {
 			line = strings.TrimPrefix(line, source.PolicyFile+": ")
 		}
-		fmt.Fprintf(c.io.out, "%s: %s\n", where, printable(clip.OneLine(line)))
+		fmt.Fprintf(c.io.out, "%s: %s\n", where, clip.Printable(clip.OneLine(line)))
 	}
 }
 
 func (c *checker) warn(where, text string) {
-	fmt.Fprintf(c.io.out, "%s: warning: %s\n", where, printable(text))
+	fmt.Fprintf(c.io.out, "%s: warning: %s\n", where, clip.Printable(text))
 }
 
 // argument checks all that an argument names.
@@ -267,7 +267,7 @@ func (c *checker) module(ctx context.Context, where string, wasm []byte, p *poli
 		}
 		name = cmp.Or(p.Name, name)
 	}
-	fmt.Fprintf(c.io.out, "%s: ok: %s, module %s %s, points %s, %s\n", where, name, printable(d.Name), printable(d.Version), strings.Join(d.Points, ", "), m.Digest)
+	fmt.Fprintf(c.io.out, "%s: ok: %s, module %s %s, points %s, %s\n", where, name, clip.Printable(d.Name), clip.Printable(d.Version), strings.Join(d.Points, ", "), m.Digest)
 	return nil
 }
 

@@ -93,7 +93,8 @@ func TestInspectProblems(t *testing.T) {
 }
 
 func TestPrintable(t *testing.T) {
-	if got := printable("a\x1b[2J\u009bb\n"); got != "a?[2J?b?" {
-		t.Errorf("got %q", got)
+	var got strings.Builder
+	if err := writeLines(&got, "a\x1b[2J\u009bb\r\u202e\nc\n"); err != nil || got.String() != "a?[2J?b??\nc\n" {
+		t.Errorf("got %q, %v", &got, err)
 	}
 }

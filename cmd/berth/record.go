@@ -160,7 +160,7 @@ func (l *liveCluster) record(ctx context.Context, a schedulerAccess, ask url.Val
 	if answer.StatusCode == http.StatusNotFound {
 		return nil, fmt.Errorf("%s: want a scheduler that keeps a record, got one without %s", to.Host, record.Path)
 	}
-	return nil, fmt.Errorf("read the scheduler's record: %s: %s", answer.Status, printable(clip.OneLine(string(why))))
+	return nil, fmt.Errorf("read the scheduler's record: %s: %s", answer.Status, clip.Printable(clip.OneLine(string(why))))
 }
 
 // closing is a body whose connection ends with it.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
-	"unicode"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/weave"
@@ -140,7 +140,7 @@ func newReport(wasm []byte, info *module.Info) report {
 // look for a reason.
 func (r report) writeText(out io.Writer, wide bool) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	line := func(key, value string) { fmt.Fprintf(w, "%s:\t%s\n", key, printable(value)) }
+	line := func(key, value string) { fmt.Fprintf(w, "%s:\t%s\n", key, clip.Printable(value)) }
 	list := func(key string, values []string) {
 		if len(values) == 0 {
 			values = []string{"none"}
@@ -234,20 +234,10 @@ func yesNo(b bool) string {
 	return "no"
 }
 
-// printable is a module's text without what could move a terminal's cursor.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return '?'
-		}
-		return r
-	}, s)
-}
-
 // writeLines writes a text whose names may be anybody's.
 func writeLines(out io.Writer, text string) error {
 	for line := range strings.Lines(text) {
-		if _, err := fmt.Fprintln(out, printable(strings.TrimRight(line, " \n"))); err != nil {
+		if _, err := fmt.Fprintln(out, clip.Printable(strings.TrimRight(line, " \n"))); err != nil {
 			return err
 		}
 	}

@@ -92,7 +92,7 @@ type kept struct {
 }
 
 func (k *kept) String() string {
-	return fmt.Sprintf("%s (%s, activated %s ago)", cmp.Or(printable(k.version), "a version"), shortDigest(k.ModuleDigest), duration.HumanDuration(time.Since(k.Saved)))
+	return fmt.Sprintf("%s (%s, activated %s ago)", cmp.Or(clip.Printable(k.version), "a version"), shortDigest(k.ModuleDigest), duration.HumanDuration(time.Since(k.Saved)))
 }
 
 func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptions, io streams) error {
@@ -116,7 +116,7 @@ func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptio
 		return fmt.Errorf("%s: %w", object, err)
 	}
 	if rights := regained(back.Policy, now.Policy); len(rights) > 0 {
-		fmt.Fprintf(io.err, "warning: this version has rights that the current one doesn't have: %s\n", printable(strings.Join(rights, ", ")))
+		fmt.Fprintf(io.err, "warning: this version has rights that the current one doesn't have: %s\n", clip.Printable(strings.Join(rights, ", ")))
 	}
 	if o.dryRun {
 		same := ""
@@ -130,7 +130,7 @@ func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptio
 		return err
 	}
 	if back.Quarantine != nil {
-		fmt.Fprintf(io.err, "warning: this version was in quarantine: %s\n", printable(clip.OneLine(back.Quarantine.Reason)))
+		fmt.Fprintf(io.err, "warning: this version was in quarantine: %s\n", clip.Printable(clip.OneLine(back.Quarantine.Reason)))
 	}
 	if tool := appliedBy(object.Object); tool != "" {
 		fmt.Fprintf(io.err, "warning: %s applies this %s, and will undo the rollback: change it there, too\n", tool, now.Ref.Kind)

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
@@ -172,9 +173,9 @@ func (r *statusReport) writeText(io streams, wide bool) error {
 			cells = append(cells, more...)
 		}
 		for i, cell := range cells {
-			cells[i] = cmp.Or(printable(cell), "-")
+			cells[i] = cmp.Or(clip.Printable(cell), "-")
 		}
-		fmt.Fprintln(w, strings.Join(append(cells, printable(message)), "\t"))
+		fmt.Fprintln(w, strings.Join(append(cells, clip.Printable(message)), "\t"))
 	}
 	row([]string{"NAME", "STATE", "VERSION", "DIGEST", "AGE"}, []string{"REASON", "SOURCE", "WEIGHT", "POINTS"}, "MESSAGE")
 	for _, p := range r.Policies {

@@ -26,6 +26,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	berthconfig "github.com/berth-scheduler/berth/config"
 	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/simulator"
@@ -174,7 +175,7 @@ func testPolicy(ctx context.Context, dir string, o testOptions, io streams) erro
 		}
 		for _, difference := range want.compare(got) {
 			wrong++
-			fmt.Fprintf(io.out, "%s: %s: %s\n", t.name, cmp.Or(want.Pod, "queue"), printable(difference))
+			fmt.Fprintf(io.out, "%s: %s: %s\n", t.name, cmp.Or(want.Pod, "queue"), clip.Printable(difference))
 		}
 	}
 	if wrong > 0 {
