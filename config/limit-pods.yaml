@@ -35,6 +35,8 @@ spec:
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
   - name: volumes
     expression: size(variables.spec.?volumes.orValue([]))
+  - name: claims
+    expression: size(variables.spec.?resourceClaims.orValue([]))
   - name: terms
     expression: >-
       size(variables.spec.?topologySpreadConstraints.orValue([])) +
@@ -52,6 +54,9 @@ spec:
   - name: tolerations
     expression: size(variables.spec.?tolerations.orValue([]))
   validations:
+  - expression: oldObject != null || variables.claims <= 64
+    messageExpression: >-
+      "want at most 64 resource claims, got " + string(variables.claims) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null || variables.containers <= 64
     messageExpression: >-
       "want at most 64 containers and init containers, got " + string(variables.containers) + "; use fewer, or ask an administrator for a higher limit"

@@ -56,6 +56,7 @@ const (
 // The time is estimated: a clock would also count the wait for the queue's lock, which other tenants cause.
 const (
 	perClaim      = 500 * time.Nanosecond // twice what was measured
+	perStatus     = 5 * time.Nanosecond   // for each claim: those of templates are looked up in the pod's status
 	handBackShare = 0.25
 	sameEffort    = 250 * time.Millisecond
 	mostEffort    = 2 * time.Second
@@ -78,7 +79,7 @@ func (w *way) effort(namespace string) *pace.Budget {
 func (w *way) countClaims(pods []*v1.Pod) {
 	var takes time.Duration
 	for _, pod := range pods {
-		takes += time.Duration(len(pod.Spec.ResourceClaims)) * perClaim
+		takes += time.Duration(len(pod.Spec.ResourceClaims)) * (perClaim + time.Duration(len(pod.Status.ResourceClaimStatuses))*perStatus)
 	}
 	if takes == 0 {
 		return

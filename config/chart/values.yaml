@@ -86,6 +86,8 @@ limitPods:
   ports: 256
   # The most volumes of a pod.
   volumes: 128
+  # The most resource claims of a pod.
+  claims: 64
   # The most pod affinity terms, pod anti-affinity terms and spread constraints of a pod.
   terms: 32
   # The most entries in a pod's nodeSelector and node affinity. Each label, term, expression and value is one entry.

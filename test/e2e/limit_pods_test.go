@@ -32,6 +32,9 @@ var podLimits = map[string]struct {
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: int32(len(c.Ports) + 1)})
 	}},
 	"volumes": {most: 128, add: func(p *corev1.Pod, name string) { p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name}) }},
+	"resource claims": {most: 64, add: func(p *corev1.Pod, name string) {
+		p.Spec.ResourceClaims = append(p.Spec.ResourceClaims, corev1.PodResourceClaim{Name: name, ResourceClaimName: &name})
+	}},
 	"tolerations": {most: 128, add: func(p *corev1.Pod, _ string) { // of all taints, so that the API server adds none
 		p.Spec.Tolerations = append(p.Spec.Tolerations, corev1.Toleration{Operator: corev1.TolerationOpExists})
 	}},

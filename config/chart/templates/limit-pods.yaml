@@ -32,6 +32,8 @@ spec:
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
   - name: volumes
     expression: size(variables.spec.?volumes.orValue([]))
+  - name: claims
+    expression: size(variables.spec.?resourceClaims.orValue([]))
   - name: terms
     expression: >-
       size(variables.spec.?topologySpreadConstraints.orValue([])) +
@@ -52,6 +54,7 @@ spec:
   {{- $words := dict
     "containers" "containers and init containers"
     "resources" "resource requests"
+    "claims" "resource claims"
     "terms" "pod affinity terms and spread constraints"
     "nodeSelection" "entries in nodeSelector and node affinity" }}
   {{- /* An update can add to these lists. */}}
