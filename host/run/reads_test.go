@@ -4,6 +4,7 @@ package run
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -113,6 +114,49 @@ func TestBytesOfOthers(t *testing.T) {
 	if err := x.inPermit(memory, reads); err != nil || !slices.Equal(got, first) {
 		t.Errorf("another call: want %v reads answered, got %v, %v", first, got, err)
 	}
+}
+
+// A namespace has no more room in lists of all namespaces than in other reads.
+func TestRepeatedLists(t *testing.T) {
+	if all, large := repeatLists(t, "other", 100); large != abi.ReadTooLarge || all < 4<<20-20_000 || all > 4<<20+200_000 {
+		t.Errorf("want about 4 MiB read and then too_large for a large pod, got %d bytes and %d", all, large)
+	}
+	if all, _ := repeatLists(t, "greedy", 15); all < 5<<20 {
+		t.Errorf("want more read of the pod's own namespace, got %d bytes", all)
+	}
+}
+
+// repeatLists reads a list, a small and a large pod in each step of a conversation about a pod of a namespace.
+func repeatLists(t *testing.T, namespace string, steps int) (all, large int64) {
+	x := newArena(t, 40)
+	v := x.cp.Version
+	x.cycle.Pod.Namespace = namespace
+	v.Policy.Limits.Fuel.Base, v.Policy.Limits.Fuel.PerNode = 5_000_000, 0
+	pods := []*v1.Pod{hosttest.PodOn("n1", "honest", "small", nil)}
+	for i := range 60 {
+		pod := hosttest.PodOn("n1", "greedy", fmt.Sprint("p", i), nil)
+		pod.Annotations = map[string]string{"text": strings.Repeat("x", 20_000)}
+		pods = append(pods, pod)
+	}
+	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	v.World.Handle.(*eventless).Snapshot = snapshot
+	nodes, _ := snapshot.NodeInfos().List()
+	v.World.Index.Update(nodes)
+	var list, small int64
+	q := Conversation{Point: abi.Permit, Part: x.reader(make([]byte, own+ownBytes), func(_ *goGuest, read readFunc) error {
+		var errs [3]error
+		list, errs[0] = read(abi.ReadObjects, "v1/pods\x00\x00")
+		small, errs[1] = read(abi.ReadObject, "v1/pods\x00honest\x00small")
+		large, errs[2] = read(abi.ReadObject, "v1/pods\x00greedy\x00p0")
+		return errors.Join(errs[:]...)
+	})}
+	for step := range steps {
+		if _, err := q.step(&guest.Call{}, nil, new(uint64)); err != nil || list < small || small <= 0 {
+			t.Fatalf("step %d: want the list and the small pod read, got %d and %d, %v", step, list, small, err)
+		}
+		all += list + max(large, 0)
+	}
+	return all, large
 }
 
 // However many namespaces share the work, their objects leave a call fuel for its own.

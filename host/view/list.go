@@ -28,6 +28,10 @@ type List struct {
 	Object        func(i int) Object
 	Matches       func(o metav1.Object) bool // nil: all do
 	Look          int64                      // the price of Matches
+	// Had has the bytes that namespaces took in earlier answers, and gets those of this one. Each may take MostEach in all.
+	// It is nil if there is no such limit.
+	Had      map[string]int64
+	MostEach int64
 
 	Incomplete int // parts, once it is written
 }
@@ -45,6 +49,8 @@ const fewParts = 16
 type part struct {
 	next, end int  // those that aren't written yet
 	chosen    bool // they are known to match
+	room      int  // bytes that it may take at most
+	took      int
 	cells     [][abi.CellSize]byte
 }
 
@@ -69,9 +75,12 @@ func (w *Writer) objects(l *List) error {
 		if err := w.pay(max(fuel.Look, l.Look)); err != nil {
 			return err
 		}
-		p := &part{next: next, end: next + 1, chosen: chooses}
+		p := &part{next: next, end: next + 1, chosen: chooses, room: w.most}
 		if !single {
 			p.end = l.until(next)
+		}
+		if l.Had != nil {
+			p.room = int(l.MostEach - l.Had[l.namespace(next)])
 		}
 		if !chooses || l.Matches(l.Meta(next)) {
 			parts = append(parts, p)
@@ -92,6 +101,9 @@ func (w *Writer) objects(l *List) error {
 		for _, cell := range p.cells {
 			w.w.SetCell(at, cell)
 			at += abi.CellSize
+		}
+		if l.Had != nil && p.took > 0 {
+			l.Had[l.namespace(p.end-1)] += int64(p.took)
 		}
 		if p.next == p.end {
 			continue
@@ -120,9 +132,10 @@ func (w *Writer) share(l *List, open []*part, keep int64) []*part {
 		written = false
 		var rest []*part
 		for _, p := range open {
-			own, before := fuel.NewPurse(units), p.next
+			own, before, size := fuel.NewPurse(units), p.next, w.w.Len()
 			w.purse = &own
-			cells += w.fill(l, p, room)
+			n := w.fill(l, p, min(room, p.room-p.took))
+			cells, p.took = cells+n, p.took+w.w.Len()-size+n*abi.CellSize
 			purse.Pay(own.Spent())
 			written = written || p.next > before
 			if p.next < p.end {

@@ -50,13 +50,16 @@ type Intake struct {
 }
 
 func (x *Intake) add(owner string, n int64) {
-	if x.all += n; owner == "" {
-		return
+	if x.all += n; owner != "" {
+		x.owners()[owner] += n
 	}
+}
+
+func (x *Intake) owners() map[string]int64 {
 	if x.by == nil {
 		x.by = map[string]int64{}
 	}
-	x.by[owner] += n
+	return x.by
 }
 
 // writers are those that wrote large records. What they have of memory is worth using again:
@@ -245,14 +248,18 @@ func (r *Reading) log(level uint32, line string) { r.Client.Log(NamespaceOf(r.Po
 // namespace half of it. Fuel doesn't bound that: it grows with the nodes' data, which tenants make large.
 const othersPart = 8
 
+func (r *Reading) room() int64 {
+	limits := &r.Client.Policy.Limits
+	return max(int64(limits.Memory)/othersPart, 2*int64(limits.Read))
+}
+
 // most is how many bytes an answer may have.
 func (r *Reading) most() int {
-	limits := &r.Client.Policy.Limits
-	most := int64(limits.Read)
+	most := int64(r.Client.Policy.Limits.Read)
 	if !r.foreign {
 		return int(most)
 	}
-	room := max(int64(limits.Memory)/othersPart, 2*most)
+	room := r.room()
 	return int(max(min(most, room-r.kept().all, room/2-r.kept().by[r.owner]), 0))
 }
 

@@ -258,13 +258,17 @@ func readObjects(r *Reading) readAnswer {
 	} else {
 		list = r.Client.Lease.List(resource, namespace)
 	}
-	if namespace == "" && len(list) > 0 && list[0].Meta().GetNamespace() != "" && !r.enterAny() {
-		return tooLarge
-	}
 	l := &view.List{
 		Len: len(list), AllNamespaces: namespace == "",
 		Meta:   func(i int) metav1.Object { return list[i].Meta() },
 		Object: func(i int) view.Object { return own.newest(r.World.Handle, list[i]).Object },
+	}
+	if namespace == "" && len(list) > 0 && list[0].Meta().GetNamespace() != "" {
+		if !r.enterAny() {
+			return tooLarge
+		}
+		l.Had, l.MostEach = r.kept().owners(), r.room()/2
+		delete(l.Had, r.namespace()) // which has no share
 	}
 	if !q.Empty() {
 		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return q.Matches(labels.Set(o.GetLabels())) }
