@@ -229,6 +229,20 @@ func (t *Table) Floods(owner string, parts, count, bytes int) bool {
 	return of.bytes+bytes > t.maxBytes/parts || of.count+count > t.maxCount/parts
 }
 
+// HasMost says whether no other owner has a larger part of the table.
+func (t *Table) HasMost(owner string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	part := func(a amount) int { return max(a.bytes*t.maxCount, a.count*t.maxBytes) }
+	own := part(t.shares.owners[owner])
+	for _, other := range t.shares.owners {
+		if part(other) > own {
+			return false
+		}
+	}
+	return true
+}
+
 // Text is the string of an id, "" for one that was never given out.
 func (t *Table) Text(id uint32) string {
 	t.mu.RLock()

@@ -20,7 +20,7 @@ const (
 	// epochBurst is how many new tables a namespace gets at once for its own cycles. After
 	// them it gets one per epochEvery.
 	epochBurst = 16
-	// blamedParts: a namespace with less than one part in so many of a table lacks room because of others.
+	// blamedParts: a namespace with less than one part in so many of a table, or less than another owner, lacks room because of others.
 	blamedParts = 64
 )
 
@@ -57,7 +57,7 @@ func (s *session) renew(namespace string) error {
 	s.epochs.last, s.epochs.by = now, ""
 	if table.CrowdedFor(namespace) {
 		s.epochs.by = namespace
-		if s.epochs.shares.Took(namespace, epochEvery); again && table.Floods(namespace, blamedParts, 0, 0) {
+		if s.epochs.shares.Took(namespace, epochEvery); again && table.Floods(namespace, blamedParts, 0, 0) && table.HasMost(namespace) {
 			s.endedBy(namespace)
 		}
 	}

@@ -4,6 +4,7 @@ package run
 
 import (
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"testing"
@@ -56,8 +57,15 @@ func TestEpochs(t *testing.T) {
 	}
 }
 
-// A namespace that lacks room because of many others isn't isolated for it.
+// A namespace that lacks room because of others isn't isolated for it.
 func TestCrowdedByOthers(t *testing.T) {
+	crowdedBy(t, 12, math.MaxInt)
+	crowdedBy(t, 1, math.MaxInt)
+	crowdedBy(t, 100, 1) // it has most, but little
+}
+
+// crowdedBy has others and then the namespace add some strings, in turns, until none has room.
+func crowdedBy(t *testing.T, owners, each int) {
 	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true, fields: "limits: {memory: 32Mi}"})
 	v, pod, long := x.versions[0], hosttest.ClusterPod("a", "a"), strings.Repeat("x", 1000)
 	other := hosttest.ClusterPod("a", "other")
@@ -65,17 +73,25 @@ func TestCrowdedByOthers(t *testing.T) {
 	for range 3 {
 		x.mustSchedule(other, 1, 1)
 		table := v.views.table()
-		for i := range 12 {
-			for room := true; room; {
-				_, room = table.IDOf(fmt.Sprint("evil-", i), fmt.Sprint(table.Len(), long))
+		add := func(owner string, n int) {
+			for room := true; room && n > 0; n-- {
+				_, room = table.IDOf(owner, fmt.Sprint(table.Len(), long))
 			}
+		}
+		add(pod.Namespace, 2)
+		for before := 0; before < table.Len(); {
+			before = table.Len()
+			for i := range owners {
+				add(fmt.Sprint("evil-", i), each)
+			}
+			add(pod.Namespace, each)
 		}
 		for range minEpoch + 1 {
 			x.mustSchedule(pod, 1, 1)
 		}
 	}
 	if v.isolation.has(pod.Namespace, x.host.world.Clock()) {
-		t.Error("want the namespace not isolated")
+		t.Errorf("%d owners: want the namespace not isolated", owners)
 	}
 }
 
