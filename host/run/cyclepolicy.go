@@ -89,7 +89,7 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 	} else {
 		cp.beganIsolated = cp.isolation.has(world.NamespaceOf(c.About()), c.Now)
 	}
-	cp.avoids = slices.DeleteFunc(cp.avoided.all(c.Now), func(n neighbour) bool { return n.of != world.NamespaceOf(c.About()) })
+	cp.avoids = slices.DeleteFunc(cp.avoided.all(c.Now), func(n neighbour) bool { return !n.avoidedBy(world.NamespaceOf(c.About())) })
 	if cp.singly.has(world.NamespaceOf(c.About()), c.Now) {
 		cp.alone.Store(true)
 	}

@@ -182,7 +182,13 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	cs.changed, cs.whole = true, nil
 	cs.note(pod, ni, by)
 	for i, cp := range cs.Policies {
-		if cp.skip || cp.rejected != nil || cp.avoids.hide(p, pod) { // there is no state to change; Filter says so
+		if cp.skip || cp.rejected != nil { // there is no state to change; Filter says so
+			continue
+		}
+		if cp.avoids.hide(p, pod) {
+			if p == abi.RemovePod && cp.Points[p] && !cp.Ignores(p, nil) { // else a pod that it protects would be evicted
+				return fwk.NewStatus(fwk.Error, cp.Name+": "+avoidedReason)
+			}
 			continue
 		}
 		if f := cp.failed.Load(); f != nil && (cp.filters || f.Strict) { // preemption would take Filter's errors for a need to evict more

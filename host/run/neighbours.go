@@ -20,8 +20,10 @@ import (
 
 // A namespace avoids up to maxAvoided others, each for avoidTime. With more, its own pods are the
 // likelier cause. The search for one takes up to inquestTime, of the namespace's time for restarts.
+// Before the searches of many use up the time that all have for restarts, all avoid what a quorum of namespaces does.
 const (
 	maxAvoided  = 3
+	quorum      = 8
 	avoidTime   = 10 * time.Minute
 	inquestTime = time.Second
 )
@@ -29,22 +31,47 @@ const (
 // neighbour is a namespace whose pods on nodes make a policy fail for the pods of another. The failure
 // policy then decides about these nodes alone, or one placed pod would end everybody's attempts.
 //
-// It holds for that pair only. Else a tenant could make up a pending pod with which the policy fails
-// on honest pods, and have these avoided by all.
+// It holds for that pair only, as long as possible. Else a tenant could make up a pending pod with which
+// the policy fails on honest pods, and have these avoided by all.
 type neighbour struct {
-	of, namespace string
+	of, namespace string    // of is empty for all others
 	at            abi.Point // of the fault
 }
 
 // neighbours are those that a cycle's namespace avoids.
 type neighbours []neighbour
 
-// hide says whether a pod isn't shown at a point. After a fault in scoring the nodes may still be
-// used. PreFilter may sum up all nodes, so it sees as much as it can.
+// avoidedBy says whether a namespace avoids the neighbour.
+func (n neighbour) avoidedBy(namespace string) bool {
+	return n.of == namespace || n.of == "" && n.namespace != namespace
+}
+
+// foundBy counts the namespaces that one has blamed itself, at any points.
+func (list neighbours) foundBy(namespace string) int {
+	found := sets.New[string]()
+	for _, n := range list {
+		if n.of == namespace {
+			found.Insert(n.namespace)
+		}
+	}
+	return len(found)
+}
+
+// hide says whether a pod isn't shown at a point.
 func (list neighbours) hide(p abi.Point, pod *v1.Pod) bool {
-	return slices.ContainsFunc(list, func(n neighbour) bool {
-		return n.namespace == pod.Namespace && (scoring(p) || !scoring(n.at)) && (p != abi.PreFilter || n.at == p)
-	})
+	return slices.ContainsFunc(list, func(n neighbour) bool { return n.namespace == pod.Namespace && n.hiddenAt(p) })
+}
+
+// hiddenAt leaves the nodes in use after a fault in scoring. PreFilter may sum up all nodes, and RemovePod
+// may protect a pod, so they see as much as they can.
+func (n neighbour) hiddenAt(p abi.Point) bool {
+	switch {
+	case scoring(p) || n.at == abi.PreFilter:
+		return true
+	case changing(p):
+		return changing(n.at)
+	}
+	return p != abi.PreFilter && !scoring(n.at)
 }
 
 // on says whether a node has such a pod.
@@ -52,7 +79,8 @@ func (list neighbours) on(p abi.Point, ni fwk.NodeInfo) bool {
 	return len(list) > 0 && slices.ContainsFunc(ni.GetPods(), func(pi fwk.PodInfo) bool { return list.hide(p, pi.GetPod()) })
 }
 
-func scoring(p abi.Point) bool { return p == abi.PreScore || p == abi.Score }
+func scoring(p abi.Point) bool  { return p == abi.PreScore || p == abi.Score }
+func changing(p abi.Point) bool { return p == abi.AddPod || p == abi.RemovePod }
 
 // shuns says whether nodes with such pods are rejected even if the policy's filter isn't
 // asked. Another point would decide about them without these pods, and its rule must never be broken.
@@ -73,7 +101,7 @@ func (t *Talk) blameNeighbour() bool {
 		q.point = abi.Score
 	}
 	pod, begun := t.scene.Pod, time.Now()
-	if pod == nil || len(t.nodes) == 0 || len(t.Cp.avoids) >= maxAvoided || t.restarts.Spent(pod.Namespace) {
+	if pod == nil || len(t.nodes) == 0 || t.Cp.avoids.foundBy(pod.Namespace) >= maxAvoided || t.restarts.Spent(pod.Namespace) {
 		return false
 	}
 	if q.point == abi.PostFilter || Rules[q.point].Outside { // these can't be played again
@@ -87,9 +115,19 @@ func (t *Talk) blameNeighbour() bool {
 		return false
 	}
 	t.culprit = pod.Namespace + " or " + namespace // either may be honest, so both are tried again if they lost states
-	t.avoided.add(neighbour{pod.Namespace, namespace, q.point}, t.World.Clock(), avoidTime)
+	t.avoid(neighbour{pod.Namespace, namespace, q.point})
 	t.Log(pod.Namespace, abi.LogWarning, "fails on pods of namespace "+namespace+" on node "+node+", for pods of namespace "+pod.Namespace)
 	return true
+}
+
+// avoid notes a neighbour, also for all others if that is due.
+func (s *session) avoid(n neighbour) {
+	now := s.World.Clock()
+	s.avoided.add(n, now, avoidTime)
+	alike := slices.DeleteFunc(s.avoided.all(now), func(o neighbour) bool { return o.namespace != n.namespace || o.at != n.at })
+	if len(alike) >= quorum && s.own.restarts.HalfUsed(time.Now()) {
+		s.avoided.add(neighbour{"", n.namespace, n.at}, now, avoidTime)
+	}
 }
 
 // blameChunk is the fault of a call about several nodes that ran out of fuel after it read objects of other namespaces,
@@ -154,7 +192,11 @@ func (q *inquest) find(nodes []fwk.NodeInfo, hidden neighbours) (namespace, node
 			if !ready() {
 				return "", ""
 			}
-			if q.fails(view.WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace == own || pod.Namespace == other })) {
+			with := view.WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace == own || pod.Namespace == other })
+			if !q.fails(with) {
+				continue
+			}
+			if q.close(); ready() && q.fails(with) { // and not because of what earlier trials left behind
 				return other, ni.Node().Name
 			}
 		}
@@ -189,7 +231,11 @@ func (q *inquest) fails(ni fwk.NodeInfo) bool {
 	if err != nil {
 		return false
 	}
+	ended, over := abi.Describe, false // no point has ended yet
 	for _, call := range q.calls(ni, []guest.NodeRef{ref}) {
+		if call.Point == ended || over && call.Point != abi.Unreserve {
+			continue
+		}
 		if !time.Now().Before(q.until) { // there may be a call for each pod of the node
 			return false
 		}
@@ -197,17 +243,27 @@ func (q *inquest) fails(ni fwk.NodeInfo) bool {
 			call.Now, call.Total = q.scene.Now.UnixNano(), q.scene.Nodes
 		}
 		q.reading.Begin(world.Reading{World: q.World, Client: &q.Client, Point: call.Point, Pod: q.scene.Pod, Inst: q.inst, Scene: q.scene})
-		if q.inst.Call(&call, &r) != nil || len(r.Scores) > 0 && !normalizable(q.Desc.Normalize, r.Scores[0]) {
+		asks := world.Asking{Client: &q.Client, Point: call.Point}
+		if q.inst.Call(&call, &r) != nil || asks.Check(&r) != nil || len(r.Scores) > 0 && !normalizable(q.Desc.Normalize, r.Scores[0]) {
 			return true
 		}
 		if r.State != 0 {
 			state = r.State
 		}
-		if r.Code != abi.Success && (r.Code != abi.Skip || call.Phase != abi.Whole || call.Point != abi.PreFilter) {
-			break
+		if r.Code != abi.Success {
+			ended, over = call.Point, call.Point != abi.PreFilter || !q.followsPreFilter(r.Code, state)
 		}
 	}
 	return q.inst.EndCycle(q.scene.ID) != nil
+}
+
+// followsPreFilter says whether a cycle gets to the point after another answer than success.
+// Preemption asks again about a pod that was rejected with a state.
+func (q *inquest) followsPreFilter(code abi.Code, state uint32) bool {
+	if q.point == abi.Filter || changing(q.point) {
+		return code == abi.Unschedulable && state != 0
+	}
+	return code == abi.Skip
 }
 
 // calls are those that make the cycle's state, and then those of the point.
@@ -229,6 +285,12 @@ func (q *inquest) calls(ni fwk.NodeInfo, node []guest.NodeRef) (list []guest.Cal
 		for _, pi := range ni.GetPods() {
 			if other, err := q.shown.otherPod(pi.GetPod()); err == nil {
 				list = append(list, guest.Call{Point: q.point, Nodes: node, Arg: other})
+			}
+		}
+	case abi.Reserve, abi.Permit:
+		for _, p := range []abi.Point{abi.Reserve, abi.Permit, abi.Unreserve} {
+			if q.Points[p] && (p != abi.Permit || p == q.point) {
+				list = append(list, guest.Call{Point: p, Nodes: node})
 			}
 		}
 	default:

@@ -4,6 +4,7 @@ package run
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -83,6 +84,80 @@ func TestNeighbours(t *testing.T) {
 	}
 }
 
+// fails says whether an attempt for a pod of a namespace ends with an error.
+func (x *cluster) fails(namespace string, labels map[string]string) bool {
+	got, err := x.schedule(hosttest.PodOn("", namespace, "p", labels), 20, 1)
+	return err != nil || slices.ContainsFunc(slices.Collect(maps.Values(got)), func(said string) bool { return strings.HasPrefix(said, "Error") })
+}
+
+// shortOfTime has two thirds of the time for restarts used.
+func (x *cluster) shortOfTime() {
+	r := &x.versions[0].own.restarts
+	r.Wait("", time.Now())
+	r.Took("many", 2*r.Most)
+}
+
+// When time is short, a placed pod costs only a few namespaces a restart and a search.
+func TestNeighbourOfAll(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	x.place(1, "evil", "filter")
+	x.shortOfTime()
+	for i := range 3 * quorum {
+		if got := x.fails(fmt.Sprint("team-", i), nil); got != (i < quorum) {
+			t.Errorf("namespace %d: want a failure for the first %d alone, got %t", i, quorum, got)
+		}
+	}
+	if got := x.mustSchedule(hosttest.PodOn("", "last", "p", nil), 20, 1); got["n0"] != "50" || !strings.Contains(got["n1"], avoidedReason) {
+		t.Errorf("want only n1 avoided, got %v", got)
+	}
+	if !x.fails("evil", nil) {
+		t.Error("want its own pods still shown to the namespace")
+	}
+}
+
+// It takes both a quorum and a lack of time to have honest pods avoided by others.
+func TestFramedByFew(t *testing.T) {
+	for _, framing := range []int{quorum - 1, 2 * quorum} {
+		x := neighbourhood(t, "Fail")
+		if framing < quorum {
+			x.shortOfTime()
+		}
+		for i := range framing {
+			x.fails(fmt.Sprint("evil-", i), map[string]string{"hates": "never"})
+		}
+		if n := len(x.versions[0].avoided.all(hosttest.Now)); n != framing {
+			t.Errorf("want the daemons blamed %d times, got %d", framing, n)
+		}
+		if got := x.mustSchedule(hosttest.PodOn("", "victim", "p", nil), 20, 1); got["n0"] != "50" {
+			t.Errorf("%d namespaces: want the nodes used, got %v", framing, got)
+		}
+	}
+}
+
+// Each cause costs one attempt: also one behind an avoided node, an invalid action, and a namespace that was blamed at another point.
+func TestNeighbourAgain(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	for i, c := range [][2]string{{"a", "range"}, {"b", "range"}, {"a", "filter"}, {"b", "action"}} {
+		x.place(i, c[0], c[1])
+		if first, second := x.fails("victim", nil), x.fails("victim", nil); !first || second {
+			t.Fatalf("%s: want only the first attempt to fail, got %t, %t", c, first, second)
+		}
+	}
+}
+
+// A pending pod can't blame one namespace after the other.
+func TestFewNeighbours(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	for i := range maxAvoided + 1 {
+		x.place(i, fmt.Sprint("honest-", i), "hated")
+		x.fails("third", nil)
+		x.fails("evil", map[string]string{"hates": "hated"})
+	}
+	if got, want := x.versions[0].tenants(), "isolated namespaces: evil; fails on placed pods of namespaces: honest-0, honest-1, honest-2"; got != want {
+		t.Errorf("want %q, got %q", want, got)
+	}
+}
+
 // Pods that take long to copy, on other nodes, don't keep the search from finding the cause.
 func TestNeighbourBehindDecoys(t *testing.T) {
 	x, decoy := neighbourhood(t, "Fail"), hosttest.PodOn("", "evil", "decoy", nil)
@@ -102,16 +177,62 @@ func TestNeighbourBehindDecoys(t *testing.T) {
 	}
 }
 
+// removes says what becomes of a node from which preemption takes a pod.
+func (x *cluster) removes(pod, victim *v1.Pod, without fwk.NodeInfo) *fwk.Status {
+	state := framework.NewCycleState()
+	x.plugin.PreFilter(x.tb.Context(), state, pod, x.nodes)
+	cs := StateOf(state.Clone())
+	if s := cs.Change(abi.RemovePod, victim, without, -1); s != nil {
+		return s
+	}
+	return cs.Filter(without)
+}
+
+// With Fail, no pod is evicted unless the policy can be told of it.
 func TestNeighbourInPreemption(t *testing.T) {
+	for _, c := range []struct {
+		at, failure string
+		usable      bool
+	}{{"filter", "Fail", true}, {"remove_pod", "Ignore", true}, {"remove_pod", "Fail", false}} {
+		x, pod := neighbourhood(t, c.failure), hosttest.PodOn("", "victim", "p", nil)
+		without := x.nodes[0].Snapshot()
+		bad := x.place(0, "evil", c.at)
+		if !x.fails("victim", nil) && x.removes(pod, bad, without) == nil {
+			t.Errorf("%v: want a failure first", c)
+		}
+		if got := x.removes(pod, bad, without); got.IsSuccess() != c.usable || !c.usable && got.Message() != "pools-0: "+avoidedReason {
+			t.Errorf("%v: got %v", c, got)
+		}
+	}
+}
+
+// A namespace that has honest pods blamed doesn't get past their protection.
+func TestFramedStaysProtected(t *testing.T) {
 	x := neighbourhood(t, "Fail")
 	without := x.nodes[0].Snapshot()
-	bad := x.place(0, "evil", "remove_pod")
-	for _, works := range []bool{false, true} {
-		state := framework.NewCycleState()
-		x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "victim", "p", nil), x.nodes)
-		cs := StateOf(state.Clone())
-		if got := cs.Change(abi.RemovePod, bad, without, -1); got.IsSuccess() != works || works && cs.Filter(without) != nil {
-			t.Errorf("want the node usable without the pod: %t, got %v", works, got)
+	honest := x.place(0, "honest", "hated")
+	x.fails("evil", map[string]string{"hates": "hated"})
+	got := x.removes(hosttest.PodOn("", "evil", "p", map[string]string{"style": "protects"}), honest, without)
+	if said := x.versions[0].tenants(); !strings.HasSuffix(said, "honest") || !strings.Contains(got.Message(), "protects hated") {
+		t.Errorf("want the policy asked about the blamed pod, got %v after %q", got, said)
+	}
+}
+
+// The search plays a cycle as the scheduler does, and isn't misled by what its own trials leave in the policy.
+func TestInquestReplays(t *testing.T) {
+	for _, c := range [][2]string{{"skips", "reserve"}, {"rejects", "remove_pod"}, {"plain", "permit"}, {"counts", "reserve"}, {"remembers", "reserve"}} {
+		x, pod, state := neighbourhood(t, "Fail"), hosttest.PodOn("", "victim", "p", map[string]string{"style": c[0]}), framework.NewCycleState()
+		ni, without := x.nodes[0], x.nodes[0].Snapshot()
+		if bad := x.place(0, "evil", c[1]); c[1] == "remove_pod" {
+			x.removes(pod, bad, without)
+		} else {
+			x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+			cs := StateOf(state)
+			cs.Reserve(pod, func() (fwk.NodeInfo, error) { return ni, nil })
+			cs.Ask(0, abi.Permit, func(t *Talk) (*fwk.Status, error) { return t.About(ni) })
+		}
+		if got := x.versions[0].tenants(); got != "fails on placed pods of namespaces: evil" {
+			t.Errorf("%s: want the cause found, got %q", c, got)
 		}
 	}
 }

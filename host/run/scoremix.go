@@ -41,7 +41,7 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 			continue
 		}
 		why.given(raw)
-		curve, f := ps.normalize(now.scene, raw, got.highest, scores)
+		curve, f := ps.normalize(now.scene, raw, got, scores)
 		if f != nil {
 			if s := ps.cp.OnFault(abi.NormalizeScore, f); s != nil {
 				return &Mixed{Status: s}
@@ -81,6 +81,16 @@ type gathered struct {
 	use     bool   // not if the policy dropped out for any of the nodes: then it has no say about the others either
 	highest uint64 // see highestOf
 	unseen  []int  // nodes that it couldn't be shown get a stand-in, and in the end the least
+}
+
+// find is the place of a bad score. A stand-in comes last: it is the copy of another node's.
+func (g gathered) find(raw []int64, bad func(int64) bool) int {
+	for i, s := range raw {
+		if _, unseen := slices.BinarySearch(g.unseen, i); bad(s) && !unseen {
+			return i
+		}
+	}
+	return slices.IndexFunc(raw, bad)
 }
 
 // gather collects one policy's raw scores.
@@ -133,12 +143,13 @@ func standIn(raw []int64, unseen []int) {
 func (ps *policyScores) said(pos int) bool { return !ps.failed.Load() && ps.raw.Has(pos) }
 
 // normalize is the curve that maps raw to 0..100. A policy that does that itself changes raw.
-func (ps *policyScores) normalize(c *world.Scene, raw []int64, highest uint64, scores fwk.NodeScoreList) (curve, *guest.Fault) {
+func (ps *policyScores) normalize(c *world.Scene, raw []int64, got gathered, scores fwk.NodeScoreList) (curve, *guest.Fault) {
+	highest := got.highest
 	x, how := Part{Cp: ps.cp, scene: c, state: &ps.state}, cmp.Or(ps.cp.Desc.Normalize, abi.NormalizeNone)
 	switch how {
 	case abi.NormalizeMax, abi.NormalizeReversed:
 		if highest > math.MaxInt64 {
-			i := slices.IndexFunc(raw, func(s int64) bool { return s < 0 })
+			i := got.find(raw, func(s int64) bool { return s < 0 })
 			return asGiven, x.blameScore(scores[i].Name, fmt.Errorf("raw score: want at least 0 to scale by the highest, got %d", raw[i]))
 		}
 		if how == abi.NormalizeReversed {
@@ -154,7 +165,7 @@ func (ps *policyScores) normalize(c *world.Scene, raw []int64, highest uint64, s
 	if highest <= abi.MaxScore {
 		return asGiven, nil
 	}
-	i := slices.IndexFunc(raw, func(s int64) bool { return guest.ScoreInRange(s) != nil })
+	i := got.find(raw, func(s int64) bool { return guest.ScoreInRange(s) != nil })
 	return asGiven, x.blameScore(scores[i].Name, fmt.Errorf("%w (normalize: %s)", guest.ScoreInRange(raw[i]), how))
 }
 

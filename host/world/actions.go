@@ -48,11 +48,9 @@ type Asking struct {
 	Outside bool
 }
 
-// CarryOut does what a guest asked for in its result. Those of a call that ended
-// with an error are dropped. The error is a fault of the guest: an intent that
-// it didn't declare, or with values that can't be. What it declared was granted, or it
-// wouldn't run, but that may have been taken back.
-func (a *Asking) CarryOut(r *guest.Result) error {
+// Check finds a fault of the guest: an intent that it didn't declare, or with values that can't be.
+// What it declared was granted, or it wouldn't run, but that may have been taken back.
+func (a *Asking) Check(r *guest.Result) error {
 	for _, in := range r.Intents {
 		if !slices.Contains(a.Client.Desc.Intents, in.Kind) {
 			return &guest.Fault{Cause: guest.BadResult, Point: a.Point, Err: fmt.Errorf("action %s: want it declared by the module", in.Kind)}
@@ -65,6 +63,15 @@ func (a *Asking) CarryOut(r *guest.Result) error {
 				return &guest.Fault{Cause: guest.BadResult, Point: a.Point, Err: fmt.Errorf("action %s: %w", in.Kind, err)}
 			}
 		}
+	}
+	return nil
+}
+
+// CarryOut does what a guest asked for in its result, unless Check fails. The intents of a call that ended
+// with an error are dropped.
+func (a *Asking) CarryOut(r *guest.Result) error {
+	if err := a.Check(r); err != nil {
+		return err
 	}
 	if r.Code == abi.Error || a.World.Shadow || a.Client.orphaned.Load() {
 		return nil
