@@ -68,6 +68,7 @@ type way struct {
 
 type attemptTimes struct {
 	namespaces, cohorts ranking
+	wasted              pace.Shares // see mostWasted
 
 	pods   []*v1.Pod     // of the attempt that is under way
 	delay  time.Duration // that it has caused until since
@@ -82,7 +83,9 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	w := &way{
 		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers,
 		events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
-		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow}), highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(),
+		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
+
+		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(),
 	}
 	h.requests.wrote = w.wrote
 	return w
@@ -303,6 +306,9 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	if t.pods != nil {
 		t.pause()
 		used, more := t.free+min(t.delay, 0), max(min(t.delay, ordinaryPlacing), 0)
+		if status.IsWait() && t.wasted.Spent(pod.Namespace) {
+			used, more, t.delay, t.free = 0, 0, t.delay+t.free, 0
+		}
 		t.delay, t.free = t.delay-more, t.free-used
 		state.Write(placingKey, placing(used+more))
 	}
@@ -311,6 +317,10 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 
 // placing is the time that didn't count for a pod that got a node, with its part of ordinaryAttempt.
 type placing time.Duration
+
+// mostWasted is how much of that time a namespace may get for pods that then lose their nodes. Beyond it, its waiting pods get none.
+// A policy could else hold all its pods and reject them together, again and again. A large gang may still time out twice.
+const mostWasted = 2 * time.Minute
 
 const placingKey fwk.StateKey = "berth-placing"
 
@@ -331,9 +341,15 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	f.way.leftovers.end(pod.UID)
 	if free, err := state.Read(placingKey); err == nil {
 		f.way.writes.expect(pod)
-		f.way.charge(f.way.times.Lock(), (*pace.Slow).Owes, time.Duration(free.(placing)), pod)
-		f.way.times.Unlock()
+		f.way.takeBack(pod, free.(placing))
 	}
+}
+
+func (w *way) takeBack(pod *v1.Pod, free placing) {
+	t := w.times.Lock()
+	defer w.times.Unlock()
+	w.charge(t, (*pace.Slow).Owes, time.Duration(free), pod)
+	t.wasted.Took(pod.Namespace, time.Duration(free))
 }
 
 func (w *way) end(t *attemptTimes) {

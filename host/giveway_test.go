@@ -275,18 +275,21 @@ type slowQueue struct {
 }
 
 func (q slowQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, p *framework.QueuedPodInfo, cycle int64) error {
-	time.Sleep(q.wait + time.Duration(len(p.Pod.Spec.ResourceClaims))*250*time.Nanosecond)
+	claims, statuses := len(p.Pod.Spec.ResourceClaims), len(p.Pod.Status.ResourceClaimStatuses)
+	time.Sleep(q.wait + time.Duration(claims*(250+2*statuses))*time.Nanosecond)
 	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, p, cycle)
 }
 
 // To hand pods back may take longer than their back-off, and longer than others go first. Urgent pods come in between.
 func TestSlowHandBacks(t *testing.T) {
 	for name, c := range map[string]struct {
-		queued string
-		behind bool // "b" is, too
+		queued   string
+		statuses int
+		behind   bool // "b" is, too
 	}{
 		"a higher priority":        {queued: strings.Repeat("h", 1300)},
 		"longer than any back-off": {queued: strings.Repeat("a", 2000)}, // beyond mostEffort
+		"claims from templates":    {queued: strings.Repeat("h", 80), statuses: 2000},
 		"others' time runs on":     {queued: strings.Repeat("a", 2000), behind: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
@@ -294,7 +297,7 @@ func TestSlowHandBacks(t *testing.T) {
 			l.way.queue = slowQueue{SchedulingQueue: l.way.queue}
 			claims := make([]v1.PodResourceClaim, 20_000)
 			for _, pod := range l.pods[:len(c.queued)] {
-				pod.Spec.ResourceClaims = claims
+				pod.Spec.ResourceClaims, pod.Status.ResourceClaimStatuses = claims, make([]v1.PodResourceClaimStatus, c.statuses)
 			}
 			if times := l.way.times.Lock(); c.behind {
 				times.namespaces.Owes("b", slowAttempts)
@@ -474,6 +477,42 @@ func TestLateFailures(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A policy lets all its pods wait, and rejects them together when nobody else is pending. A gang that times out does the same.
+func TestRejectedTogether(t *testing.T) {
+	inBubble(t, "in each round", func(t *testing.T) {
+		const backlog, soon = 1000, int(slowAttempts / ordinaryPlacing)
+		l := newStreet(t, strings.Repeat("h", backlog))
+		f := l.wrap(permitting{takes: ordinaryPlacing})
+		for round, want := range []int{backlog, backlog, soon, soon, backlog} {
+			other := hosttest.Pod(fmt.Sprint("other-", round))
+			l.Add(t.Context(), other)
+			held, before := map[*framework.QueuedPodInfo]fwk.CycleState{}, -1
+			for len(held) < backlog || before < 0 {
+				if p := l.next(); p.Pod.Namespace == "h" {
+					held[p] = framework.NewCycleState()
+					f.RunPermitPlugins(t.Context(), held[p], p.Pod, "n")
+				} else {
+					before = len(held)
+					l.Done(p.Pod.UID)
+				}
+			}
+			if before > want*6/5 || before < want*4/5 {
+				t.Errorf("round %d: want the other pod after about %d, got it after %d", round, want, before)
+			}
+			l.way.end(l.way.times.Lock())
+			l.way.times.Unlock()
+			for p, state := range held {
+				f.RunReservePluginsUnreserve(t.Context(), state, p.Pod, "n")
+				l.fail(p)
+				l.way.writes.pods.Delete(p.Pod.UID)
+			}
+			if time.Sleep(40 * time.Second); round == 3 { // it isn't behind any more, and then has time to waste again
+				time.Sleep(10 * time.Minute)
+			}
+		}
+	})
 }
 
 // The attempts of "b" wait for a policy that is busy with a pod of "a".
