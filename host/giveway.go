@@ -232,7 +232,7 @@ func (w *way) failed(uid types.UID, recurs bool) {
 		return
 	}
 	if t.pause(); recurs || t.erred {
-		t.delay, t.free = t.delay+t.free, 0
+		t.countAll()
 		t.resume()
 	}
 }
@@ -271,6 +271,9 @@ func (t *attemptTimes) has(uid types.UID) bool {
 	return slices.ContainsFunc(t.pods, func(pod *v1.Pod) bool { return pod.UID == uid })
 }
 
+// countAll takes back the time that was free.
+func (t *attemptTimes) countAll() { t.delay, t.free = t.delay+t.free, 0 }
+
 func (t *attemptTimes) pause() {
 	if !t.paused {
 		t.delay, t.paused = t.delay+time.Since(t.since), true
@@ -305,9 +308,11 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	defer f.way.times.Unlock()
 	if t.pods != nil {
 		t.pause()
-		used, more := t.free+min(t.delay, 0), max(min(t.delay, ordinaryPlacing), 0)
+		var used, more time.Duration
 		if status.IsWait() && t.wasted.Spent(pod.Namespace) {
-			used, more, t.delay, t.free = 0, 0, t.delay+t.free, 0
+			t.countAll()
+		} else {
+			used, more = t.free+min(t.delay, 0), max(min(t.delay, ordinaryPlacing), 0)
 		}
 		t.delay, t.free = t.delay-more, t.free-used
 		state.Write(placingKey, placing(used+more))

@@ -248,9 +248,10 @@ func (r *Reading) log(level uint32, line string) { r.Client.Log(NamespaceOf(r.Po
 // namespace half of it. Fuel doesn't bound that: it grows with the nodes' data, which tenants make large.
 const othersPart = 8
 
-func (r *Reading) room() int64 {
+func (r *Reading) room() (all, each int64) {
 	limits := &r.Client.Policy.Limits
-	return max(int64(limits.Memory)/othersPart, 2*int64(limits.Read))
+	all = max(int64(limits.Memory)/othersPart, 2*int64(limits.Read))
+	return all, all / 2
 }
 
 // most is how many bytes an answer may have.
@@ -259,8 +260,8 @@ func (r *Reading) most() int {
 	if !r.foreign {
 		return int(most)
 	}
-	room := r.room()
-	return int(max(min(most, room-r.kept().all, room/2-r.kept().by[r.owner]), 0))
+	all, each := r.room()
+	return int(max(min(most, all-r.kept().all, each-r.kept().by[r.owner]), 0))
 }
 
 // namespace is that of the call's pod or group.

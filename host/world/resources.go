@@ -267,7 +267,8 @@ func readObjects(r *Reading) readAnswer {
 		if !r.enterAny() {
 			return tooLarge
 		}
-		l.Had, l.MostEach = r.kept().owners(), r.room()/2
+		l.Had = r.kept().owners()
+		_, l.MostEach = r.room()
 		delete(l.Had, r.namespace()) // which has no share
 	}
 	if !q.Empty() {
