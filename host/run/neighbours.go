@@ -13,6 +13,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
@@ -96,7 +97,7 @@ func (cp *CyclePolicy) shuns() bool {
 // blameNeighbour looks for the cause of a fault among the pods on the nodes that the policy was
 // shown, and says whether it is there. Later cycles of the pod's namespace avoid it.
 func (t *Talk) blameNeighbour() bool {
-	q := inquest{Version: t.Version, scene: t.scene, point: t.point}
+	q := inquest{Version: t.Version, scene: t.scene, point: t.point, strings: t.shown.table()}
 	if q.point == abi.NormalizeScore { // which finds a score out of range
 		q.point = abi.Score
 	}
@@ -152,6 +153,7 @@ type inquest struct {
 	*Version
 	scene   *world.Scene
 	point   abi.Point
+	strings *intern.Table // of the fault: with a new one, pods would have labels that they lacked then
 	inst    *guest.Instance
 	shown   views
 	reading world.Reading
@@ -215,8 +217,8 @@ func (q *inquest) start() (err error) {
 	if q.inst != nil {
 		return nil
 	}
-	q.shown.records.memory = int64(q.Policy.Limits.Memory)
-	if q.inst, err = q.startInstance(context.Background(), guest.Options{Strings: q.shown.begin(q.Desc.Reads), Read: q.reading.Read}); err != nil {
+	q.shown.records.begin(q.strings, q.Desc.Reads)
+	if q.inst, err = q.startInstance(context.Background(), guest.Options{Strings: q.strings, Read: q.reading.Read}); err != nil {
 		return err
 	}
 	return q.shown.setPod(q.inst, q.scene)
@@ -239,7 +241,7 @@ func (q *inquest) fails(ni fwk.NodeInfo) bool {
 		if !time.Now().Before(q.until) { // there may be a call for each pod of the node
 			return false
 		}
-		if call.Cycle, call.State = q.scene.ID, state; !q.Desc.Pure {
+		if call.Cycle, call.State, call.Owner = q.scene.ID, state, q.scene.Pod.Namespace; !q.Desc.Pure {
 			call.Now, call.Total = q.scene.Now.UnixNano(), q.scene.Nodes
 		}
 		q.reading.Begin(world.Reading{World: q.World, Client: &q.Client, Point: call.Point, Pod: q.scene.Pod, Inst: q.inst, Scene: q.scene})

@@ -177,6 +177,25 @@ func TestNeighbourBehindDecoys(t *testing.T) {
 	}
 }
 
+// Berth itself leaves out the labels of a namespace that has used its share of the strings.
+func TestNeighbourWithoutLabels(t *testing.T) {
+	x := neighbourhood(t, "Fail")
+	table := x.versions[0].views.table()
+	for _, text := range []string{strings.Repeat("x", 1000), ""} {
+		for room := true; room; {
+			_, room = table.IDOf("evil", fmt.Sprint(table.Len(), text))
+		}
+	}
+	x.place(1, "evil", "a value for which there is no room")
+	needsLabels := map[string]string{"hates": "", "fails": "never"}
+	if first, second := x.fails("victim", needsLabels), x.fails("victim", needsLabels); !first || second {
+		t.Errorf("want only the first attempt to fail, got %t, %t", first, second)
+	}
+	if got := x.versions[0].tenants(); got != "fails on placed pods of namespaces: evil" {
+		t.Errorf("want the cause found, got %q", got)
+	}
+}
+
 // removes says what becomes of a node from which preemption takes a pod.
 func (x *cluster) removes(pod, victim *v1.Pod, without fwk.NodeInfo) *fwk.Status {
 	state := framework.NewCycleState()
@@ -308,7 +327,7 @@ func TestFramedNeighbour(t *testing.T) {
 func TestInquestEnds(t *testing.T) {
 	x := neighbourhood(t, "Fail")
 	x.place(0, "evil", "remove_pod")
-	q := inquest{Version: x.versions[0], scene: &x.reserve(hosttest.PodOn("", "victim", "p", nil)).Scene, point: abi.RemovePod}
+	q := inquest{Version: x.versions[0], strings: x.versions[0].views.table(), scene: &x.reserve(hosttest.PodOn("", "victim", "p", nil)).Scene, point: abi.RemovePod}
 	defer q.close()
 	if err := q.start(); err != nil {
 		t.Fatal(err)

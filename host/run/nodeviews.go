@@ -68,10 +68,13 @@ type nodeView struct {
 func (x *views) begin(reads []string) *intern.Table {
 	r := x.lock()
 	defer x.mu.Unlock()
-	r.strings = newStrings(r.memory)
-	r.encoder, r.counts = view.NewEncoder(r.strings, reads), abi.ParseReads(reads).Counts
-	r.nodes, r.gone, r.packer, r.podCycle = nil, nil, new(view.Packer), 0
+	r.begin(newStrings(r.memory), reads)
 	return r.strings
+}
+
+func (r *records) begin(strings *intern.Table, reads []string) {
+	r.strings, r.encoder, r.counts = strings, view.NewEncoder(strings, reads), abi.ParseReads(reads).Counts
+	r.nodes, r.gone, r.packer, r.podCycle = nil, nil, new(view.Packer), 0
 }
 
 // rest is begin for a policy that nobody asks: no answer needs the versions of views.
