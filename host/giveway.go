@@ -64,6 +64,7 @@ type way struct {
 	highest   *cache.Expiring         // priority of a namespace's slow attempts; see outranks
 	delays    *cache.Expiring         // by class, until they reach slowPriority
 	efforts   *cache.Expiring         // by namespace; see effort
+	wasters   *cache.Expiring         // namespaces; see mostWasted
 }
 
 type attemptTimes struct {
@@ -85,7 +86,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 		events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
 		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
-		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(),
+		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(),
 	}
 	h.requests.wrote = w.wrote
 	return w
@@ -309,7 +310,7 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	if t.pods != nil {
 		t.pause()
 		var used, more time.Duration
-		if status.IsWait() && t.wasted.Spent(pod.Namespace) {
+		if status.IsWait() && f.way.wastes(t, pod.Namespace) {
 			t.countAll()
 		} else {
 			used, more = t.free+min(t.delay, 0), max(min(t.delay, ordinaryPlacing), 0)
@@ -326,6 +327,14 @@ type placing time.Duration
 // mostWasted is how much of that time a namespace may get for pods that then lose their nodes. Beyond it, its waiting pods get none.
 // A policy could else hold all its pods and reject them together, again and again. A large gang may still time out twice.
 const mostWasted = 2 * time.Minute
+
+// wasterKept is how long a namespace with such a pod also depends on the time that all have together. A policy may match many namespaces.
+const wasterKept = time.Hour
+
+func (w *way) wastes(t *attemptTimes, namespace string) bool {
+	_, waster := w.wasters.Get(namespace)
+	return t.wasted.Wait(namespace, time.Now()) > 0 && waster || t.wasted.Spent(namespace)
+}
 
 const placingKey fwk.StateKey = "berth-placing"
 
@@ -355,6 +364,7 @@ func (w *way) takeBack(pod *v1.Pod, free placing) {
 	defer w.times.Unlock()
 	w.charge(t, (*pace.Slow).Owes, time.Duration(free), pod)
 	t.wasted.Took(pod.Namespace, time.Duration(free))
+	w.wasters.Set(pod.Namespace, nil, wasterKept)
 }
 
 func (w *way) end(t *attemptTimes) {

@@ -479,40 +479,68 @@ func TestLateFailures(t *testing.T) {
 	}
 }
 
-// A policy lets all its pods wait, and rejects them together when nobody else is pending. A gang that times out does the same.
+// rejectTogether lets so many pods wait, and rejects them when nobody else is pending. It counts those that come before another pod.
+func (l *street) rejectTogether(backlog int) (before int) {
+	f, other := l.wrap(permitting{takes: ordinaryPlacing}), hosttest.Pod(fmt.Sprint("other-", time.Now().Unix()))
+	l.Add(l.t.Context(), other)
+	held, before := map[*framework.QueuedPodInfo]fwk.CycleState{}, -1
+	for len(held) < backlog || before < 0 {
+		if p := l.next(); p.Pod != other {
+			held[p] = framework.NewCycleState()
+			f.RunPermitPlugins(l.t.Context(), held[p], p.Pod, "n")
+		} else {
+			before = len(held)
+			l.Done(p.Pod.UID)
+		}
+	}
+	l.way.end(l.way.times.Lock())
+	l.way.times.Unlock()
+	for p, state := range held {
+		f.RunReservePluginsUnreserve(l.t.Context(), state, p.Pod, "n")
+		l.fail(p)
+		l.way.writes.pods.Delete(p.Pod.UID)
+	}
+	return before
+}
+
+// A policy lets all its pods wait, and rejects them together. A gang that times out does the same.
 func TestRejectedTogether(t *testing.T) {
-	inBubble(t, "in each round", func(t *testing.T) {
-		const backlog, soon = 1000, int(slowAttempts / ordinaryPlacing)
-		l := newStreet(t, strings.Repeat("h", backlog))
-		f := l.wrap(permitting{takes: ordinaryPlacing})
-		for round, want := range []int{backlog, backlog, soon, soon, backlog} {
-			other := hosttest.Pod(fmt.Sprint("other-", round))
-			l.Add(t.Context(), other)
-			held, before := map[*framework.QueuedPodInfo]fwk.CycleState{}, -1
-			for len(held) < backlog || before < 0 {
-				if p := l.next(); p.Pod.Namespace == "h" {
-					held[p] = framework.NewCycleState()
-					f.RunPermitPlugins(t.Context(), held[p], p.Pod, "n")
-				} else {
-					before = len(held)
-					l.Done(p.Pod.UID)
+	const soon, short, long = int(slowAttempts / ordinaryPlacing), 40 * time.Second, 10 * time.Minute
+	type round struct {
+		pause  time.Duration // after which the namespaces aren't behind any more
+		before int
+	}
+	for name, c := range map[string]struct {
+		queued string
+		rounds []round
+	}{
+		"in each round":      {strings.Repeat("h", 1000), []round{{0, 1000}, {short, 1000}, {short, soon}, {short, soon}, {short + long, 1000}}},
+		"in many namespaces": {strings.Repeat("abcdefgijklm", 400), []round{{0, 4800}, {long / 2, 12 * soon}, {2 * long, 4800}, {long, 12 * soon}}},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, c.queued)
+			for i, r := range c.rounds {
+				time.Sleep(r.pause)
+				if got := l.rejectTogether(len(c.queued)); got > r.before*6/5 || got < r.before*4/5 {
+					t.Errorf("round %d: want the other pod after about %d, got it after %d", i, r.before, got)
 				}
 			}
-			if before > want*6/5 || before < want*4/5 {
-				t.Errorf("round %d: want the other pod after about %d, got it after %d", round, want, before)
-			}
-			l.way.end(l.way.times.Lock())
+		})
+	}
+	for lostAgo, want := range map[time.Duration]int{wasterKept / 2: soon, wasterKept: 300} {
+		inBubble(t, fmt.Sprint("others have wasted all time, and it lost a node ", lostAgo, " ago"), func(t *testing.T) {
+			l := newStreet(t, strings.Repeat("h", 300))
+			l.way.takeBack(l.pods[0], 0)
+			time.Sleep(lostAgo + time.Second)
+			wasted := &l.way.times.Lock().wasted
+			wasted.Wait("many", time.Now())
+			wasted.Took("many", time.Hour)
 			l.way.times.Unlock()
-			for p, state := range held {
-				f.RunReservePluginsUnreserve(t.Context(), state, p.Pod, "n")
-				l.fail(p)
-				l.way.writes.pods.Delete(p.Pod.UID)
+			if got := l.rejectTogether(300); got > want*6/5 || got < want*4/5 {
+				t.Errorf("want the other pod after about %d, got it after %d", want, got)
 			}
-			if time.Sleep(40 * time.Second); round == 3 { // it isn't behind any more, and then has time to waste again
-				time.Sleep(10 * time.Minute)
-			}
-		}
-	})
+		})
+	}
 }
 
 // The attempts of "b" wait for a policy that is busy with a pod of "a".

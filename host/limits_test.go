@@ -116,6 +116,7 @@ var callLimits = []limit{
 	{"time of an attempt that doesn't count as slow, with [exceptions](failures.md#slow-attempts)", ordinaryAttempt, "", "", "ordinaryAttempt", "host/giveway_test.go TestGiveWay"},
 	{"additional time that doesn't count as slow, for each pod that gets a node and keeps it", ordinaryPlacing, "", "", "ordinaryPlacing", "host/giveway_test.go TestAttemptTime"},
 	{"time that doesn't count as slow, for all waiting pods of a namespace that then lose their nodes. Six seconds come back per minute.", mostWasted, "", "", "in each round", "host/giveway_test.go TestRejectedTogether"},
+	{"time after a pod has lost its node, in which its namespace also shares this limit with all others. Together they have three times as much, and it comes back twice as fast.", wasterKept, "", "", "wasterKept", "host/giveway_test.go TestRejectedTogether"},
 	{"additional time that doesn't count as slow, in which the API server updates the status of a rejected pod", ordinaryWrite, "", "", "ordinaryWrite", "host/giveway_test.go TestSlowStatus"},
 	{"time after a policy's pending pod has lost its node or nomination, in which repeated attempts of all pods count in full", vacatedFor, "", "", "vacatedFor", "host/vacated_test.go TestVacatedRoom"},
 	{"time of slow attempts in one namespace, after which [other pods go first](failures.md#slow-attempts)", slowAttempts, "", noFault + `{limit="attempts"}`, "other pods go first", "host/giveway_test.go TestGiveWay"},
