@@ -316,15 +316,18 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 			used, more = t.free+min(t.delay, 0), max(min(t.delay, ordinaryPlacing), 0)
 		}
 		t.delay, t.free = t.delay-more, t.free-used
-		state.Write(placingKey, placing(used+more))
+		state.Write(placingKey, placing{used + more, status.IsWait()})
 	}
 	return waits, status
 }
 
-// placing is the time that didn't count for a pod that got a node, with its part of ordinaryAttempt.
-type placing time.Duration
+// placing is about a pod that got a node.
+type placing struct {
+	free  time.Duration // that didn't count, with its part of ordinaryAttempt
+	waits bool
+}
 
-// mostWasted is how much of that time a namespace may get for pods that then lose their nodes. Beyond it, its waiting pods get none.
+// mostWasted is how much of that time a namespace may get for a policy's waiting pods that then lose their nodes. Beyond it, they get none.
 // A policy could else hold all its pods and reject them together, again and again. A large gang may still time out twice.
 const mostWasted = 2 * time.Minute
 
@@ -353,18 +356,20 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	}
 	f.requests.victims.Delete(pod.UID)
 	f.way.leftovers.end(pod.UID)
-	if free, err := state.Read(placingKey); err == nil {
+	if placed, err := state.Read(placingKey); err == nil {
 		f.way.writes.expect(pod)
-		f.way.takeBack(pod, free.(placing))
+		f.way.takeBack(pod, placed.(placing))
 	}
 }
 
-func (w *way) takeBack(pod *v1.Pod, free placing) {
+func (w *way) takeBack(pod *v1.Pod, placed placing) {
 	t := w.times.Lock()
 	defer w.times.Unlock()
-	w.charge(t, (*pace.Slow).Owes, time.Duration(free), pod)
-	t.wasted.Took(pod.Namespace, time.Duration(free))
-	w.wasters.Set(pod.Namespace, nil, wasterKept)
+	w.charge(t, (*pace.Slow).Owes, placed.free, pod)
+	if placed.waits && w.matching(pod) != nil { // no limit holds the others back, so they could waste the time of all
+		t.wasted.Took(pod.Namespace, placed.free)
+		w.wasters.Set(pod.Namespace, nil, wasterKept)
+	}
 }
 
 func (w *way) end(t *attemptTimes) {

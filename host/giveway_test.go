@@ -527,17 +527,30 @@ func TestRejectedTogether(t *testing.T) {
 			}
 		})
 	}
-	for lostAgo, want := range map[time.Duration]int{wasterKept / 2: soon, wasterKept: 300} {
-		inBubble(t, fmt.Sprint("others have wasted all time, and it lost a node ", lostAgo, " ago"), func(t *testing.T) {
-			l := newStreet(t, strings.Repeat("h", 300))
-			l.way.takeBack(l.pods[0], 0)
-			time.Sleep(lostAgo + time.Second)
-			wasted := &l.way.times.Lock().wasted
-			wasted.Wait("many", time.Now())
-			wasted.Took("many", time.Hour)
+}
+
+// Time that another namespace has wasted counts only for one whose waiting pod has lost its node, too.
+func TestWastedByOthers(t *testing.T) {
+	const gang, soon = 300, int(slowAttempts / ordinaryPlacing)
+	for name, c := range map[string]struct {
+		lostAgo        time.Duration
+		matched, waits bool // the other's pod
+		want           int
+	}{
+		"recently":            {wasterKept / 2, true, true, soon},
+		"long ago":            {wasterKept, true, true, gang},
+		"without a policy":    {0, false, true, gang},
+		"by a failed binding": {0, true, false, gang},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, strings.Repeat("h", gang))
+			l.way.takeBack(l.pods[0], placing{waits: true})
+			time.Sleep(c.lostAgo + time.Second)
+			l.way.wastes(l.way.times.Lock(), "other") // as when its pod began to wait
 			l.way.times.Unlock()
-			if got := l.rejectTogether(300); got > want*6/5 || got < want*4/5 {
-				t.Errorf("want the other pod after about %d, got it after %d", want, got)
+			l.way.takeBack(hosttest.PodOn("", "other", "p", map[string]string{"matched": fmt.Sprint(c.matched)}), placing{time.Hour, c.waits})
+			if got := l.rejectTogether(gang); got > c.want*6/5 || got < c.want*4/5 {
+				t.Errorf("want the other pod after about %d, got it after %d", c.want, got)
 			}
 		})
 	}
