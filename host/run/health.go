@@ -70,6 +70,7 @@ type served struct {
 // spell is what a policy does wrong for one namespace.
 type spell struct {
 	row, rounds int
+	cause       abi.Point // of the last fault: only a success there ends the spell
 	until       time.Time
 }
 
@@ -109,6 +110,7 @@ func (f *faults) add(p abi.Point, namespace string, large bool, now time.Time) (
 	if f.alone == nil {
 		f.alone = map[string]spell{}
 	}
+	s.cause = p
 	f.alone[namespace] = s
 	return d, s.rounds, true
 }
@@ -123,7 +125,9 @@ func (h *Health) okOf(p abi.Point, namespace string, now time.Time) {
 		f.served[1] = f.served[0]
 	}
 	f.served[0] = served{namespace, now}
-	delete(f.alone, namespace)
+	if f.alone[namespace].cause == p {
+		delete(f.alone, namespace)
+	}
 	delete(f.failed, namespace)
 	h.troubled.Store(len(f.alone) > 0 || now.Before(f.until))
 }

@@ -106,6 +106,21 @@ func TestHealthByPoint(t *testing.T) {
 	}
 }
 
+// The queue asks before each attempt. Its answers don't make up for the faults of the attempts.
+func TestSpellEndsAtItsPoint(t *testing.T) {
+	for p, want := range map[abi.Point]bool{abi.PreEnqueue: true, InCycles: false} {
+		var h Health
+		h.okOf(InCycles, "good", hosttest.Now)
+		for range QuarantineAfter {
+			h.okOf(p, "bad", hosttest.Now)
+			h.faultOf(InCycles, "bad", false, hosttest.Now)
+		}
+		if out, _ := h.quarantinedFor("bad", hosttest.Now); out != want {
+			t.Errorf("successes at %s: want a quarantine: %t, got %t", p, want, out)
+		}
+	}
+}
+
 // A namespace whose pods a policy fails on has it quarantined for itself, as long as it
 // works for others.
 func TestHealthByNamespace(t *testing.T) {
