@@ -249,11 +249,11 @@ func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 	return nil
 }
 
-// ask is that of a session. A namespace whose pod ends an instance that others use is isolated. In a
+// ask is that of a session. A namespace whose pod ends an instance is isolated if others pay for it. In a
 // hint somebody else's event may be to blame.
 func (a *aside) ask(s *asideSession, p abi.Point, pod *v1.Pod, arg []byte, use func(r *guest.Result)) error {
 	err := s.ask(p, pod, arg, use)
-	if err != nil && s.Inst.Dead() && p != abi.QueueingHint && (s.users.several || s == &a.isolated) {
+	if err != nil && s.Inst.Dead() && p != abi.QueueingHint && (s.Restarts.costOthers(&s.users) || s == &a.isolated) {
 		s.v.isolate(&a.apart, s.namespace, s.v.World.Clock())
 	}
 	return err

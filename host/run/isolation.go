@@ -44,7 +44,7 @@ func (u *users) add(namespace string) {
 func (s *session) endedBy(namespace string) {
 	s.culprit = namespace
 	s.users.add(namespace)
-	if now := s.World.Clock(); s.users.several || s.isolation.has(namespace, now) {
+	if now := s.World.Clock(); s.restarts.costOthers(&s.users) || s.isolation.has(namespace, now) {
 		s.isolate(&s.isolation, namespace, now)
 	}
 }

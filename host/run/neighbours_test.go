@@ -90,18 +90,11 @@ func (x *cluster) fails(namespace string, labels map[string]string) bool {
 	return err != nil || slices.ContainsFunc(slices.Collect(maps.Values(got)), func(said string) bool { return strings.HasPrefix(said, "Error") })
 }
 
-// shortOfTime has two thirds of the time for restarts used.
-func (x *cluster) shortOfTime() {
-	r := &x.versions[0].own.restarts
-	r.Wait("", time.Now())
-	r.Took("many", 2*r.Most)
-}
-
 // When time is short, a placed pod costs only a few namespaces a restart and a search.
 func TestNeighbourOfAll(t *testing.T) {
 	x := neighbourhood(t, "Fail")
 	x.place(1, "evil", "filter")
-	x.shortOfTime()
+	x.versions[0].own.restarts.useUp(2)
 	for i := range 3 * quorum {
 		if got := x.fails(fmt.Sprint("team-", i), nil); got != (i < quorum) {
 			t.Errorf("namespace %d: want a failure for the first %d alone, got %t", i, quorum, got)
@@ -120,7 +113,7 @@ func TestFramedByFew(t *testing.T) {
 	for _, framing := range []int{quorum - 1, 2 * quorum} {
 		x := neighbourhood(t, "Fail")
 		if framing < quorum {
-			x.shortOfTime()
+			x.versions[0].own.restarts.useUp(2)
 		}
 		for i := range framing {
 			x.fails(fmt.Sprint("evil-", i), map[string]string{"hates": "never"})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -50,5 +51,46 @@ func TestRestarts(t *testing.T) {
 	fail()
 	if said := schedule("evil"); said != "100" {
 		t.Errorf("want another instance after a minute, got %q", said)
+	}
+}
+
+// useUp has so many thirds of the time used that all namespaces have.
+func (r *restarts) useUp(thirds int) {
+	r.Wait("", time.Now())
+	r.Took("many", time.Duration(thirds)*r.Most)
+}
+
+// While nobody else uses a policy, namespaces that take turns could crash it until nobody gets an instance.
+func TestLoneCrashes(t *testing.T) {
+	for thirds, want := range map[int]string{1: "", 2: "isolated namespaces: evil"} {
+		x, q := neighbourhood(t, "Ignore"), newCluster(t, settings{wasm: gateGuest}).versions[0]
+		v := x.versions[0]
+		_ = v.own.inst.Close() // another namespace has used it
+		v.own.inst, q.Aside.session.Restarts.Most = nil, time.Hour
+		v.own.restarts.useUp(thirds)
+		q.Aside.session.Restarts.useUp(thirds)
+		_, _ = x.schedule(hosttest.PodOn("", "evil", "p", map[string]string{"touchy": ""}), 20, 1)
+		q.AskAside(abi.PreEnqueue, hosttest.PodOn("", "evil", "p", map[string]string{"fails": ""}), nil, ignoreResult)
+		if v.tenants() != want || q.tenants() != want {
+			t.Errorf("%d thirds used: want %q, got %q in a cycle and %q in the queue", thirds, want, v.tenants(), q.tenants())
+		}
+	}
+}
+
+// A namespace that lacks the time because of others is tried again: it neither gets past the policy, nor is it blamed.
+func TestRestartsOfOthers(t *testing.T) {
+	x := neighbourhood(t, "Ignore")
+	v := x.versions[0]
+	x.place(0, "evil", "filter")
+	x.fails("victim", nil)
+	v.own.restarts.useUp(4)
+	for i := range 2 * QuarantineAfter {
+		if !x.fails("victim", nil) {
+			t.Fatalf("attempt %d: want it to fail", i)
+		}
+	}
+	v.own.restarts = newRestarts()
+	if got := x.mustSchedule(hosttest.PodOn("", "victim", "p", nil), 20, 1); got["n1"] != "50" || strings.Contains(v.tenants(), "isolated") {
+		t.Errorf("want the policy's answer and nobody isolated, got %v and %q", got, v.tenants())
 	}
 }

@@ -163,14 +163,19 @@ func newRestarts() restarts {
 func (r *restarts) begin(namespace string) (done func(), _ error) {
 	begun, culprit := time.Now(), r.served
 	if r.Wait(namespace, begun) > 0 {
-		return nil, noRestart()
+		f := noRestart()
+		f.Foreign = !r.Spent(namespace)
+		return nil, f
 	}
 	return func() { r.Took(culprit, time.Since(begun)) }, nil
 }
 
+// costOthers says whether other namespaces pay if an instance ends: they have used it, or the time that all have is running out.
+func (r *restarts) costOthers(u *users) bool { return u.several || r.HalfUsed(time.Now()) }
+
 // noRestart is the fault of a namespace that has no time left for that. It gets no instance that was
 // started for others either: it would end that one, too.
-func noRestart() error {
+func noRestart() *guest.Fault {
 	return &guest.Fault{Cause: guest.Fuel, Err: fmt.Errorf("want instances in place of faulty ones started within %v, got more", RestartBurst)}
 }
 
