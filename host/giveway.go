@@ -336,7 +336,8 @@ const wasterKept = time.Hour
 
 func (w *way) wastes(t *attemptTimes, namespace string) bool {
 	_, waster := w.wasters.Get(namespace)
-	return t.wasted.Wait(namespace, time.Now()) > 0 && waster || t.wasted.Spent(namespace)
+	short := t.wasted.Wait(namespace, time.Now()) > 0 // for any namespace, or the time since the last look would repay its next loss
+	return short && waster || t.wasted.Spent(namespace)
 }
 
 const placingKey fwk.StateKey = "berth-placing"

@@ -82,7 +82,7 @@ func (t *Talk) note(err error) *guest.Fault {
 		t.FaultedAt(InCycles, f, t.scene.Pod)
 		return t.Cp.giveUp(f)
 	}
-	if own && !f.Foreign && t.inst != nil && t.inst.Dead() && t.restarts.served == namespace {
+	if own && t.inst != nil && t.inst.Dead() && t.restarts.served == namespace {
 		t.endedBy(namespace)
 	}
 	return f

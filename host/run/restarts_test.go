@@ -3,6 +3,7 @@
 package run
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -77,20 +78,24 @@ func TestLoneCrashes(t *testing.T) {
 	}
 }
 
-// A namespace that lacks the time because of others is tried again: it neither gets past the policy, nor is it blamed.
+// A namespace that lacks the time because of others gets the failure policy, and isn't blamed.
 func TestRestartsOfOthers(t *testing.T) {
-	x := neighbourhood(t, "Ignore")
-	v := x.versions[0]
-	x.place(0, "evil", "filter")
-	x.fails("victim", nil)
-	v.own.restarts.useUp(4)
-	for i := range 2 * QuarantineAfter {
-		if !x.fails("victim", nil) {
-			t.Fatalf("attempt %d: want it to fail", i)
+	for _, failure := range []string{"Fail", "Ignore"} {
+		x, pod := neighbourhood(t, failure), hosttest.PodOn("", "victim", "p", nil)
+		v := x.versions[0]
+		x.place(0, "evil", "filter")
+		x.fails("victim", nil)
+		v.own.restarts.useUp(4)
+		for i := range 2 * QuarantineAfter {
+			got, err := x.schedule(pod, 20, 1)
+			failed := strings.HasSuffix(fmt.Sprint(err), errRestartsOfOthers.Error())
+			if failed != (failure == "Fail") || !failed && got["n1"] != "0" {
+				t.Fatalf("%s, attempt %d: want the failure policy to decide, got %v, %v", failure, i, got, err)
+			}
 		}
-	}
-	v.own.restarts = newRestarts()
-	if got := x.mustSchedule(hosttest.PodOn("", "victim", "p", nil), 20, 1); got["n1"] != "50" || strings.Contains(v.tenants(), "isolated") {
-		t.Errorf("want the policy's answer and nobody isolated, got %v and %q", got, v.tenants())
+		v.own.restarts = newRestarts()
+		if got := x.mustSchedule(pod, 20, 1); got["n1"] != "50" || strings.Contains(v.tenants(), "isolated") {
+			t.Errorf("%s: want the policy's answer and nobody isolated, got %v and %q", failure, got, v.tenants())
+		}
 	}
 }

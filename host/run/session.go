@@ -162,20 +162,24 @@ func newRestarts() restarts {
 // that there is no time left.
 func (r *restarts) begin(namespace string) (done func(), _ error) {
 	begun, culprit := time.Now(), r.served
-	if r.Wait(namespace, begun) > 0 {
-		f := noRestart()
-		f.Foreign = !r.Spent(namespace)
-		return nil, f
+	switch {
+	case r.Wait(namespace, begun) == 0:
+		return func() { r.Took(culprit, time.Since(begun)) }, nil
+	case r.Spent(namespace):
+		return nil, noRestart()
 	}
-	return func() { r.Took(culprit, time.Since(begun)) }, nil
+	return nil, guest.Unfit(errRestartsOfOthers)
 }
+
+// errRestartsOfOthers is left to the failure policy. If pods were tried again, a policy that is to be ignored could stop them all.
+var errRestartsOfOthers = errors.New("restarts for other namespaces have taken too much time for now")
 
 // costOthers says whether other namespaces pay if an instance ends: they have used it, or the time that all have is running out.
 func (r *restarts) costOthers(u *users) bool { return u.several || r.HalfUsed(time.Now()) }
 
 // noRestart is the fault of a namespace that has no time left for that. It gets no instance that was
 // started for others either: it would end that one, too.
-func noRestart() *guest.Fault {
+func noRestart() error {
 	return &guest.Fault{Cause: guest.Fuel, Err: fmt.Errorf("want instances in place of faulty ones started within %v, got more", RestartBurst)}
 }
 
