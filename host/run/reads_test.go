@@ -72,6 +72,14 @@ func TestReadsOfOthers(t *testing.T) {
 	}
 }
 
+// onOneNode makes the cluster a node "n1" with these pods.
+func (x *arena) onOneNode(pods []*v1.Pod) {
+	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	x.cp.World.Handle.(*eventless).Snapshot = snapshot
+	nodes, _ := snapshot.NodeInfos().List()
+	x.cp.World.Index.Update(nodes)
+}
+
 // However much fuel a call has, the objects of others fill only a part of the policy's memory.
 func TestBytesOfOthers(t *testing.T) {
 	x := newArena(t, 40)
@@ -83,10 +91,7 @@ func TestBytesOfOthers(t *testing.T) {
 		pod.Annotations = map[string]string{"text": strings.Repeat("x", 200_000)}
 		pods = append(pods, pod)
 	}
-	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
-	v.World.Handle.(*eventless).Snapshot = snapshot
-	nodes, _ := snapshot.NodeInfos().List()
-	v.World.Index.Update(nodes)
+	x.onOneNode(pods)
 	var got []int
 	memory := make([]byte, own+ownBytes)
 	reads := func(_ *goGuest, read readFunc) error {
@@ -138,10 +143,7 @@ func repeatLists(t *testing.T, namespace string, steps int) (all, large int64) {
 		pod.Annotations = map[string]string{"text": strings.Repeat("x", 20_000)}
 		pods = append(pods, pod)
 	}
-	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
-	v.World.Handle.(*eventless).Snapshot = snapshot
-	nodes, _ := snapshot.NodeInfos().List()
-	v.World.Index.Update(nodes)
+	x.onOneNode(pods)
 	var list, small int64
 	q := Conversation{Point: abi.Permit, Part: x.reader(make([]byte, own+ownBytes), func(_ *goGuest, read readFunc) error {
 		var errs [3]error
@@ -177,10 +179,7 @@ func TestReadsOfManyOthers(t *testing.T) {
 	for i := range 200 {
 		pods = append(pods, hosttest.PodOn("n1", "crowd", fmt.Sprint("small-", i), nil))
 	}
-	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
-	v.World.Handle.(*eventless).Snapshot = snapshot
-	nodes, _ := snapshot.NodeInfos().List()
-	v.World.Index.Update(nodes)
+	x.onOneNode(pods)
 	memory := make([]byte, own+ownBytes)
 	for name, c := range map[string]struct {
 		what abi.Read
