@@ -336,8 +336,7 @@ const wasterKept = time.Hour
 
 func (w *way) wastes(t *attemptTimes, namespace string) bool {
 	_, waster := w.wasters.Get(namespace)
-	short := t.wasted.Wait(namespace, time.Now()) > 0 // for any namespace, or the time since the last look would repay its next loss
-	return short && waster || t.wasted.Spent(namespace)
+	return waster && t.wasted.Wait(namespace, time.Now()) > 0 || t.wasted.Spent(namespace)
 }
 
 const placingKey fwk.StateKey = "berth-placing"
@@ -368,7 +367,7 @@ func (w *way) takeBack(pod *v1.Pod, placed placing) {
 	defer w.times.Unlock()
 	w.charge(t, (*pace.Slow).Owes, placed.free, pod)
 	if placed.waits && w.matching(pod) != nil { // no limit holds the others back, so they could waste the time of all
-		t.wasted.Took(pod.Namespace, placed.free)
+		t.wasted.Took(pod.Namespace, time.Now(), placed.free)
 		w.wasters.Set(pod.Namespace, nil, wasterKept)
 	}
 }

@@ -546,8 +546,6 @@ func TestWastedByOthers(t *testing.T) {
 			l := newStreet(t, strings.Repeat("h", gang))
 			l.way.takeBack(l.pods[0], placing{waits: true})
 			time.Sleep(c.lostAgo + time.Second)
-			l.way.wastes(l.way.times.Lock(), "other") // as when its pod began to wait
-			l.way.times.Unlock()
 			l.way.takeBack(hosttest.PodOn("", "other", "p", map[string]string{"matched": fmt.Sprint(c.matched)}), placing{time.Hour, c.waits})
 			if got := l.rejectTogether(gang); got > c.want*6/5 || got < c.want*4/5 {
 				t.Errorf("want the other pod after about %d, got it after %d", c.want, got)

@@ -37,7 +37,7 @@ func TestMakesRoomLater(t *testing.T) {
 			t.Fatalf("want it asked, got %v", s)
 		}
 		const over = time.Second
-		h.making.Took(pod.Namespace, run.StepTime+over)
+		h.making.Took(pod.Namespace, time.Now(), run.StepTime+over)
 		s := h.makesRoomLater(cp, pod)
 		if s.Code() != fwk.UnschedulableAndUnresolvable || !strings.HasPrefix(s.Message(), "p: is asked again later") {
 			t.Errorf("want the pod told why, got %v", s)

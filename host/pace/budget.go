@@ -15,9 +15,14 @@ type Budget struct {
 
 // Spent says whether all of most is used for now, of which perSecond comes back.
 func (b *Budget) Spent(now time.Time, most, perSecond float64) bool {
-	b.Used = max(0, b.Used-perSecond*now.Sub(b.UsedAt).Seconds())
-	b.UsedAt = now
+	b.add(now, 0, perSecond)
 	return b.Used >= most
+}
+
+// add uses more, after taking off what has come back until now.
+func (b *Budget) add(now time.Time, more, perSecond float64) {
+	b.Used = max(0, b.Used-perSecond*now.Sub(b.UsedAt).Seconds()) + more
+	b.UsedAt = now
 }
 
 // wait is how long it takes until most isn't used any more, 0 if it isn't now.

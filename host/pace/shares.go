@@ -15,17 +15,17 @@ type Shares struct {
 	by  map[string]*Budget
 }
 
-// Took notes time that was taken for a namespace.
-func (s *Shares) Took(namespace string, d time.Duration) {
-	s.all.Used += d.Seconds()
-	b := s.of(namespace)
-	if b.Used += d.Seconds(); b.UsedAt.IsZero() { // or all would count as paid back
-		b.UsedAt = time.Now()
-	}
+// Took notes time that was taken for a namespace. Only the time after from pays it back.
+func (s *Shares) Took(namespace string, from time.Time, d time.Duration) {
+	_, share := s.ofAll()
+	s.all.add(from, d.Seconds(), share)
+	s.of(namespace).add(from, d.Seconds(), s.Share)
 }
 
-// TookSince is Took for defer.
-func (s *Shares) TookSince(namespace string, begun time.Time) { s.Took(namespace, time.Since(begun)) }
+// TookSince is Took for work that has just ended.
+func (s *Shares) TookSince(namespace string, begun time.Time) {
+	s.Took(namespace, begun, time.Since(begun))
+}
 
 // Wait is how long it takes until there is time for a namespace again; 0 if there is now.
 func (s *Shares) Wait(namespace string, now time.Time) time.Duration {
@@ -59,7 +59,7 @@ func (s *Shares) of(namespace string) *Budget {
 		if s.by == nil || len(s.by) >= maxRates {
 			s.by = map[string]*Budget{}
 		}
-		b = &Budget{UsedAt: s.all.UsedAt}
+		b = new(Budget)
 		s.by[namespace] = b
 	}
 	return b

@@ -46,8 +46,7 @@ func (s *Slow) Owes(party string, d time.Duration) bool {
 		s.by, s.until = map[string]Budget{}, map[string]time.Time{}
 	}
 	b, now := s.by[party], s.now()
-	b.Spent(now, 0, s.Share)
-	if b.Used += d.Seconds(); b.Used < s.Most.Seconds() {
+	if b.add(now, d.Seconds(), s.Share); b.Used < s.Most.Seconds() {
 		s.by[party] = b
 		return false
 	}

@@ -23,8 +23,8 @@ func TestTurns(t *testing.T) {
 			try := func(namespace string) time.Duration {
 				wait := turns.Take(namespace, time.Now())
 				if wait == 0 {
+					turns.Took(namespace, time.Now(), work)
 					time.Sleep(work)
-					turns.Took(namespace, work)
 					took += work
 				}
 				return wait
@@ -59,7 +59,7 @@ func TestSavedTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}
 		turns.Take("first", time.Now())
-		turns.Took("first", time.Minute)
+		turns.Took("first", time.Now(), time.Minute)
 		for i := range 100 {
 			turns.Take(fmt.Sprint(i), time.Now())
 		}
@@ -67,7 +67,7 @@ func TestSavedTurns(t *testing.T) {
 		turns.Take("last", time.Now())
 		taken := 0
 		for ; taken < 100 && turns.Take(fmt.Sprint(taken), time.Now()) == 0; taken++ {
-			turns.Took(fmt.Sprint(taken), turns.Most)
+			turns.Took(fmt.Sprint(taken), time.Now(), turns.Most)
 		}
 		if taken != 4 {
 			t.Errorf("want 4 turns at once, got %d", taken)

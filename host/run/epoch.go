@@ -57,7 +57,7 @@ func (s *session) renew(namespace string) error {
 	s.epochs.last, s.epochs.by = now, ""
 	if table.CrowdedFor(namespace) {
 		s.epochs.by = namespace
-		if s.epochs.shares.Took(namespace, epochEvery); again && table.Floods(namespace, blamedParts, 0, 0) && table.HasMost(namespace) {
+		if s.epochs.shares.Took(namespace, now, epochEvery); again && table.Floods(namespace, blamedParts, 0, 0) && table.HasMost(namespace) {
 			s.endedBy(namespace)
 		}
 	}

@@ -123,7 +123,7 @@ func (cp *CyclePolicy) openMemo(c *world.Scene, shown *views, likely *row) {
 	defer s.unlock()
 	account := s.account(c)
 	cp.memo.open(&cp.known, c, shown, likely, account.admits(c))
-	account.Took(c.Pod.Namespace, max(time.Since(begun)-ordinaryView, 0))
+	account.Took(c.Pod.Namespace, begun, max(time.Since(begun)-ordinaryView, 0))
 }
 
 // encodeInTime makes the views for a call. In preemption that is most of the time: a node is encoded anew for each pod that leaves it.
@@ -152,6 +152,6 @@ func (t *Talk) inTime(free time.Duration, work func() error) error {
 	err := work()
 	took := max(time.Since(begun)-free, 0)
 	account.took += took
-	account.Took(t.scene.Pod.Namespace, took)
+	account.Took(t.scene.Pod.Namespace, begun, took)
 	return err
 }

@@ -35,7 +35,7 @@ func TestLargePodsShare(t *testing.T) {
 		return strings.Contains(fmt.Sprint(x.schedule(pod, len(x.nodes), 4)), "too much time")
 	}
 	large := &x.versions[0].own.large
-	large.Took("evil", time.Hour)
+	large.Took("evil", time.Now(), time.Hour)
 	for range 2 * QuarantineAfter {
 		if !putOff("evil", 1000) {
 			t.Fatal("want a large pod put off")
@@ -52,7 +52,7 @@ func TestLargePodsShare(t *testing.T) {
 // Preemption calls a policy for each pod that it might evict. That time counts as for a large pod.
 func TestSimulationsShare(t *testing.T) {
 	x := neighbourhood(t, "Fail")
-	x.versions[0].own.large.Took("evil", time.Hour)
+	x.versions[0].own.large.Took("evil", time.Now(), time.Hour)
 	for namespace, want := range map[string]bool{"evil": true, "other": false} {
 		state := framework.NewCycleState()
 		x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", namespace, "p", nil), x.nodes)
@@ -98,7 +98,7 @@ func TestSearchesApart(t *testing.T) {
 	x := neighbourhood(t, "Fail")
 	v, greedy := x.versions[0], new("greedy")
 	v.World.Searcher.Store(greedy)
-	v.own.account(&world.Scene{World: v.World}).Took("a", time.Hour)
+	v.own.account(&world.Scene{World: v.World}).Took("a", time.Now(), time.Hour)
 	for who, searcher := range map[string]*string{"the same policy": greedy, "another policy": new("modest"), "kube-scheduler": nil} {
 		v.World.Searcher.Store(searcher)
 		state := framework.NewCycleState()
@@ -114,7 +114,7 @@ func TestSearchesApart(t *testing.T) {
 func TestLargeGroupGoesOn(t *testing.T) {
 	l, pod := largePods{Shares: pace.Shares{Most: LargeTime, Share: LargeShare}}, hosttest.Pod("p")
 	l.admits(&world.Scene{Pod: pod, Group: 1, ID: 1})
-	l.Took(pod.Namespace, time.Hour)
+	l.Took(pod.Namespace, time.Now(), time.Hour)
 	if !l.admits(&world.Scene{Pod: pod, Group: 1, ID: 2}) || l.admits(&world.Scene{Pod: pod, Group: 2, ID: 3}) {
 		t.Error("want the next pod of the group let in, and no other attempt")
 	}
@@ -124,8 +124,8 @@ func TestLargeGroupGoesOn(t *testing.T) {
 // pod, which takes no such time, and in preemption, which ends.
 func TestSpentShareKeepsRule(t *testing.T) {
 	x := newCluster(t, settings{nodes: 10, wasm: impurePools, fields: "failurePolicy: Ignore"})
-	x.versions[0].own.large.Took("default", time.Hour)
-	x.versions[0].own.large.Took("other", 10*time.Hour)
+	x.versions[0].own.large.Took("default", time.Now(), time.Hour)
+	x.versions[0].own.large.Took("other", time.Now(), 10*time.Hour)
 	state, other := framework.NewCycleState(), hosttest.PodOn("", "evil", "other", nil)
 	x.plugin.PreFilter(t.Context(), state, hosttest.ClusterPod("a", "p"), x.nodes)
 	for place, want := range map[int]fwk.Code{0: fwk.Success, 9: StateOf(state).Filter(x.nodes[9]).Code()} {
@@ -204,7 +204,7 @@ func TestOldListsGo(t *testing.T) {
 func TestEncodingCounts(t *testing.T) {
 	x := neighbourhood(t, "Fail")
 	v, node := x.versions[0], x.nodes[0].Snapshot()
-	v.own.large.Took("evil", time.Hour)
+	v.own.large.Took("evil", time.Now(), time.Hour)
 	for at, ask := range map[string]func(*CycleState) *fwk.Status{
 		"remove_pod": func(cs *CycleState) *fwk.Status {
 			return cs.Change(abi.RemovePod, node.GetPods()[0].GetPod(), node, -1)
@@ -224,7 +224,7 @@ func TestEncodingCounts(t *testing.T) {
 	x = newCluster(t, settings{nodes: 1, wasm: purePools, fit: true, memo: 8})
 	pod := hosttest.ClusterPod("a", "p")
 	pod.Spec.Tolerations = make([]v1.Toleration, 20*HeavyEntries)
-	x.versions[0].own.large.Took(pod.Namespace, time.Hour)
+	x.versions[0].own.large.Took(pod.Namespace, time.Now(), time.Hour)
 	if _, err := x.schedule(pod, 1, 1); len(x.versions[0].views.records.pod) > 0 {
 		t.Errorf("want a large pod without time not encoded, got %v", err)
 	}
@@ -250,7 +250,7 @@ func TestSlowSearchKeepsRule(t *testing.T) {
 // A group's preemption asks a policy that doesn't filter only to reserve, again and again.
 func TestReservedAgain(t *testing.T) {
 	x := neighbourhood(t, "Fail")
-	x.versions[0].own.large.Took("evil", time.Hour)
+	x.versions[0].own.large.Took("evil", time.Now(), time.Hour)
 	state, pod := groupState(framework.NewCycleState()), hosttest.PodOn("", "evil", "member", nil)
 	x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
 	for i := range maxReserves + 2 {

@@ -112,7 +112,7 @@ func (t *Talk) blameNeighbour() bool {
 		return false
 	}
 	namespace, node := q.find(t.nodes, t.Cp.avoids)
-	if t.restarts.Took(pod.Namespace, time.Since(begun)); namespace == "" {
+	if t.restarts.TookSince(pod.Namespace, begun); namespace == "" {
 		return false
 	}
 	t.culprit = pod.Namespace + " or " + namespace // either may be honest, so both are tried again if they lost states

@@ -35,7 +35,7 @@ func TestRestarts(t *testing.T) {
 	if said := schedule("victim"); said != "100" || s.restarts.Wait("evil", time.Now()) > 0 {
 		t.Errorf("want another instance, got %q", said)
 	}
-	s.restarts.Took("evil", 2*RestartBurst)
+	s.restarts.Took("evil", time.Now(), 2*RestartBurst)
 	fail()
 	if said, want := schedule("evil"), "Error: pools-0: filter: fuel: want instances in place of faulty ones started within 3s, got more"; said != want {
 		t.Errorf("want %q, got %q", want, said)
@@ -47,8 +47,7 @@ func TestRestarts(t *testing.T) {
 		t.Errorf("want the others' instance kept from it, got %q", said)
 	}
 	s.restarts = newRestarts()
-	s.restarts.Wait("", time.Now().Add(-time.Minute))
-	s.restarts.Took("evil", RestartBurst)
+	s.restarts.Took("evil", time.Now().Add(-time.Minute), RestartBurst)
 	fail()
 	if said := schedule("evil"); said != "100" {
 		t.Errorf("want another instance after a minute, got %q", said)
@@ -57,8 +56,7 @@ func TestRestarts(t *testing.T) {
 
 // useUp has so many thirds of the time used that all namespaces have.
 func (r *restarts) useUp(thirds int) {
-	r.Wait("", time.Now())
-	r.Took("many", time.Duration(thirds)*r.Most)
+	r.Took("many", time.Now(), time.Duration(thirds)*r.Most)
 }
 
 // While nobody else uses a policy, namespaces that take turns could crash it until nobody gets an instance.

@@ -164,7 +164,7 @@ func (r *restarts) begin(namespace string) (done func(), _ error) {
 	begun, culprit := time.Now(), r.served
 	switch {
 	case r.Wait(namespace, begun) == 0:
-		return func() { r.Took(culprit, time.Since(begun)) }, nil
+		return func() { r.TookSince(culprit, begun) }, nil
 	case r.Spent(namespace):
 		return nil, noRestart()
 	}

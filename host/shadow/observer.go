@@ -153,7 +153,7 @@ func (o *Observer) ask(p *placement) {
 			continue
 		}
 		said, reason := cs.Judge(i, node)
-		t.time.Took(p.pod.Namespace, time.Since(begun))
+		t.time.TookSince(p.pod.Namespace, begun)
 		if reason != "" {
 			reason = p.pod.Namespace + "/" + p.pod.Name + " on " + node.Node().Name + ": " + reason
 		}

@@ -5,6 +5,7 @@ package shadow
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -61,7 +62,7 @@ func TestTimeOfOthers(t *testing.T) {
 			o.ask(&placement{"berth", hosttest.PodOn("", namespace, "p", nil), o.World.Give(hosttest.Nodes("n")[0])})
 		}
 		ask("busy")
-		o.tallyOf(v).time.Took("busy", 2*burst)
+		o.tallyOf(v).time.Took("busy", time.Now(), 2*burst)
 		ask("busy")
 		ask("quiet")
 		if diff := cmp.Diff(&policy.ShadowReport{Pods: 2, NotCompared: 1}, o.Of(v)); diff != "" {
