@@ -167,7 +167,7 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	if row := cp.hadRow.Value(); row != nil {
 		row.looked.Store(uint32(cp.outlook.filtered.Sum()))
 	}
-	if (t.turn.started || known > 0) && t.turn.faults == 0 {
+	if (t.turn.started || known > 0) && t.turn.faults == 0 && cp.failed.Load() == nil {
 		t.Health.okOf(InCycles, world.NamespaceOf(c.About()), c.World.Clock())
 		t.worked(InCycles)
 	}

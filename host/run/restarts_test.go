@@ -3,6 +3,7 @@
 package run
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -76,6 +77,23 @@ func TestLoneCrashes(t *testing.T) {
 	}
 }
 
+// A restart that the queue is refused because of others leads to no quarantine and no isolation.
+func TestRestartsOfOthersInQueue(t *testing.T) {
+	v := newCluster(t, settings{wasm: gateGuest}).versions[0]
+	pod := hosttest.PodOn("", "victim", "p", nil)
+	v.AskAside(abi.PreEnqueue, hosttest.PodOn("", "evil", "p", map[string]string{"fails": ""}), nil, ignoreResult)
+	v.Aside.session.Restarts.useUp(4)
+	for range 2 * QuarantineAfter {
+		if f := v.AskAside(abi.PreEnqueue, pod, nil, ignoreResult); f == nil || !errors.Is(f, errRestartsOfOthers) {
+			t.Fatalf("want no restart, got %v", f)
+		}
+	}
+	v.Aside.session.Restarts = newRestarts()
+	if f := v.AskAside(abi.PreEnqueue, pod, nil, ignoreResult); f != nil || v.OutFor(pod, v.World.Clock()) || v.tenants() != "" {
+		t.Errorf("want the policy's answer and nobody blamed, got %v and %q", f, v.tenants())
+	}
+}
+
 // A namespace that lacks the time because of others gets the failure policy, and isn't blamed.
 func TestRestartsOfOthers(t *testing.T) {
 	for _, failure := range []string{"Fail", "Ignore"} {
@@ -90,6 +108,9 @@ func TestRestartsOfOthers(t *testing.T) {
 			if failed != (failure == "Fail") || !failed && got["n1"] != "0" {
 				t.Fatalf("%s, attempt %d: want the failure policy to decide, got %v, %v", failure, i, got, err)
 			}
+		}
+		if failing, _ := v.Remarks(false); !failing {
+			t.Errorf("%s: want attempts without an answer not taken for successes", failure)
 		}
 		v.own.restarts = newRestarts()
 		if got := x.mustSchedule(pod, 20, 1); got["n1"] != "50" || strings.Contains(v.tenants(), "isolated") {
