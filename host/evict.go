@@ -46,6 +46,7 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 		if in.Kind != abi.IntentEvict && in.Kind != abi.IntentReclaim {
 			continue
 		}
+		p.Reclaims = p.Reclaims || in.Kind == abi.IntentReclaim
 		mode, _ := in.Value.Get("pdb")
 		switch mode.Text() {
 		case "", respectBudgets, violateBudgets:
@@ -139,8 +140,9 @@ func (q *postFilter) remaining(m fwk.NodeToStatusReader) int {
 	if nominated != "" && m.Get(nominated).Code() == fwk.UnschedulableAndUnresolvable {
 		return 0
 	}
+	reclaims := q.host.evictor.Reclaims(q.pod.UID) // it may have given up on victims that don't end
 	n := q.remainingOf([]*v1.Pod{q.pod}, q.nodes)
-	if n > 0 || nominated == "" {
+	if n > 0 || nominated == "" || reclaims {
 		return n
 	}
 	list, err := q.nodes.List()

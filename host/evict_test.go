@@ -92,7 +92,29 @@ func TestVictims(t *testing.T) {
 			if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 				t.Errorf("want the error %q, got %v", c.err, err)
 			}
+			if want := strings.HasSuffix(name, "reclaimed"); p.Reclaims != want {
+				t.Errorf("want a loan taken back: %t, got %t", want, p.Reclaims)
+			}
 		})
+	}
+}
+
+// A pod waits for a victim that is only known by its condition, unless it has turned to other borrowers since.
+func TestEarlierVictim(t *testing.T) {
+	for reclaims, want := range map[bool]int{false: 1, true: 0} {
+		h, b, _ := testHost()
+		pod, victim := hosttest.Pod("preemptor"), hosttest.Pod("victim")
+		pod.Status.NominatedNodeName, victim.Spec.NodeName, victim.DeletionTimestamp = "n1", "n0", new(metav1.Now())
+		victim.Status.Conditions = []v1.PodCondition{{
+			Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: v1.PodReasonPreemptionByScheduler, Message: "for " + string(pod.UID),
+		}}
+		h.evictor.Close() // it only takes notes then
+		h.evictor.Start(&evictor.Preemption{Handle: noFactory{}, Pods: []*v1.Pod{pod}, Reclaims: reclaims})
+		nodes := internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}}).NodeInfos()
+		q := &postFilter{room: room{Berth: b}, pod: pod, nodes: nodes}
+		if got := q.remaining(framework.NewNodeToStatus(nil, fwk.NewStatus(fwk.Unschedulable))); got != want {
+			t.Errorf("reclaims %t: want %d victims to wait for, got %d", reclaims, want, got)
+		}
 	}
 }
 

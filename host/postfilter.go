@@ -58,7 +58,7 @@ func (q *postFilter) resume() roomEnd {
 }
 
 // PostFilter asks the policies to make room for a pod that fits no node: see room.make. A pod whose
-// victims haven't ended isn't asked about: it must not choose others.
+// victims haven't ended isn't asked about: see Evictor.Remaining.
 func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, m fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
 	nodes := b.handle.SnapshotSharedLister
 	cs := run.StateOf(state)

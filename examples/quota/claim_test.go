@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -261,6 +262,35 @@ func TestStaleClaimsEvictNobody(t *testing.T) {
 			if got := c.PostFilter(berthtest.Fits(pod(namespace, "new")), n); len(got.Victims) > 0 {
 				t.Errorf("new copy %t: want no victims, got %v", newCopy, got.Victims)
 			}
+		}
+	}
+}
+
+// A pod whose victim doesn't end turns to another namespace. If there is none it waits on, and evicts nobody else.
+func TestLateBorrower(t *testing.T) {
+	now := time.Unix(1e6, 0)
+	for name, c := range map[string]struct {
+		deletion time.Duration
+		other    string // has the second node
+		want     string
+	}{
+		"long grace period": {time.Hour, "blue", "m"},
+		"overdue":           {-time.Hour, "blue", "m"},
+		"centuries":         {math.MaxInt64, "blue", "m"},
+		"nobody else":       {time.Hour, "evil", "n"},
+		"about to end":      {time.Second, "blue", "n"},
+	} {
+		h := newHost(t, map[string]map[string]any{"red": spec("1", ""), "blue": spec("0", ""), "evil": spec("0", "")})
+		h.SetNow(now)
+		owner, slow := pod("red", "owner").NominatedNode("n"), pod("evil", "slow").Deleted(now.Add(c.deletion))
+		n, m := node("n", nil).Allocatable("cpu", 1000).Pod(slow), node("m", pods(c.other, 4))
+		if c.other == "evil" {
+			n, m = m, n // the first of equal choices is picked
+		}
+		cycle := h.Cycle(owner)
+		cycle.PreFilter(n, m)
+		if got := cycle.PostFilter(berthtest.Fits(owner), n, m); got.Node != c.want || len(got.Victims) != 1 {
+			t.Errorf("%s: want one victim on %s, got %v on %q", name, c.want, got.Victims, got.Node)
 		}
 	}
 }

@@ -79,13 +79,14 @@ type usage struct {
 	quotas []quota
 	places map[berth.ID]int    // in quotas, by namespace
 	ahead  map[string][]*claim // by node, see aheadOf
+	late   map[berth.ID]bool   // namespaces with pods that take long to end; nil unless the pod is nominated
 	gang   gang
 	hidden bool // some pods aren't shown
 }
 
 // Clone copies what AddPod and RemovePod change.
 func (u *usage) Clone() berth.State {
-	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.places, u.ahead, u.gang, u.hidden}
+	copied := &usage{u.own, append([]quota(nil), u.quotas...), u.places, u.ahead, u.late, u.gang, u.hidden}
 	for i := range copied.quotas {
 		q := &copied.quotas[i]
 		q.amounts = append([]amount(nil), q.amounts...)
@@ -127,6 +128,9 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	}
 	if u.own < 0 {
 		return berth.Skip()
+	}
+	if pod.NominatedNode() != "" {
+		u.late = map[berth.ID]bool{}
 	}
 	c.SetState(u)
 	return p.load(c, pod.Namespace().String())
@@ -203,6 +207,9 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *b
 	u, _ := berth.StateOf[*usage](c)
 	u.hidden = u.hidden || node.Incomplete(berth.NodePods)
 	for other := range node.Pods().All() {
+		if u.late != nil && other.Terminating() && endsLate(other, c.Now()) {
+			u.late[other.Namespace()] = true
+		}
 		if q := u.of(other.Namespace()); q != nil {
 			if len(p.claims)+len(p.kept) > 0 {
 				delete(p.claims, other.UID()) // it is placed

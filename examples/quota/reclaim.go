@@ -7,9 +7,16 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 // maxChoices is how many nodes are compared. Trials are slow here: they call RemovePod and AddPod for each pod.
 const maxChoices = 10
 
+// endsLate says whether a terminating pod has a long grace period, or has outlasted it by far.
+func endsLate(other berth.NodePod, now berth.Time) bool {
+	return other.Deletion() > now.Add(keepTime) || now > other.Deletion().Add(keepTime)
+}
+
 // PostFilter makes room. A namespace that stays within its minimum takes back
 // what others borrowed, whatever their pods' priority. Else only pods of lower
 // priority leave: of the same namespace, or of one without a quota if the pod doesn't borrow.
+//
+// A nominated pod is asked about again if its victims take minutes. It then prefers namespaces whose pods end in time.
 func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
 	u, ok := berth.StateOf[*usage](c.Cycle)
 	if !ok {
@@ -29,6 +36,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	}
 	var nodes []string
 	var choices [][]berth.Victim
+	var awaited []berth.Victim // on its nominated node
 	loans, evicting := u.Clone().(*usage), evictions{}
 	for node := range c.Candidates() {
 		if node.Pods().Len() > berth.MaxEligible { // one trial would take the time for all nodes
@@ -38,10 +46,16 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		for i := range u.quotas { // a clone for each node would fill the memory
 			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
 		}
-		lack := lackOn(node, own, pod, claimed[name])
+		lack, waits := lackOn(node, own, pod, claimed[name]), false
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
 			leaving := other.Terminating()
+			if u.late[other.Namespace()] {
+				if !leaving || name != pod.NominatedNode() {
+					return false
+				}
+				waits = true
+			}
 			eligible := other.Priority() < pod.Priority()
 			switch {
 			case other.Namespace() == pod.Namespace():
@@ -59,12 +73,19 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 			}
 			return eligible
 		})
-		if s == nil && lack.justifies(victims) {
+		switch {
+		case s != nil || !lack.justifies(victims):
+		case waits:
+			awaited = victims
+		default:
 			nodes, choices = append(nodes, name), append(choices, victims)
 		}
 		if len(nodes) == maxChoices {
 			break
 		}
+	}
+	if len(choices) == 0 && len(awaited) > 0 {
+		nodes, choices = append(nodes, awaited[0].Node), append(choices, awaited)
 	}
 	best := berth.PickNode(choices)
 	if best < 0 {

@@ -85,6 +85,8 @@ type Preemption struct {
 	Nodes   []string
 	Victims []Victim
 	Logger  klog.Logger
+	// Reclaims says that the pods have a right to the room which doesn't come from their priority.
+	Reclaims bool
 	// Permitted, if it is set, says why no further victim may be evicted.
 	Permitted func() error
 }
@@ -127,6 +129,7 @@ type record struct {
 	left        map[types.UID]string               // victims that aren't gone yet, and their nodes
 	seen        map[types.UID]string               // the same, but for those that the snapshot may still hold
 	spared      map[types.UID]weak.Pointer[v1.Pod] // victims that weren't deleted, as the snapshot had them
+	begun       time.Time                          // by Start
 	forgotten   int                                // of Pods
 	staying     int                                // victims whose evictions failed or were dropped
 	working     bool                               // evictions are under way
@@ -159,7 +162,7 @@ func (e *Evictor) Close() {
 
 // Start begins a preemption and returns at once. From now on its pods are held.
 func (e *Evictor) Start(p *Preemption) {
-	r := &record{Preemption: new(*p), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
+	r := &record{Preemption: new(*p), begun: time.Now(), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
 	}
@@ -404,8 +407,16 @@ func (e *Evictor) refused(pods []*v1.Pod, failures int) *record {
 	return nil
 }
 
+// Reclaims says whether a pod's last preemption is known, and takes back a loan.
+func (e *Evictor) Reclaims(uid types.UID) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r := e.records[uid]
+	return r != nil && r.Reclaims
+}
+
 // Remaining is the number of preemptors' victims that a snapshot still holds:
-// as long as there are any, they must not choose others. find returns the snapshot's pod, or nil.
+// as long as there are any, they must not choose others, unless the wait is of no use. find returns the snapshot's pod, or nil.
 func (e *Evictor) Remaining(pods []*v1.Pod, find func(node string, victim types.UID) *v1.Pod) (most int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -417,6 +428,9 @@ func (e *Evictor) Remaining(pods []*v1.Pod, find func(node string, victim types.
 		}
 		if overdue := r.open && len(r.left) > 0; overdue && len(r.Nodes) > 0 && pod.Status.NominatedNodeName == "" {
 			continue // the room isn't kept for it any more, and a victim's owner may take years
+		}
+		if r.Reclaims && time.Since(r.begun) >= e.longest {
+			continue // one borrower mustn't keep it from the loans of all others
 		}
 		if !looked[r] {
 			looked[r] = true

@@ -431,6 +431,28 @@ func TestNominations(t *testing.T) {
 	}
 }
 
+// A pod that takes back a loan loses its nomination only to pods of its own namespace.
+func TestNominationOfLoan(t *testing.T) {
+	for _, c := range []struct {
+		namespace string
+		reclaims  bool
+		want      string
+	}{{"other", true, "n1"}, {"other", false, ""}, {"default", true, ""}} {
+		owner, borrower, high := testPod("owner", "", 0), testPod("borrower", "n1", 0), testPod("high", "", 10)
+		owner.Status.NominatedNodeName, high.Namespace = "n1", c.namespace
+		s := newStage(t, owner, borrower)
+		s.keep()
+		s.nominated = map[string][]*v1.Pod{"n1": {owner}}
+		s.evictor.Start(&Preemption{Handle: s, Pods: []*v1.Pod{owner}, Nodes: []string{"n1"}, Victims: []Victim{{Pod: borrower, Node: "n1"}}, Reclaims: c.reclaims})
+		s.evictor.Start(&Preemption{Handle: s, Pods: []*v1.Pod{high}, Nodes: []string{"n1"}, Priority: 10, Reclaims: true})
+		s.evictor.wg.Wait()
+		got, err := s.client.CoreV1().Pods("default").Get(t.Context(), "owner", metav1.GetOptions{})
+		if err != nil || got.Status.NominatedNodeName != c.want {
+			t.Errorf("%+v: got the nomination %q, %v", c, got.Status.NominatedNodeName, err)
+		}
+	}
+}
+
 // The clearings of a namespace take turns, and no eviction waits for them.
 func TestSlowClearing(t *testing.T) {
 	a := testPod("a", "n1", 1)

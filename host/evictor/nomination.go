@@ -64,6 +64,9 @@ func (c *clearing) run() {
 			if corev1.PodPriority(pod) >= c.priority || c.own.Has(pod.UID) || ctx.Err() != nil {
 				continue
 			}
+			if pod.Namespace != c.namespace && c.Reclaims(pod.UID) { // or a pod that requests nothing could have its room lent again
+				continue
+			}
 			if err := clearNomination(ctx, c.handle, pod, node); !apierrors.IsNotFound(err) && !apierrors.IsInvalid(err) {
 				first = cmp.Or(first, err)
 			}

@@ -30,25 +30,28 @@ func TestVictimReturns(t *testing.T) {
 	}
 }
 
-// A victim that doesn't end binds its preemptor only as long as that has its nomination.
+// A victim that doesn't end binds its preemptor only as long as that has its nomination, and only for a time if it borrows.
 func TestNominationLost(t *testing.T) {
 	a := testPod("a", "n1", 1)
 	for _, c := range []struct {
 		name, wanted, nominated string
 		hold                    time.Duration
+		reclaims                bool
 		want                    int
 	}{
-		{"kept", "n1", "n1", 0, 1},
-		{"lost", "n1", "", 0, 0},
-		{"not written yet", "n1", "", LongestWait, 1},
-		{"never had one", "", "", 0, 1},
+		{"kept", "n1", "n1", 0, false, 1},
+		{"lost", "n1", "", 0, false, 0},
+		{"not written yet", "n1", "", LongestWait, false, 1},
+		{"never had one", "", "", 0, false, 1},
+		{"a loan", "n1", "n1", LongestWait, true, 1},
+		{"an overdue loan", "n1", "n1", 0, true, 0},
 	} {
 		s := newStage(t, a)
 		s.keep()
 		s.evictor.longest = c.hold
 		pod := testPod("high", "", 10)
 		pod.Status.NominatedNodeName = c.nominated
-		p := &Preemption{Handle: s, Pods: []*v1.Pod{pod}, Victims: []Victim{{Pod: a, Node: "n1"}}}
+		p := &Preemption{Handle: s, Pods: []*v1.Pod{pod}, Victims: []Victim{{Pod: a, Node: "n1"}}, Reclaims: c.reclaims}
 		if c.wanted != "" {
 			p.Nodes = []string{c.wanted}
 		}
