@@ -188,21 +188,22 @@ func decided(ctx context.Context, in snapshot, pod *v1.Pod, o explainOptions, no
 		return nil, err
 	}
 	defer s.Close()
-	switch e.Decision, err = s.Decide(ctx, pod); {
+	switch e.Decision, err = s.Attempt(ctx, pod); {
 	case errors.Is(err, simulator.ErrProfile):
 		return nil, fmt.Errorf("Berth doesn't schedule this pod: %w (%s); for another scheduler's pod, give its configuration by --config", err, from)
 	case err != nil:
 		return nil, err
 	}
-	if _, known := e.Decision.About(o.node); o.node != "" && !known {
+	ended := e.Decision.Failure != "" // before there was an answer for each node
+	if _, known := e.Decision.About(o.node); o.node != "" && !known && (!ended || !s.HasNode(o.node)) {
 		return nil, exitError{exitNotFound, fmt.Errorf("want a node of the cluster, got %q", o.node)}
 	}
-	if e.Decision.Node == "" && len(e.Decision.Gates) == 0 && o.node == "" {
+	if e.Decision.Node == "" && len(e.Decision.Gates) == 0 && o.node == "" && !ended {
 		if e.Changes, err = s.Changes(ctx, pod, e.Decision); err != nil {
 			return nil, err
 		}
 	}
-	if watching := s.Observing(pod); len(watching) > 0 {
+	if watching := s.Observing(pod); len(watching) > 0 && !ended {
 		if e.Shadow, err = shadowOf(ctx, in, cfg, pod, e.Decision, watching); err != nil {
 			return nil, err
 		}
@@ -222,9 +223,12 @@ func shadowOf(ctx context.Context, in snapshot, cfg *config.KubeSchedulerConfigu
 		return nil, err
 	}
 	defer s.Close()
-	then, err := s.Decide(ctx, pod)
+	then, err := s.Attempt(ctx, pod)
 	if err != nil || change(now, then) == "" {
 		return nil, err
+	}
+	if then.Failure != "" {
+		return &why.ShadowDiff{Policies: policies, Why: why.Unfit(then)}, nil
 	}
 	return &why.ShadowDiff{Policies: policies, Node: then.Node, Why: because(now, then)}, nil
 }

@@ -4,10 +4,13 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"sigs.k8s.io/yaml"
 
 	"github.com/berth-scheduler/berth/host/source"
 )
@@ -72,4 +75,38 @@ The best node is gpu-1 with 90 points: NodeResourcesFit 60, policy cost 30.
 		}
 	}
 	berth(t, "", "explain", "-f", name, "-n", "ml", "pod", "serve", "--node", "gpu-9").want(t, exitNotFound).wantErr(t, `want a node that the last attempt looked at, got "gpu-9"`)
+}
+
+// A policy that fails for a pod is the answer, and no error of the command.
+func TestExplainFailure(t *testing.T) {
+	module := filepath.Join(t.TempDir(), "policy.wasm")
+	berth(t, "", "build", "-f", module, "testdata/fails").want(t, exitOK)
+	wasm, err := os.ReadFile(module)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const fails = "policy tenant fails for this pod (filter: trap: unreachable (panic: no tenant))"
+	const small = `cpu: "1"`
+	for _, c := range []struct{ spec, cpu, args, want string }{
+		{"", small, "train", "pod ml/train has been pending for 4m: " + fails + ".\n"},
+		{"", small, "train --node small", "pod ml/train gets neither node small nor any other node: " + fails},
+		{"", small, "train -o json", `"failure": "running`},
+		{"", small, "train -o html", "<h1>pod ml/train has been pending for 4m: " + fails},
+		{"", small, "serve", "pod ml/serve runs on node large. In a new attempt, " + fails},
+		{"", `cpu: "9"`, "train", "None of the changes"}, // only a smaller pod gets as far as the policy
+		{"mode: Shadow", small, "train", "the pod would go to no node: " + fails},
+	} {
+		policy, err := yaml.Marshal(recordedPolicy(t, "tenant", "failurePolicies: {filter: Fail}\n  "+c.spec, wasm).Other.Object)
+		if err != nil {
+			t.Fatal(err)
+		}
+		dump := strings.Replace(aDump, `cpu: "9"`, c.cpu, 1) + "---\n" + string(policy)
+		got := berth(t, dump, strings.Fields("explain -f - -n ml pod "+c.args)...).want(t, exitOK)
+		if !strings.Contains(got.out, c.want) || strings.Contains(got.out, "Note:") {
+			t.Errorf("%s %s: want %q and no note, got\n%s", c.spec, c.args, c.want, got.out)
+		}
+		if strings.Contains(c.args, "--node") {
+			berth(t, dump, strings.Fields("explain -f - -n ml pod train --node none")...).want(t, exitNotFound)
+		}
+	}
 }

@@ -38,6 +38,8 @@ type Decision struct {
 	Node string `json:"node,omitempty"`
 	// Message is the scheduler's own, as in the event FailedScheduling.
 	Message string `json:"message,omitempty"`
+	// Failure is the error that ended the attempt, such as a policy's fault. See Simulator.Attempt.
+	Failure string `json:"failure,omitempty"`
 	// Nodes is how many nodes the cluster has.
 	Nodes int `json:"nodes"`
 	// Rejected are the nodes that the pod doesn't fit, by name.
@@ -101,6 +103,30 @@ func (s *Simulator) Decide(ctx context.Context, pod *v1.Pod) (_ *Decision, err e
 	return v.Explain(), nil
 }
 
+// Attempt is Decide, except that a plugin's error is a decision, too: one with a Failure, and nothing
+// about any node.
+func (s *Simulator) Attempt(ctx context.Context, pod *v1.Pod) (*Decision, error) {
+	d, err := s.Decide(ctx, pod)
+	if f := (*failedError)(nil); errors.As(err, &f) && ctx.Err() == nil {
+		return f.decision, nil
+	}
+	return d, err
+}
+
+// failedError is the error of a plugin, with what is known of the attempt that it ended.
+type failedError struct {
+	error
+	decision *Decision
+}
+
+func (f *failedError) Unwrap() error { return f.error }
+
+// HasNode says whether the cluster had a node at the last decision.
+func (s *Simulator) HasNode(name string) bool {
+	_, err := s.snapshot.Get(name)
+	return err == nil
+}
+
 // Verdict is a decision whose reasons and scores aren't put together yet: in a replay few are asked for.
 type Verdict struct {
 	*Decision
@@ -151,7 +177,8 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 		d.Message = err.Error()
 		return &Verdict{Decision: d}, nil
 	default:
-		return nil, err
+		d.Message, d.Failure = err.Error(), err.Error()
+		return nil, &failedError{err, d}
 	}
 	return &Verdict{d, nodes, w}, nil
 }

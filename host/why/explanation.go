@@ -99,6 +99,9 @@ func past(a *record.Attempt) Attempt {
 	if d.Message = a.Failure; a.Node == "" {
 		d.Message = a.Message()
 	}
+	if a.Node == "" && policyFailure.MatchString(a.Failure) {
+		d.Message, d.Failure = a.Failure, clip.Dotted(a.Failure, shownBytes)
+	}
 	d.Message = clip.Dotted(d.Message, shownBytes)
 	return Attempt{a.Time, a.Number, a.Woken, d}
 }
@@ -193,7 +196,10 @@ func (e *Explanation) happened(pod string, a *Attempt) string {
 		return said + "."
 	}
 	said += fmt.Sprintf(": %s. That was attempt %d, %s.", Unfit(did), a.Number, e.ago(a.Time))
-	if now.Node != "" {
+	switch {
+	case now.Failure != "" && did.Failure == "":
+		said += fmt.Sprintf(" In a new attempt, %s.", Unfit(now))
+	case now.Node != "":
 		said += fmt.Sprintf(" It fits node %s now: the scheduler tries it again soon.", now.Node)
 	}
 	return said
@@ -216,7 +222,7 @@ func (e *Explanation) history(b *strings.Builder, a *Attempt) {
 	switch {
 	case a.Decision.Node != "":
 		scores(b, a.Decision, e.Pod.Node)
-	case len(refusals(a.Decision)) > 0:
+	case len(refusals(a.Decision)) > 0 && a.Decision.Failure == "":
 		reasons(b, a.Decision)
 	default:
 		fmt.Fprintf(b, "\n%s\n", a.Decision.Message)

@@ -66,3 +66,18 @@ func TestLongReasonsOfManyNodes(t *testing.T) {
 		t.Errorf("want nearly %d bytes of reasons, got %d", allBytes, got)
 	}
 }
+
+// An attempt that a policy's fault ended says nothing about nodes, although some were looked at.
+func TestPastFailure(t *testing.T) {
+	for _, framework := range []string{
+		`running "Berth" filter plugin`, `running PreFilter plugin "Berth"`, `running Normalize on Score plugins: plugin "Berth" failed with`,
+	} {
+		failure := framework + ": tenant: fuel: used up"
+		first := record.Rejection{Nodes: record.SetOf("n1"), Reasons: []record.Reason{{Plugin: "policy tenant", Reason: "fuel: used up"}}}
+		e := OfRecord(time.Time{}, []*record.Attempt{{Pod: "a/p", Number: 1, Nodes: 9, Failure: failure, Rejected: []record.Rejection{first}}})
+		want := "pod a/p has been pending for 0s: policy tenant fails for this pod (fuel: used up). That was attempt 1, 0s ago.\n\n" + failure + "\n"
+		if got := e.Text(); got != want {
+			t.Errorf("want %q, got %q", want, got)
+		}
+	}
+}

@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/berth-scheduler/berth/host"
 	"github.com/berth-scheduler/berth/host/simulator"
 	"github.com/berth-scheduler/berth/host/why/page"
 )
@@ -34,9 +36,10 @@ func (e *Explanation) Text() string {
 		e.gates(&b)
 	case e.Latest() != nil:
 		e.history(&b, e.Latest())
-		if d.Node == "" && e.Pod.Phase != "" { // not from a file
+		if d.Node == "" && d.Failure == "" && e.Pod.Phase != "" { // not from a file
 			e.changes(&b)
 		}
+	case d.Failure != "": // the answer has all that is known
 	case d.Node == "":
 		reasons(&b, d)
 		e.changes(&b)
@@ -89,6 +92,8 @@ func (e *Explanation) outcome() string {
 		return fmt.Sprintf("%s runs on node %s, which the scheduler would also choose now.", pod, e.Pod.Node)
 	case e.Pod.Node != "" && d.Node != "":
 		return fmt.Sprintf("%s runs on node %s. The scheduler would choose node %s now, since the cluster has changed.", pod, e.Pod.Node, d.Node)
+	case e.Pod.Node != "" && d.Failure != "":
+		return fmt.Sprintf("%s runs on node %s. In a new attempt, %s.", pod, e.Pod.Node, Unfit(d))
 	case e.Pod.Node != "":
 		return fmt.Sprintf("%s runs on node %s. It would fit no node now, since the cluster has changed.", pod, e.Pod.Node)
 	case len(d.Gates) > 0:
@@ -104,6 +109,9 @@ func (e *Explanation) outcome() string {
 // onNode is the answer for one node.
 func (e *Explanation) onNode(pod string) string {
 	d := e.Decision
+	if d.Failure != "" {
+		return fmt.Sprintf("%s gets neither node %s nor any other node: %s.", pod, e.About, Unfit(d))
+	}
 	n, _ := d.About(e.About)
 	if n.Rejection != nil {
 		return fmt.Sprintf("%s doesn't fit node %s: %s.", pod, e.About, InWords(n.Rejection.Reasons))
@@ -174,8 +182,18 @@ func refusals(d *simulator.Decision) []refusal {
 	})
 }
 
+// policyFailure finds the policy and the cause in the framework's error, whose words differ by
+// extension point. The record has only this text.
+var policyFailure = regexp.MustCompile(`(?s)^running [^"]*"` + host.Name + `"[^:]*: ([^: ]+): (.*)`)
+
 // Unfit says in short why a pod fits no node.
 func Unfit(d *simulator.Decision) string {
+	if m := policyFailure.FindStringSubmatch(d.Failure); m != nil {
+		return fmt.Sprintf("policy %s fails for this pod (%s)", m[1], m[2])
+	}
+	if d.Failure != "" {
+		return fmt.Sprintf("the scheduler fails for this pod (%s)", d.Failure)
+	}
 	all := refusals(d)
 	if len(all) == 0 {
 		return fmt.Sprintf("it fits none of the %d nodes", d.Nodes)
