@@ -3,10 +3,22 @@
 package fleet
 
 import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"k8s.io/klog/v2"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
+	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 )
 
@@ -37,4 +49,58 @@ func TestClockJump(t *testing.T) {
 	if !v.Health.Quarantined(now.Add(run.QuarantineMax-time.Second)) || v.Health.Quarantined(now.Add(run.QuarantineMax)) {
 		t.Errorf("want it over after %v", run.QuarantineMax)
 	}
+}
+
+// messages keeps the message of each status that is reported.
+type messages struct {
+	runtest.Nobody
+	m *Manager
+
+	mu   sync.Mutex
+	list []string
+}
+
+func (r *messages) Report(v *run.Version) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.list = append(r.list, store.Line(r.m.Status(&standing{current: v, doc: &source.Document{Policy: v.Policy}}).Message))
+}
+
+// after is the last message after some time, and how many there were.
+func (r *messages) after(d time.Duration) (last string, count int) {
+	time.Sleep(d)
+	synctest.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.list[len(r.list)-1], len(r.list)
+}
+
+// failFor has a policy fail for pods of a namespace. With a large pod that is a matter of the namespace alone.
+func failFor(v *run.Version, namespace string, large bool, times int) {
+	pod := hosttest.Pod("p")
+	pod.Namespace = namespace
+	for range times {
+		v.FaultedAt(run.InCycles, &guest.Fault{Cause: guest.Trap, Point: abi.Filter, Large: large, Err: errors.New(strings.Repeat("x", abi.MaxReasonBytes))}, pod)
+	}
+}
+
+// The status names the namespaces that have a quarantine of their own while it lasts. However
+// many there are, it is short and seldom written.
+func TestStatusOfOwnQuarantines(t *testing.T) {
+	m, _ := testManager(t, klog.Logger{})
+	v, r := testVersion(t, "p", "", abi.Filter), &messages{m: m}
+	m.World.Clock, v.World, v.Keeper = time.Now, m.World, r
+	synctest.Test(t, func(t *testing.T) {
+		for i := range 100 {
+			failFor(v, fmt.Sprintf("n%02d", i), true, run.QuarantineAfter+2) // for 40 seconds
+			time.Sleep(time.Millisecond)
+		}
+		const want = "quarantined for namespaces: n00, n01, n02, n03, n04, 95 more; last fault: "
+		if got, _ := r.after(15 * time.Second); !strings.HasPrefix(got, want) {
+			t.Errorf("want %q first, got %.100q", want, got)
+		}
+		if got, count := r.after(time.Minute); strings.Contains(got, "quarantined") || count > 7 {
+			t.Errorf("afterwards: want no quarantine after at most 7 reports, got %.100q after %d", got, count)
+		}
+	})
 }

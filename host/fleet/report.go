@@ -170,7 +170,8 @@ func (m *Manager) Status(s *standing) store.Status {
 		case failing:
 			st.Reason = store.Failing
 		}
-		said := slices.DeleteFunc(append([]string{st.Message, unasked, role}, remarks...), func(s string) bool { return s == "" })
+		scope := v.Health.Scope(m.World.Clock()) // first: a long fault may fill the message
+		said := slices.DeleteFunc(append([]string{scope, st.Message, unasked, role}, remarks...), func(s string) bool { return s == "" })
 		st.Message = strings.Join(said, "; ")
 		if points[abi.Score] {
 			st.EffectiveWeights = m.Scheduler.Weights(v.Policy)

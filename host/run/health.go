@@ -212,6 +212,22 @@ func (h *Health) Namespaces() []string {
 	return slices.Sorted(maps.Keys(h.faults.failed))
 }
 
+// Scope is what the status says of the namespaces whose pods the policy is in quarantine for, "" if there are none.
+func (h *Health) Scope(now time.Time) string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var out []string
+	for namespace, s := range h.faults.alone {
+		if now.Before(s.until) {
+			out = append(out, namespace)
+		}
+	}
+	if len(out) == 0 {
+		return ""
+	}
+	return "quarantined for namespaces: " + firstFew(out)
+}
+
 // OkAt notes a cycle without a fault, or a call beside the cycles.
 func (h *Health) OkAt(p abi.Point) {
 	h.mu.Lock()
@@ -260,6 +276,8 @@ func (v *Version) FaultedAt(at abi.Point, f *guest.Fault, pod *v1.Pod) {
 	case d == 0:
 	case alone:
 		v.Keeper.QuarantineFor(v, pod.Namespace, d)
+		v.reportLater() // the fault may have been reported before it counted
+		time.AfterFunc(d, v.reportLater)
 	default:
 		v.Keeper.Quarantine(v, d, times, fmt.Sprintf("faults in %d attempts in a row, the last one %v", QuarantineAfter, f))
 	}

@@ -119,15 +119,10 @@ func (s *session) endIsolation() {
 
 // tenants is what the status says of namespaces that are isolated or avoided.
 func (v *Version) tenants() string {
-	const named = 5
 	now, said := v.World.Clock(), []string(nil)
 	say := func(what string, namespaces []string) {
-		slices.Sort(namespaces)
-		if namespaces = slices.Compact(namespaces); len(namespaces) > named {
-			namespaces = append(namespaces[:named], fmt.Sprintf("%d more", len(namespaces)-named))
-		}
 		if len(namespaces) > 0 {
-			said = append(said, what+": "+strings.Join(namespaces, ", "))
+			said = append(said, what+": "+firstFew(namespaces))
 		}
 	}
 	var avoided []string
@@ -137,4 +132,14 @@ func (v *Version) tenants() string {
 	say("isolated namespaces", append(v.isolation.all(now), v.Aside.apart.all(now)...))
 	say("fails on placed pods of namespaces", avoided)
 	return strings.Join(said, "; ")
+}
+
+// firstFew is the first few of some namespaces, for the status. It reorders them.
+func firstFew(namespaces []string) string {
+	const named = 5
+	slices.Sort(namespaces)
+	if namespaces = slices.Compact(namespaces); len(namespaces) > named {
+		namespaces = append(namespaces[:named], fmt.Sprintf("%d more", len(namespaces)-named))
+	}
+	return strings.Join(namespaces, ", ")
 }

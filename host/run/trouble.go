@@ -54,6 +54,14 @@ func (t *trouble) worked(at abi.Point) (report bool) {
 	return report
 }
 
+// changed notes that the status has something else to say, and says whether to report it.
+func (t *trouble) changed() (report bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	report, t.due = !t.due, true
+	return report
+}
+
 // settle is called when the status is due. It forgets a fault that is past, and says
 // whether to look again.
 func (t *trouble) settle(now time.Time) (again bool) {
@@ -84,6 +92,13 @@ func (v *Version) NoteFault(at abi.Point, fault string) {
 // worked notes that the version did what it was asked at a point.
 func (v *Version) worked(at abi.Point) {
 	if v.trouble.worked(at) {
+		v.reportTrouble(faultPause)
+	}
+}
+
+// reportLater has the status reported within faultPause, together with all that happens until then.
+func (v *Version) reportLater() {
+	if v.trouble.changed() {
 		v.reportTrouble(faultPause)
 	}
 }
