@@ -62,6 +62,7 @@ func (m *Manager) awaitRelease(v *run.Version, d time.Duration, reason string) {
 	note := func(why string) (decides bool) {
 		return m.change(func(p *policies) effects { return p.quarantined(v, why) }).standing != nil
 	}
+	m.Logger.Info("Policy quarantined", "policy", v.Name, "scope", v.Health.Scope(m.World.Clock()), "for", d, "reason", reason)
 	note(fmt.Sprintf("%s; tried again in %s", reason, d.Round(time.Second)))
 	select {
 	case <-m.Ctx.Done():

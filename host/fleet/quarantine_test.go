@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
@@ -103,4 +104,31 @@ func TestStatusOfOwnQuarantines(t *testing.T) {
 			t.Errorf("afterwards: want no quarantine after at most 7 reports, got %.100q after %d", got, count)
 		}
 	})
+}
+
+// Status and log say for which namespaces a policy in the state Quarantined is out.
+func TestScopeOfQuarantine(t *testing.T) {
+	logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
+	m, _ := testManager(t, logger)
+	v, r := testVersion(t, "p", "", abi.Filter), &messages{m: m}
+	v.Keeper = runtest.Nobody{}
+	for _, c := range []struct {
+		namespace string
+		faults    int
+		want      string
+	}{
+		{"c", run.QuarantineAfter, "quarantined for namespaces: c; "},
+		{"a", 1, "quarantined for namespaces: a, c; "},
+		{"", 1, "quarantined for all namespaces; "},
+	} {
+		failFor(v, c.namespace, false, c.faults)
+		r.Report(v)
+		if got := r.list[len(r.list)-1]; !strings.HasPrefix(got, c.want) {
+			t.Errorf("want %q first, got %.100q", c.want, got)
+		}
+	}
+	m.awaitRelease(v, 0, "faults")
+	if want, got := `Policy quarantined policy="p" scope="quarantined for all namespaces"`, logger.GetSink().(ktesting.Underlier).GetBuffer().String(); !strings.Contains(got, want) {
+		t.Errorf("want %q in the log, got %q", want, got)
+	}
 }

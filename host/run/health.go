@@ -217,6 +217,12 @@ func (h *Health) Scope(now time.Time) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var out []string
+	if now.Before(h.faults.until) {
+		if h.faults.failed == nil {
+			return "quarantined for all namespaces"
+		}
+		out = slices.DeleteFunc(slices.Collect(maps.Keys(h.faults.failed)), func(n string) bool { return n == "" }) // see Namespaces
+	}
 	for namespace, s := range h.faults.alone {
 		if now.Before(s.until) {
 			out = append(out, namespace)
