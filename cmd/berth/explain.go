@@ -172,6 +172,11 @@ func decided(ctx context.Context, in snapshot, pod *v1.Pod, o explainOptions, no
 	e := &why.Explanation{About: o.node, Time: now, Pod: why.PodState{
 		Namespace: pod.Namespace, Name: pod.Name, Phase: pod.Status.Phase, Node: pod.Spec.NodeName, Created: pod.CreationTimestamp.Time,
 	}}
+	for _, c := range pod.Status.Conditions {
+		if c.Type == v1.PodScheduled {
+			e.Pod.Message = c.Message
+		}
+	}
 	cfg, from, err := in.schedulerConfig(ctx, o.config)
 	if err != nil {
 		return nil, err

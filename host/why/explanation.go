@@ -61,6 +61,8 @@ type PodState struct {
 	Phase     v1.PodPhase `json:"phase"`
 	Node      string      `json:"node,omitempty"`
 	Created   time.Time   `json:"created"`
+	// Message is that of the condition PodScheduled.
+	Message string `json:"-"`
 }
 
 // Happening is an entry of a pod's time line.
@@ -196,7 +198,9 @@ func (e *Explanation) happened(pod string, a *Attempt) string {
 		return said + "."
 	}
 	said += fmt.Sprintf(": %s. That was attempt %d, %s.", Unfit(did), a.Number, e.ago(a.Time))
-	switch {
+	switch policy := quarantined(did.Message); {
+	case now.Node != "" && policy != "":
+		said += fmt.Sprintf(" It fits node %s now, but it waits until the quarantine of policy %s ends.", now.Node, policy)
 	case now.Failure != "" && did.Failure == "":
 		said += fmt.Sprintf(" In a new attempt, %s.", Unfit(now))
 	case now.Node != "":

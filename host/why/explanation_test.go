@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/berth-scheduler/berth/host/record"
+	"github.com/berth-scheduler/berth/host/simulator"
 )
 
 // The scheduler makes pages in its own memory. A pod's owner decides how often it is tried, and gets a
@@ -78,6 +79,20 @@ func TestPastFailure(t *testing.T) {
 		want := "pod a/p has been pending for 0s: policy tenant fails for this pod (fuel: used up). That was attempt 1, 0s ago.\n\n" + failure + "\n"
 		if got := e.Text(); got != want {
 			t.Errorf("want %q, got %q", want, got)
+		}
+	}
+}
+
+// A pod that fits is tried again soon, unless it waits for the end of a quarantine.
+func TestFitsNow(t *testing.T) {
+	for reason, want := range map[string]string{
+		"tenant: no room": " It fits node n1 now: the scheduler tries it again soon.",
+		"tenant: quarantined after repeated faults with pods of this namespace": " It fits node n1 now, but it waits until the quarantine of policy tenant ends.",
+	} {
+		e := &Explanation{Decision: &simulator.Decision{Node: "n1"}}
+		e.Remember([]*record.Attempt{{Nodes: 1, PreFilter: reason}})
+		if got := e.Sentence(); !strings.HasSuffix(got, want) {
+			t.Errorf("%s: want %q at the end, got %q", reason, want, got)
 		}
 	}
 }

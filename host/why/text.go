@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/simulator"
 	"github.com/berth-scheduler/berth/host/why/page"
 )
@@ -103,7 +104,21 @@ func (e *Explanation) outcome() string {
 	case d.Node == "":
 		return fmt.Sprintf("%s: %s.", pending, Unfit(d))
 	}
+	if policy := quarantined(e.Pod.Message); policy != "" {
+		return fmt.Sprintf("%s. It fits node %s now, but it waits until the quarantine of policy %s ends.", pending, d.Node, policy)
+	}
 	return fmt.Sprintf("%s, but it fits %d of the %d nodes now. The scheduler would choose node %s: it tries the pod again soon, or it doesn't run.", pending, max(len(d.Scores), 1), d.Nodes, d.Node)
+}
+
+var quarantine = regexp.MustCompile(`([^: ]+): ` + run.QuarantineReason)
+
+// quarantined is the policy for whose quarantine the scheduler's message rejects a pod, or "".
+// A decision on the user's machine knows of no quarantine.
+func quarantined(message string) string {
+	if m := quarantine.FindStringSubmatch(message); m != nil {
+		return m[1]
+	}
+	return ""
 }
 
 // onNode is the answer for one node.
