@@ -237,7 +237,7 @@ func TestTooLarge(t *testing.T) {
 				pod := hosttest.ClusterPod("large", fmt.Sprint("large-", i))
 				pod.Labels = large
 				_, s := x.plugin.PreFilter(t.Context(), framework.NewCycleState(), pod, x.nodes)
-				if want := "pools-0: view of pod \"" + pod.Name + "\": want at most 65536 "; s.Code() != fwk.UnschedulableAndUnresolvable || !strings.HasPrefix(s.Message(), want) {
+				if want := "pools-0: pod \"" + pod.Name + "\" is too large for the policy: want at most 65536 "; s.Code() != fwk.UnschedulableAndUnresolvable || !strings.HasPrefix(s.Message(), want) {
 					t.Errorf("want a pod that can't be shown refused, got %v", s)
 				}
 			}

@@ -185,15 +185,11 @@ func (e *Encoder) record(dst []byte, kind uint32, sections []abi.Section, head [
 	fill()
 	size := e.w.reserve(0)
 	e.w.u32(abi.RecordSizeField, size)
-	var err error
 	switch {
 	case size > MaxRecordBytes:
-		err = &SizeError{size}
+		return e.w.b[:len(dst)], fmt.Errorf("%s %q is too large for the policy: %w", what, obj.GetName(), &SizeError{size})
 	case e.full:
-		err = ErrStringsFull
-	}
-	if err != nil {
-		return e.w.b[:len(dst)], fmt.Errorf("view of %s %q: %w", what, obj.GetName(), err)
+		return e.w.b[:len(dst)], fmt.Errorf("data of %s %q: %w", what, obj.GetName(), ErrStringsFull)
 	}
 	return e.w.b, nil
 }

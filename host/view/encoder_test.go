@@ -225,10 +225,10 @@ func TestEncoderErrors(t *testing.T) {
 		"no node info":       {ni: nil, text: "want a node, got a node info without one"},
 		"node info, no node": {ni: framework.NewNodeInfo(), text: "want a node, got a node info without one"},
 		"no pod":             {text: "want a pod, got none"},
-		"full, pod":          {table: intern.New(10, 1000), pod: fullPod(t), is: view.ErrStringsFull, text: `view of pod "train-7"`},
+		"full, pod":          {table: intern.New(10, 1000), pod: fullPod(t), is: view.ErrStringsFull, text: `data of pod "train-7"`},
 		"large pod": {
 			pod:  &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Annotations: map[string]string{"a": long}}},
-			text: `view of pod "p": want at most 1048576 bytes, got `,
+			text: `pod "p" is too large for the policy: want at most 1048576 bytes, got `,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

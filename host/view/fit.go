@@ -38,7 +38,7 @@ func (e *EntriesError) Error() string {
 // takes less than a look-up in a map.
 func Fits(pod *v1.Pod) error {
 	if n := Entries(pod); n > MaxEntries {
-		return fmt.Errorf("view of pod %q: %w", pod.Name, &EntriesError{n})
+		return fmt.Errorf("pod %q is too large for the policy: %w", pod.Name, &EntriesError{n})
 	}
 	return nil
 }

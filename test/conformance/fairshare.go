@@ -20,7 +20,7 @@ func testFairShareFlood(t *testing.T, e Engine) {
 	w := e.NewWorld(t, Setting{Sort: true})
 	name := w.Load(Policy{Name: "fair-share", Module: goGuest(t, fairShare), Config: `{capacity: {cpu: "4"}}`, Fields: strings.Join(failure, "\n")})
 	w.Eventually("the start gate opens", w.gateOpen)
-	if got := w.queued(labelled("flood", "tenant", 70_000)); !strings.Contains(got, name) || !strings.Contains(got, `view of pod "flood"`) {
+	if got := w.queued(labelled("flood", "tenant", 70_000)); !strings.Contains(got, name) || !strings.Contains(got, `pod "flood" is too large for the policy`) {
 		t.Errorf("want the pod kept out of the queue, with the reason, got %q", got)
 	}
 	for _, namespace := range []string{"tenant", "other"} {

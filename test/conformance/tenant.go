@@ -301,7 +301,7 @@ func testTenant(t *testing.T, e Engine) {
 			}
 			for range 6 { // five faults in a row would be a quarantine
 				a := w.Evaluate(own)
-				if lacks := holds(a.PreFilter, "UnschedulableAndUnresolvable: ", name, `view of pod "own": want at most `, " entries, got "); lacks != nil {
+				if lacks := holds(a.PreFilter, "UnschedulableAndUnresolvable: ", name, `pod "own" is too large for the policy: want at most `, " entries, got "); lacks != nil {
 					t.Errorf("want the pod refused by name, got %+v", a.Outcome())
 				}
 			}
