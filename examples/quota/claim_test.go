@@ -268,25 +268,29 @@ func TestStaleClaimsEvictNobody(t *testing.T) {
 
 // A pod whose victim doesn't end turns to another namespace. If there is none it waits on, and evicts nobody else.
 func TestLateBorrower(t *testing.T) {
-	now := time.Unix(1e6, 0)
+	now, keep := time.Unix(1e6, 0), time.Duration(keepTime)
 	for name, c := range map[string]struct {
-		deletion time.Duration
-		other    string // has the second node
-		want     string
+		deletion, waited time.Duration
+		other            string // has the second node
+		want             string
 	}{
-		"long grace period": {time.Hour, "blue", "m"},
-		"overdue":           {-time.Hour, "blue", "m"},
-		"centuries":         {math.MaxInt64, "blue", "m"},
-		"nobody else":       {time.Hour, "evil", "n"},
-		"about to end":      {time.Second, "blue", "n"},
+		"long grace period": {time.Hour, keep, "blue", "m"},
+		"overdue":           {-time.Hour, keep, "blue", "m"},
+		"centuries":         {math.MaxInt64, keep, "blue", "m"},
+		"nobody else":       {time.Hour, keep, "evil", "n"},
+		"just nominated":    {time.Hour, 0, "blue", "n"},
+		"about to end":      {time.Second, keep, "blue", "n"},
 	} {
 		h := newHost(t, map[string]map[string]any{"red": spec("1", ""), "blue": spec("0", ""), "evil": spec("0", "")})
-		h.SetNow(now)
 		owner, slow := pod("red", "owner").NominatedNode("n"), pod("evil", "slow").Deleted(now.Add(c.deletion))
 		n, m := node("n", nil).Allocatable("cpu", 1000).Pod(slow), node("m", pods(c.other, 4))
 		if c.other == "evil" {
 			n, m = m, n // the first of equal choices is picked
 		}
+		h.SetNow(now.Add(-c.waited))
+		h.SetNominated("n", owner)
+		h.Cycle(owner).PreFilter(n, m)
+		h.SetNow(now)
 		cycle := h.Cycle(owner)
 		cycle.PreFilter(n, m)
 		if got := cycle.PostFilter(berthtest.Fits(owner), n, m); got.Node != c.want || len(got.Victims) != 1 {

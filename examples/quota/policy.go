@@ -79,7 +79,7 @@ type usage struct {
 	quotas []quota
 	places map[berth.ID]int    // in quotas, by namespace
 	ahead  map[string][]*claim // by node, see aheadOf
-	late   map[berth.ID]bool   // namespaces with pods that take long to end; nil unless the pod is nominated
+	late   map[berth.ID]bool   // namespaces with pods that take long to end; nil unless the pod has waited long
 	gang   gang
 	hidden bool // some pods aren't shown
 }
@@ -129,11 +129,12 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if u.own < 0 {
 		return berth.Skip()
 	}
-	if pod.NominatedNode() != "" {
+	c.SetState(u)
+	s = p.load(c, pod.Namespace().String())
+	if x := p.claims[pod.UID()]; x != nil && c.Now().Sub(x.at) >= keepTime {
 		u.late = map[berth.ID]bool{}
 	}
-	c.SetState(u)
-	return p.load(c, pod.Namespace().String())
+	return s
 }
 
 // unlimited is the maximum of a resource that has none.
