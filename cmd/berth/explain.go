@@ -232,9 +232,6 @@ func shadowOf(ctx context.Context, in snapshot, cfg *config.KubeSchedulerConfigu
 	if err != nil || change(now, then) == "" {
 		return nil, err
 	}
-	if then.Failure != "" {
-		return &why.ShadowDiff{Policies: policies, Why: why.Unfit(then)}, nil
-	}
 	return &why.ShadowDiff{Policies: policies, Node: then.Node, Why: because(now, then)}, nil
 }
 

@@ -75,7 +75,7 @@ func fromRecord(o explainOptions, namespace string) (*why.Explanation, error) {
 	}
 	e := why.OfRecord(r.Time, r.Attempts)
 	e.About = o.node
-	if _, known := e.Decision.About(o.node); o.node != "" && !known {
+	if _, known := e.Decision.About(o.node); o.node != "" && !known && e.Decision.Failure == "" {
 		return nil, exitError{exitNotFound, fmt.Errorf("%s: want a node that the last attempt looked at, got %q", o.file, o.node)}
 	}
 	e.Answer = e.Sentence()

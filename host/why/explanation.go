@@ -161,7 +161,7 @@ func (e *Explanation) Remember(attempts []*record.Attempt) {
 	}
 	latest := e.Latest()
 	for i, a := range attempts {
-		if &e.Attempts[i] == latest {
+		if &e.Attempts[i] == latest && latest.Decision.Failure == "" { // a failure is no answer about the nodes before it
 			addRejected(latest.Decision, a)
 		}
 	}
@@ -226,7 +226,7 @@ func (e *Explanation) history(b *strings.Builder, a *Attempt) {
 	switch {
 	case a.Decision.Node != "":
 		scores(b, a.Decision, e.Pod.Node)
-	case len(refusals(a.Decision)) > 0 && a.Decision.Failure == "":
+	case len(refusals(a.Decision)) > 0:
 		reasons(b, a.Decision)
 	default:
 		fmt.Fprintf(b, "\n%s\n", a.Decision.Message)

@@ -83,6 +83,15 @@ func TestPastFailure(t *testing.T) {
 	}
 }
 
+// A policy may have begun to fail since the last attempt.
+func TestFailsNow(t *testing.T) {
+	e := &Explanation{Decision: &simulator.Decision{Failure: `running "Berth" filter plugin: tenant: trap`}}
+	e.Remember([]*record.Attempt{{Nodes: 1, PreFilter: "tenant: no room"}})
+	if got, want := e.Sentence(), " In a new attempt, policy tenant fails for this pod (trap)."; !strings.HasSuffix(got, want) {
+		t.Errorf("want %q at the end, got %q", want, got)
+	}
+}
+
 // A pod that fits is tried again soon, unless it waits for the end of a quarantine.
 func TestFitsNow(t *testing.T) {
 	for reason, want := range map[string]string{
