@@ -116,7 +116,7 @@ func TestExplainQuarantine(t *testing.T) {
 	dump := strings.Replace(aDump, `cpu: "9"}}}]}`, `cpu: "4"}}}]}
   status: {conditions: [{type: PodScheduled, message: "0/2 nodes are available: tenant: quarantined after repeated faults."}]}`, 1)
 	got := berth(t, dump, "explain", "pod", "train", "-n", "ml", "-f", "-").want(t, exitOK)
-	if want := "pod ml/train has been pending for 4m. It fits node large now, but it waits until the quarantine of policy tenant ends.\n"; !strings.HasPrefix(got.out, want) {
+	if want := "pod ml/train has been pending for 4m. It fits node large now. The pod waits until the quarantine of policy tenant ends.\n"; !strings.HasPrefix(got.out, want) {
 		t.Errorf("want %q, got %s", want, got.out)
 	}
 }

@@ -198,9 +198,9 @@ func (e *Explanation) happened(pod string, a *Attempt) string {
 		return said + "."
 	}
 	said += fmt.Sprintf(": %s. That was attempt %d, %s.", Unfit(did), a.Number, e.ago(a.Time))
-	switch policy := quarantined(did.Message); {
-	case now.Node != "" && policy != "":
-		said += fmt.Sprintf(" It fits node %s now, but it waits until the quarantine of policy %s ends.", now.Node, policy)
+	switch {
+	case now.Node != "" && e.quarantined() != "":
+		said += fmt.Sprintf(" It fits node %s now.", now.Node)
 	case now.Failure != "" && did.Failure == "":
 		said += fmt.Sprintf(" In a new attempt, %s.", Unfit(now))
 	case now.Node != "":

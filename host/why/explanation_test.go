@@ -83,6 +83,16 @@ func TestPastFailure(t *testing.T) {
 	}
 }
 
+// The quarantine is also named for one node, and if the pod fits none.
+func TestQuarantineNamed(t *testing.T) {
+	for _, about := range []string{"", "n1"} {
+		e := &Explanation{About: about, Decision: &simulator.Decision{Nodes: 1}, Pod: PodState{Message: "tenant: quarantined after repeated faults"}}
+		if got, want := e.Sentence(), " The pod waits until the quarantine of policy tenant ends."; !strings.HasSuffix(got, want) {
+			t.Errorf("node %q: want %q at the end, got %q", about, want, got)
+		}
+	}
+}
+
 // A policy may have begun to fail since the last attempt.
 func TestFailsNow(t *testing.T) {
 	e := &Explanation{Decision: &simulator.Decision{Failure: `running "Berth" filter plugin: tenant: trap`}}
@@ -96,7 +106,7 @@ func TestFailsNow(t *testing.T) {
 func TestFitsNow(t *testing.T) {
 	for reason, want := range map[string]string{
 		"tenant: no room": " It fits node n1 now: the scheduler tries it again soon.",
-		"tenant: quarantined after repeated faults with pods of this namespace": " It fits node n1 now, but it waits until the quarantine of policy tenant ends.",
+		"tenant: quarantined after repeated faults with pods of this namespace": " It fits node n1 now. The pod waits until the quarantine of policy tenant ends.",
 	} {
 		e := &Explanation{Decision: &simulator.Decision{Node: "n1"}}
 		e.Remember([]*record.Attempt{{Nodes: 1, PreFilter: reason}})

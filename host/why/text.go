@@ -71,6 +71,9 @@ func (e *Explanation) Sentence() string {
 	if a := e.Latest(); a != nil && e.About == "" {
 		d, is = a.Decision, "was"
 	}
+	if policy := e.quarantined(); policy != "" {
+		said += fmt.Sprintf(" The pod waits until the quarantine of policy %s ends.", policy)
+	}
 	for _, l := range d.Ignored {
 		said += fmt.Sprintf(" Policy %s %s ignored (%s).", l.Policy, is, l.Why)
 	}
@@ -103,19 +106,22 @@ func (e *Explanation) outcome() string {
 		return pending + ": the cluster has no nodes."
 	case d.Node == "":
 		return fmt.Sprintf("%s: %s.", pending, Unfit(d))
-	}
-	if policy := quarantined(e.Pod.Message); policy != "" {
-		return fmt.Sprintf("%s. It fits node %s now, but it waits until the quarantine of policy %s ends.", pending, d.Node, policy)
+	case e.quarantined() != "":
+		return fmt.Sprintf("%s. It fits node %s now.", pending, d.Node)
 	}
 	return fmt.Sprintf("%s, but it fits %d of the %d nodes now. The scheduler would choose node %s: it tries the pod again soon, or it doesn't run.", pending, max(len(d.Scores), 1), d.Nodes, d.Node)
 }
 
 var quarantine = regexp.MustCompile(`([^: ]+): ` + run.QuarantineReason)
 
-// quarantined is the policy for whose quarantine the scheduler's message rejects a pod, or "".
+// quarantined is the policy for whose quarantine the scheduler last rejected a pending pod, or "".
 // A decision on the user's machine knows of no quarantine.
-func quarantined(message string) string {
-	if m := quarantine.FindStringSubmatch(message); m != nil {
+func (e *Explanation) quarantined() string {
+	message := e.Pod.Message
+	if a := e.Latest(); a != nil {
+		message = a.Decision.Message
+	}
+	if m := quarantine.FindStringSubmatch(message); m != nil && e.Pod.Node == "" {
 		return m[1]
 	}
 	return ""
