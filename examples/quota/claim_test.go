@@ -174,8 +174,8 @@ func TestBorrowerIsNotNominated(t *testing.T) {
 }
 
 // The scheduler keeps nominated room only from pods of the same or a lower priority.
-func TestClaimOutranksBorrowers(t *testing.T) {
-	for namespace, want := range map[string]berthtest.Code{"blue": berthtest.Unschedulable, "green": berthtest.Success} {
+func TestClaimOutranksOthers(t *testing.T) {
+	for namespace, want := range map[string]berthtest.Code{"blue": berthtest.Unschedulable, "green": berthtest.Unschedulable, "red": berthtest.Success} {
 		h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", ""), "green": spec("1", "")})
 		preempt(h, pod("red", "owner"), node("n", pods("blue", 4)))
 		c, n, other := h.Cycle(pod(namespace, "higher").Priority(1)), node("n", pods("blue", 3)), node("m", nil)
@@ -268,32 +268,27 @@ func TestStaleClaimsEvictNobody(t *testing.T) {
 
 // A pod whose victim doesn't end turns to another namespace. If there is none it waits on, and evicts nobody else.
 func TestLateBorrower(t *testing.T) {
-	now, keep := time.Unix(1e6, 0), time.Duration(keepTime)
+	now := time.Unix(1e6, 0)
 	for name, c := range map[string]struct {
-		deletion, waited time.Duration
-		other            string // has the second node
-		want             string
+		deletion time.Duration
+		slowOn   string // the pod is nominated to n
+		other    string // has the node m
+		want     string
 	}{
-		"long grace period": {time.Hour, keep, "blue", "m"},
-		"overdue":           {-time.Hour, keep, "blue", "m"},
-		"centuries":         {math.MaxInt64, keep, "blue", "m"},
-		"nobody else":       {time.Hour, keep, "evil", "n"},
-		"just nominated":    {time.Hour, 0, "blue", "n"},
-		"about to end":      {time.Second, keep, "blue", "n"},
+		"long grace period": {time.Hour, "n", "blue", "m"},
+		"overdue":           {-time.Hour, "n", "blue", "m"},
+		"centuries":         {math.MaxInt64, "n", "blue", "m"},
+		"nobody else":       {time.Hour, "n", "evil", "n"},
+		"about to end":      {time.Second, "n", "blue", "n"},
+		"its node is gone":  {time.Hour, "elsewhere", "evil", "m"},
 	} {
 		h := newHost(t, map[string]map[string]any{"red": spec("1", ""), "blue": spec("0", ""), "evil": spec("0", "")})
-		owner, slow := pod("red", "owner").NominatedNode("n"), pod("evil", "slow").Deleted(now.Add(c.deletion))
-		n, m := node("n", nil).Allocatable("cpu", 1000).Pod(slow), node("m", pods(c.other, 4))
-		if c.other == "evil" {
-			n, m = m, n // the first of equal choices is picked
-		}
-		h.SetNow(now.Add(-c.waited))
-		h.SetNominated("n", owner)
-		h.Cycle(owner).PreFilter(n, m)
 		h.SetNow(now)
+		owner, slow := pod("red", "owner").NominatedNode("n"), pod("evil", "slow").Deleted(now.Add(c.deletion))
+		nodes := []*berthtest.NodeBuilder{node("m", pods(c.other, 4)), node(c.slowOn, nil).Allocatable("cpu", 1000).Pod(slow)} // the first of equals is picked
 		cycle := h.Cycle(owner)
-		cycle.PreFilter(n, m)
-		if got := cycle.PostFilter(berthtest.Fits(owner), n, m); got.Node != c.want || len(got.Victims) != 1 {
+		cycle.PreFilter(nodes...)
+		if got := cycle.PostFilter(berthtest.Fits(owner), nodes...); got.Node != c.want || len(got.Victims) != 1 {
 			t.Errorf("%s: want one victim on %s, got %v on %q", name, c.want, got.Victims, got.Node)
 		}
 	}

@@ -79,7 +79,7 @@ type usage struct {
 	quotas []quota
 	places map[berth.ID]int    // in quotas, by namespace
 	ahead  map[string][]*claim // by node, see aheadOf
-	late   map[berth.ID]bool   // namespaces with pods that take long to end; nil unless the pod has waited long
+	late   map[berth.ID]bool   // namespaces with pods that take long to end; nil unless the pod is nominated
 	gang   gang
 	hidden bool // some pods aren't shown
 }
@@ -129,12 +129,11 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if u.own < 0 {
 		return berth.Skip()
 	}
-	c.SetState(u)
-	s = p.load(c, pod.Namespace().String())
-	if x := p.claims[pod.UID()]; x != nil && c.Now().Sub(x.at) >= keepTime {
+	if pod.NominatedNode() != "" {
 		u.late = map[berth.ID]bool{}
 	}
-	return s
+	c.SetState(u)
+	return p.load(c, pod.Namespace().String())
 }
 
 // unlimited is the maximum of a resource that has none.
@@ -208,7 +207,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *b
 	u, _ := berth.StateOf[*usage](c)
 	u.hidden = u.hidden || node.Incomplete(berth.NodePods)
 	for other := range node.Pods().All() {
-		if u.late != nil && other.Terminating() && endsLate(other, c.Now()) {
+		if u.late != nil && endsLate(other, c.Now()) {
 			u.late[other.Namespace()] = true
 		}
 		if q := u.of(other.Namespace()); q != nil {

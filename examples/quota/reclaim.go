@@ -7,16 +7,9 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 // maxChoices is how many nodes are compared. Trials are slow here: they call RemovePod and AddPod for each pod.
 const maxChoices = 10
 
-// endsLate says whether a terminating pod has a long grace period, or has outlasted it by far.
-func endsLate(other berth.NodePod, now berth.Time) bool {
-	return other.Deletion() > now.Add(keepTime) || now > other.Deletion().Add(keepTime)
-}
-
 // PostFilter makes room. A namespace that stays within its minimum takes back
 // what others borrowed, whatever their pods' priority. Else only pods of lower
 // priority leave: of the same namespace, or of one without a quota if the pod doesn't borrow.
-//
-// A nominated pod is asked about again if its victims take minutes. It then prefers namespaces whose pods end in time.
 func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
 	u, ok := berth.StateOf[*usage](c.Cycle)
 	if !ok {
@@ -34,30 +27,22 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if borrower && nominated { // only a refusal ends a nomination
 		return nil, borrows
 	}
-	var nodes []string
-	var choices [][]berth.Victim
-	var awaited []berth.Victim // on its nominated node
 	loans, evicting := u.Clone().(*usage), evictions{}
-	for node := range c.Candidates() {
+	node, victims := u.choose(c, pod, func(node berth.Node, considered func(berth.NodePod) bool) ([]berth.Victim, bool) {
 		if node.Pods().Len() > berth.MaxEligible { // one trial would take the time for all nodes
-			continue
+			return nil, false
 		}
-		name := string([]byte(node.Name()))
 		for i := range u.quotas { // a clone for each node would fill the memory
 			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
 		}
-		lack, waits := lackOn(node, own, pod, claimed[name]), false
+		lack := lackOn(node, own, pod, claimed[node.Name()])
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
 			leaving := other.Terminating()
-			if u.late[other.Namespace()] {
-				if !leaving || name != pod.NominatedNode() {
-					return false
-				}
-				waits = true
-			}
 			eligible := other.Priority() < pod.Priority()
 			switch {
+			case !considered(other):
+				return false
 			case other.Namespace() == pod.Namespace():
 			case borrower:
 				eligible = false
@@ -73,25 +58,12 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 			}
 			return eligible
 		})
-		switch {
-		case s != nil || !lack.justifies(victims):
-		case waits:
-			awaited = victims
-		default:
-			nodes, choices = append(nodes, name), append(choices, victims)
-		}
-		if len(nodes) == maxChoices {
-			break
-		}
-	}
-	if len(choices) == 0 && len(awaited) > 0 {
-		nodes, choices = append(nodes, awaited[0].Node), append(choices, awaited)
-	}
-	best := berth.PickNode(choices)
-	if best < 0 {
+		return victims, s == nil && lack.justifies(victims)
+	})
+	if node == "" {
 		return nil, noHelp
 	}
-	x, victims := newClaim(pod, own, nodes[best], c.Now()), choices[best]
+	x := newClaim(pod, own, node, c.Now())
 	if borrower {
 		return p.borrow(x, victims)
 	}
@@ -99,6 +71,50 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		p.stake(c.Cycle, x)
 	}
 	return &berth.Nomination{Node: x.node, Victims: victims, AnyPriority: entitled, Final: true}, nil
+}
+
+// trial finds the victims among the considered pods of a node. It is false if there is no way to make room there.
+type trial func(node berth.Node, considered func(berth.NodePod) bool) ([]berth.Victim, bool)
+
+// choose finds the best node, or none. A nominated pod keeps its node if terminating pods leave it enough room.
+// Only if they end late, it prefers any namespace whose pods don't.
+func (u *usage) choose(c *berth.PostFilterCycle, pod berth.Pod, try trial) (string, []berth.Victim) {
+	var awaited []berth.Victim
+	nominated, waits, stuck := string([]byte(pod.NominatedNode())), false, false
+	if nominated != "" {
+		if node, ok := c.Node(nominated); ok {
+			awaited, waits = try(node, func(other berth.NodePod) bool {
+				stuck = stuck || endsLate(other, c.Now())
+				return other.Terminating()
+			})
+		}
+	}
+	if waits && !stuck {
+		return nominated, awaited
+	}
+	var nodes []string
+	var choices [][]berth.Victim
+	for node := range c.Candidates() {
+		name := string([]byte(node.Name()))
+		if victims, ok := try(node, func(other berth.NodePod) bool { return !waits || !u.late[other.Namespace()] }); ok {
+			nodes, choices = append(nodes, name), append(choices, victims)
+		}
+		if len(nodes) == maxChoices {
+			break
+		}
+	}
+	switch best := berth.PickNode(choices); {
+	case best >= 0:
+		return nodes[best], choices[best]
+	case waits:
+		return nominated, awaited
+	}
+	return "", nil
+}
+
+// endsLate says whether a pod is terminating with a long grace period, or has outlasted it by far.
+func endsLate(other berth.NodePod, now berth.Time) bool {
+	return other.Terminating() && (other.Deletion() > now.Add(keepTime) || now > other.Deletion().Add(keepTime))
 }
 
 // borrow evicts pods without nominating a node. The room of a nominated pod can't be taken

@@ -130,6 +130,7 @@ type record struct {
 	seen        map[types.UID]string               // the same, but for those that the snapshot may still hold
 	spared      map[types.UID]weak.Pointer[v1.Pod] // victims that weren't deleted, as the snapshot had them
 	begun       time.Time                          // by Start
+	last        bool                               // see outlasted
 	forgotten   int                                // of Pods
 	staying     int                                // victims whose evictions failed or were dropped
 	working     bool                               // evictions are under way
@@ -175,6 +176,9 @@ func (e *Evictor) Start(p *Preemption) {
 		r.refusing, r.doubted = maps.Clone(before.refusing), slices.Clone(before.doubted)
 	}
 	for _, pod := range p.Pods {
+		if before := e.records[pod.UID]; before != nil {
+			r.last = before.last || e.outlasted(before)
+		}
 		e.records[pod.UID] = r
 	}
 	if e.ctx.Err() != nil {
@@ -415,6 +419,12 @@ func (e *Evictor) Reclaims(uid types.UID) bool {
 	return r != nil && r.Reclaims
 }
 
+// outlasted says whether a pod may choose other victims, or one slow borrower could keep it from the loans of all others.
+// It may do so once: where all borrowers are slow, it would go from node to node, and its room be lent again each time.
+func (e *Evictor) outlasted(r *record) bool {
+	return r.Reclaims && !r.last && time.Since(r.begun) >= e.longest
+}
+
 // Remaining is the number of preemptors' victims that a snapshot still holds:
 // as long as there are any, they must not choose others, unless the wait is of no use. find returns the snapshot's pod, or nil.
 func (e *Evictor) Remaining(pods []*v1.Pod, find func(node string, victim types.UID) *v1.Pod) (most int) {
@@ -429,8 +439,8 @@ func (e *Evictor) Remaining(pods []*v1.Pod, find func(node string, victim types.
 		if overdue := r.open && len(r.left) > 0; overdue && len(r.Nodes) > 0 && pod.Status.NominatedNodeName == "" {
 			continue // the room isn't kept for it any more, and a victim's owner may take years
 		}
-		if r.Reclaims && time.Since(r.begun) >= e.longest {
-			continue // one borrower mustn't keep it from the loans of all others
+		if e.outlasted(r) {
+			continue
 		}
 		if !looked[r] {
 			looked[r] = true

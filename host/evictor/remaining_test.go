@@ -60,5 +60,10 @@ func TestNominationLost(t *testing.T) {
 		if n := s.remaining(p, a); n != c.want {
 			t.Errorf("%s: want %d victims to wait for, got %d", c.name, c.want, n)
 		}
+		for i := 0; c.reclaims && i < 2; i++ {
+			if s.evictor.Start(p); s.remaining(p, a) != 1 {
+				t.Errorf("%s: want later choices to last", c.name)
+			}
+		}
 	}
 }
