@@ -123,8 +123,9 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 }
 
 // aheadOf are the claims whose room a pod must not take, although the scheduler would let it: those of its namespace's
-// borrowers, and other namespaces' nominations of a lower priority. Otherwise the replacements
-// of their victims would take the room and be evicted in turn, or a small pod could take a part of it each time.
+// borrowers, and for a borrower the nominations of a lower priority. Otherwise the replacements
+// of their victims would take the room, and be evicted in turn. Pods within their minimum may take it: two
+// of them on one node would else wait for each other's victims.
 func (p *elastic) aheadOf(pod berth.Pod, u *usage, now berth.Time) map[string][]*claim {
 	own, ahead := u.quotas[u.own], map[string][]*claim{}
 	p.kept.forget(func(x *claim) bool { return now.Sub(x.at) >= keepTime })
@@ -133,8 +134,9 @@ func (p *elastic) aheadOf(pod berth.Pod, u *usage, now berth.Time) map[string][]
 			ahead[x.node] = append(ahead[x.node], x)
 		}
 	}
+	borrower := !p.mayReclaim(u, pod)
 	for _, x := range p.claims {
-		if x.namespace != own.namespace && x.priority < pod.Priority() {
+		if borrower && x.namespace != own.namespace && x.priority < pod.Priority() {
 			ahead[x.node] = append(ahead[x.node], x)
 		}
 	}

@@ -174,8 +174,8 @@ func TestBorrowerIsNotNominated(t *testing.T) {
 }
 
 // The scheduler keeps nominated room only from pods of the same or a lower priority.
-func TestClaimOutranksOthers(t *testing.T) {
-	for namespace, want := range map[string]berthtest.Code{"blue": berthtest.Unschedulable, "green": berthtest.Unschedulable, "red": berthtest.Success} {
+func TestClaimOutranksBorrowers(t *testing.T) {
+	for namespace, want := range map[string]berthtest.Code{"blue": berthtest.Unschedulable, "green": berthtest.Success} {
 		h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", ""), "green": spec("1", "")})
 		preempt(h, pod("red", "owner"), node("n", pods("blue", 4)))
 		c, n, other := h.Cycle(pod(namespace, "higher").Priority(1)), node("n", pods("blue", 3)), node("m", nil)
