@@ -109,7 +109,7 @@ func TestRestartsOfOthers(t *testing.T) {
 				t.Fatalf("%s, attempt %d: want the failure policy to decide, got %v, %v", failure, i, got, err)
 			}
 		}
-		if failing, _ := v.Remarks(false); !failing {
+		if v.trouble.works {
 			t.Errorf("%s: want attempts without an answer not taken for successes", failure)
 		}
 		v.own.restarts = newRestarts()
