@@ -25,6 +25,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	clientscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 
 	berthconfig "github.com/berth-scheduler/berth/config"
@@ -172,10 +173,8 @@ func decided(ctx context.Context, in snapshot, pod *v1.Pod, o explainOptions, no
 	e := &why.Explanation{About: o.node, Time: now, Pod: why.PodState{
 		Namespace: pod.Namespace, Name: pod.Name, Phase: pod.Status.Phase, Node: pod.Spec.NodeName, Created: pod.CreationTimestamp.Time,
 	}}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == v1.PodScheduled {
-			e.Pod.Message = c.Message
-		}
+	if _, c := podutil.GetPodCondition(&pod.Status, v1.PodScheduled); c != nil {
+		e.Pod.Message = c.Message
 	}
 	cfg, from, err := in.schedulerConfig(ctx, o.config)
 	if err != nil {

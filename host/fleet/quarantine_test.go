@@ -78,8 +78,7 @@ func (r *messages) after(d time.Duration) (last string, count int) {
 
 // failFor has a policy fail for pods of a namespace. With a large pod that is a matter of the namespace alone.
 func failFor(v *run.Version, namespace string, large bool, times int) {
-	pod := hosttest.Pod("p")
-	pod.Namespace = namespace
+	pod := hosttest.PodOn("", namespace, "p", nil)
 	for range times {
 		v.FaultedAt(run.InCycles, &guest.Fault{Cause: guest.Trap, Point: abi.Filter, Large: large, Err: errors.New(strings.Repeat("x", abi.MaxReasonBytes))}, pod)
 	}

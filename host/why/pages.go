@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/apimachinery/pkg/util/validation"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/why/page"
@@ -80,10 +81,8 @@ func pending(pods []*v1.Pod) (list []page.Pending) {
 	})
 	for _, p := range pods {
 		why := "No scheduler has tried it yet."
-		for _, c := range p.Status.Conditions {
-			if c.Type == v1.PodScheduled {
-				why = clip.Dotted(c.Message, shownBytes/2)
-			}
+		if _, c := podutil.GetPodCondition(&p.Status, v1.PodScheduled); c != nil {
+			why = clip.Dotted(c.Message, shownBytes/2)
 		}
 		scheduler := clip.Dotted(p.Spec.SchedulerName, validation.DNS1123SubdomainMaxLength) // the API server takes any text
 		list = append(list, page.Pending{Namespace: p.Namespace, Name: p.Name, Scheduler: scheduler, For: duration.HumanDuration(time.Since(p.CreationTimestamp.Time)), Why: why})
