@@ -315,3 +315,25 @@ func TestGangWithinMinimum(t *testing.T) {
 		}
 	}
 }
+
+// Two nominations of one priority block each other, so the second pod mustn't wait for its own namespace.
+func TestComesSecond(t *testing.T) {
+	follower := func() *berthtest.PodBuilder { return pod("evil", "follower").Priority(1) }
+	for name, c := range map[string]struct {
+		follower *berthtest.PodBuilder
+		leaving  string // the namespace of the first pod's victim
+		evicts   bool
+	}{
+		"the same priority":        {follower(), "blue", false},
+		"a higher priority":        {follower().Priority(2), "blue", true},
+		"it was there first":       {follower().NominatedNode("n"), "blue", true},
+		"the first evicts its own": {follower(), "red", true},
+	} {
+		h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", ""), "evil": spec("9", "")})
+		preempt(h, pod("red", "owner").Priority(1), node("n", pods(c.leaving, 4)))
+		n := node("n", pods("evil", 4)).Pod(berthtest.Pod(c.leaving, "victim").Deleted(time.Unix(1, 0)))
+		if got := preempt(h, c.follower, n); (len(got.Victims) > 0) != c.evicts {
+			t.Errorf("%s: want victims: %t, got %v", name, c.evicts, got.Victims)
+		}
+	}
+}

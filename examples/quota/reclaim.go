@@ -36,6 +36,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
 		}
 		lack := lackOn(node, own, pod, claimed[node.Name()])
+		second := !borrower && comesSecond(pod, node, claimed[node.Name()])
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
 			leaving := other.Terminating()
@@ -44,6 +45,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 			case !considered(other):
 				return false
 			case other.Namespace() == pod.Namespace():
+				eligible = eligible && !second
 			case borrower:
 				eligible = false
 			case u.of(other.Namespace()) != nil:
@@ -71,6 +73,27 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		p.stake(c.Cycle, x)
 	}
 	return &berth.Nomination{Node: x.node, Victims: victims, AnyPriority: entitled, Final: true}, nil
+}
+
+// comesSecond says whether a pod of another namespace and the same priority is already taking a loan back on a node.
+// Two such nominations block each other until all victims have ended, so the second must not wait for its own namespace.
+// The first doesn't count if it does that itself: it could keep any node for as long as it likes.
+func comesSecond(pod berth.Pod, node berth.Node, claims []*claim) bool {
+	first := map[berth.ID]bool{}
+	for _, x := range claims {
+		if x.namespace != pod.Namespace() && x.priority == pod.Priority() && x.node != pod.NominatedNode() {
+			first[x.namespace] = true
+		}
+	}
+	if len(first) == 0 {
+		return false
+	}
+	for other := range node.Pods().All() {
+		if other.Terminating() {
+			delete(first, other.Namespace())
+		}
+	}
+	return len(first) > 0
 }
 
 // trial finds the victims among the considered pods of a node. It is false if there is no way to make room there.

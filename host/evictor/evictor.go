@@ -161,8 +161,11 @@ func (e *Evictor) Close() {
 	e.wg.Wait()
 }
 
-// Start begins a preemption and returns at once. From now on its pods are held.
+// Start begins a preemption and returns at once. From now on its pods are held, unless they only wait on.
 func (e *Evictor) Start(p *Preemption) {
+	if e.waitsOn(p) {
+		return
+	}
 	r := &record{Preemption: new(*p), begun: time.Now(), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
@@ -423,6 +426,14 @@ func (e *Evictor) Reclaims(uid types.UID) bool {
 // It may do so once: where all borrowers are slow, it would go from node to node, and its room be lent again each time.
 func (e *Evictor) outlasted(r *record) bool {
 	return r.Reclaims && !r.last && time.Since(r.begun) >= e.longest
+}
+
+// waitsOn says whether a pod that may choose other victims has chosen the same. It keeps that choice for later.
+func (e *Evictor) waitsOn(p *Preemption) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r := e.records[p.UID]
+	return r != nil && p.Reclaims && e.outlasted(r) && !slices.ContainsFunc(p.Victims, func(v Victim) bool { return r.left[v.Pod.UID] == "" })
 }
 
 // Remaining is the number of preemptors' victims that a snapshot still holds:

@@ -60,10 +60,27 @@ func TestNominationLost(t *testing.T) {
 		if n := s.remaining(p, a); n != c.want {
 			t.Errorf("%s: want %d victims to wait for, got %d", c.name, c.want, n)
 		}
-		for i := 0; c.reclaims && i < 2; i++ {
-			if s.evictor.Start(p); s.remaining(p, a) != 1 {
-				t.Errorf("%s: want later choices to last", c.name)
-			}
+	}
+}
+
+// A pod that waits on for a slow borrower isn't held again, and can still turn to another. It can do so only once.
+func TestChoosesAgain(t *testing.T) {
+	a, b, c := testPod("a", "n1", 1), testPod("b", "n2", 1), testPod("c", "n3", 1)
+	s := newStage(t, a, b, c)
+	s.keep()
+	s.evictor.longest = 0
+	pod := testPod("high", "", 10)
+	for i, step := range []struct {
+		victim         *v1.Pod
+		held, awaiting int // so far, and victims that keep the policy from being asked
+	}{{a, 1, 0}, {a, 1, 0}, {b, 2, 1}, {c, 3, 1}} {
+		node := step.victim.Spec.NodeName
+		pod.Status.NominatedNodeName = node
+		p := &Preemption{Handle: s, UID: pod.UID, Pods: []*v1.Pod{pod}, Nodes: []string{node}, Victims: []Victim{{Pod: step.victim, Node: node}}, Reclaims: true}
+		s.evictor.Start(p)
+		s.until("the preemptor", func() bool { return len(s.activated) == step.held })
+		if n := s.remaining(p, step.victim); n != step.awaiting {
+			t.Errorf("choice %d: want %d victims to wait for, got %d", i, step.awaiting, n)
 		}
 	}
 }

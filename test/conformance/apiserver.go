@@ -3,13 +3,16 @@
 package conformance
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/fake"
@@ -26,7 +29,35 @@ func init() { watch.DefaultChanSize = 1 << 13 }
 func NewClient(objects ...runtime.Object) *fake.Clientset {
 	client := fake.NewClientset(objects...)
 	bindOnCreate(client)
+	versionOnPatch(client)
 	return client
+}
+
+var versions atomic.Int64
+
+// nextVersion is a resourceVersion that no object has had. The scheduler ignores updates of pending pods that keep theirs.
+func nextVersion() string { return fmt.Sprint(1000 + versions.Add(1)) }
+
+// versionOnPatch makes the fake API server change a pod's resourceVersion with each patch.
+func versionOnPatch(client *fake.Clientset) {
+	client.PrependReactor("patch", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		action := a.(clienttesting.PatchActionImpl)
+		var patch any
+		err := json.Unmarshal(action.Patch, &patch)
+		switch content := patch.(type) {
+		case []any:
+			patch = append(content, map[string]any{"op": "add", "path": "/metadata/resourceVersion", "value": nextVersion()})
+		case map[string]any:
+			err = unstructured.SetNestedField(content, nextVersion(), "metadata", "resourceVersion")
+		}
+		if err == nil {
+			action.Patch, err = json.Marshal(patch)
+		}
+		if err != nil {
+			return true, nil, err
+		}
+		return clienttesting.ObjectReaction(client.Tracker())(action)
+	})
 }
 
 // bindOnCreate makes the fake API server do what a binding asks for.

@@ -117,6 +117,11 @@ func manyQuotas() *dynamicfake.FakeDynamicClient {
 	for i := range 400 {
 		least[fmt.Sprint("team-", i)] = "0"
 	}
+	return withQuotas(least)
+}
+
+// withQuotas holds a quota for each namespace, with its minimum of CPU.
+func withQuotas(least map[string]string) *dynamicfake.FakeDynamicClient {
 	var objects []runtime.Object
 	for namespace, cpu := range least {
 		objects = append(objects, &unstructured.Unstructured{Object: map[string]any{

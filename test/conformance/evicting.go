@@ -29,7 +29,7 @@ func (w *World) lingering(label string) (letGo func(p *v1.Pod)) {
 		}
 		now := metav1.Now()
 		p.DeletionTimestamp = &now
-		p.ResourceVersion = "2"
+		p.ResourceVersion = nextVersion()
 		return true, nil, w.Client.Tracker().Update(podResource, p, p.Namespace)
 	})
 	return func(p *v1.Pod) {

@@ -16,7 +16,7 @@ func (w *World) setLabels(p *v1.Pod, labels map[string]string) {
 	w.Helper()
 	changed := w.live(p).DeepCopy()
 	changed.Labels = labels
-	changed.ResourceVersion += "2" // the scheduler looks at it, the fake API server doesn't set it
+	changed.ResourceVersion = nextVersion()
 	if _, err := w.Client.CoreV1().Pods(p.Namespace).Update(w.ctx, changed, metav1.UpdateOptions{}); err != nil {
 		w.Fatal(err)
 	}

@@ -95,6 +95,7 @@ var cases = []struct {
 	{"PostFilter faults", testPostFilterFaults},
 	{"PostFilter in a running scheduler", testRunningPostFilter},
 	{"Strict budgets", testStrictBudgets},
+	{"Loans that others want", testLoans},
 	{"Crowds of pods", testCrowds},
 	{"Crowds that hide usage", testHiddenUsage},
 	{"Large pods that may tolerate preemption", testLargeTolerating},

@@ -108,7 +108,7 @@ func testRequeue(t *testing.T, e Engine) {
 		w.Pending(a, w.Named("second"))
 		a = a.DeepCopy()
 		a.Labels = map[string]string{"x2": ""}
-		a.ResourceVersion = "2" // the scheduler looks at it, the fake API server doesn't set it
+		a.ResourceVersion = nextVersion()
 		if _, err := w.Client.CoreV1().Pods(a.Namespace).Update(w.ctx, a, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
