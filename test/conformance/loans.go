@@ -42,6 +42,9 @@ func testLoans(t *testing.T, e Engine) {
 			w.Pending(next, "no other leaves anything to borrow")
 			letGo(borrower)
 			w.Bound(owner)
+			if n := w.Events.count("owner: FailedScheduling: ", "nominated to node n"); n != 1 {
+				t.Errorf("want the first nomination to last, got %d", n)
+			}
 		})
 	}
 }
