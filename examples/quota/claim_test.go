@@ -305,7 +305,7 @@ func TestCriticalBorrowerStays(t *testing.T) {
 
 // A gang takes loans back only if all its pods fit the minimum.
 func TestGangWithinMinimum(t *testing.T) {
-	for size, want := range map[string]int{"3": 1, "4": 0} {
+	for size, want := range map[string]int{"3": 1, "4": 0, "00000000000000000004": 0} {
 		member := func(name string) *berthtest.PodBuilder {
 			return pod("red", name).Label("example.com/gang", "g").Label("example.com/gang-size", size)
 		}

@@ -2,11 +2,7 @@
 
 package main
 
-import (
-	"strconv"
-
-	"github.com/berth-scheduler/berth/guest-sdk/berth"
-)
+import "github.com/berth-scheduler/berth/guest-sdk/berth"
 
 // The default labels of the example gang.
 var (
@@ -25,8 +21,11 @@ func gangOf(pod berth.Pod) gang {
 	if !named {
 		return gang{}
 	}
-	text, _ := pod.Label(gangSize)
-	size, _ := strconv.ParseInt(text.String(), 10, 32) // the example gang rejects an invalid size
+	text, sized := pod.Label(gangSize)
+	size, _, ok := berth.ParseAmount(text.String()) // strconv would add 10 kB to the packed module
+	if sized && !ok {
+		size = unlimited // the example gang accepts any number of leading zeros
+	}
 	return gang{name, pod.Namespace(), size}
 }
 

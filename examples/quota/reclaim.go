@@ -79,21 +79,27 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 // Two such nominations block each other until all victims have ended, so the second must not wait for its own namespace.
 // The first doesn't count if it does that itself: it could keep any node for as long as it likes.
 func comesSecond(pod berth.Pod, node berth.Node, claims []*claim) bool {
-	first := map[berth.ID]bool{}
+	var first []berth.ID
 	for _, x := range claims {
 		if x.namespace != pod.Namespace() && x.priority == pod.Priority() && x.node != pod.NominatedNode() {
-			first[x.namespace] = true
+			first = append(first, x.namespace)
 		}
 	}
-	if len(first) == 0 {
+	if first == nil {
 		return false
 	}
+	ending := map[berth.ID]bool{}
 	for other := range node.Pods().All() {
 		if other.Terminating() {
-			delete(first, other.Namespace())
+			ending[other.Namespace()] = true
 		}
 	}
-	return len(first) > 0
+	for _, namespace := range first {
+		if !ending[namespace] {
+			return true
+		}
+	}
+	return false
 }
 
 // trial finds the victims among the considered pods of a node. It is false if there is no way to make room there.
