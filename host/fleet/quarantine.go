@@ -63,7 +63,7 @@ func (m *Manager) awaitRelease(v *run.Version, d time.Duration, reason string) {
 		return m.change(func(p *policies) effects { return p.quarantined(v, why) }).standing != nil
 	}
 	m.Logger.Info("Policy quarantined", "policy", v.Name, "scope", v.Health.Scope(m.World.Clock()), "for", d, "reason", reason)
-	note(fmt.Sprintf("%s; tried again in %s", reason, d.Round(time.Second)))
+	note(fmt.Sprintf("%s; tried again at %s", reason, m.World.Clock().Add(d).UTC().Format(time.RFC3339))) // the status isn't written again until then
 	select {
 	case <-m.Ctx.Done():
 		return

@@ -101,7 +101,7 @@ func (in *Instance) pass(record []byte) (ptr uint32, _ error) {
 	}
 	if size > blockBytes || uint64(p.block)*blockBytes >= most {
 		in.EndTurn()
-		return 0, Unfit(fmt.Errorf("views of the nodes of one call: want at most %d bytes, got more", most))
+		return 0, Unfit(fmt.Errorf("data of the nodes of one call: want at most %d bytes, got more", most))
 	}
 	if p.block == len(p.blocks) {
 		r, err := in.heap.get(blockBytes)

@@ -48,7 +48,7 @@ func testQuarantine(t *testing.T, e Engine) {
 		}
 		w.Eventually(ns+" is quarantined", func() bool { return w.state(w.Named(ns), "Quarantined") })
 		w.Eventually("it is reported", func() bool {
-			return holds(w.Status(w.Named(ns)), `"state":"Quarantined"`, "told to panic") == nil
+			return holds(w.Status(w.Named(ns)), `"state":"Quarantined"`, "told to panic", "; tried again at 20") == nil
 		})
 	}
 	ignored := pod("ignored").Namespace("q-ignore").Label("bad", "").Obj()
