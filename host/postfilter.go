@@ -89,6 +89,9 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	slices.SortFunc(q.candidates, func(x, y fwk.NodeInfo) int { return int(index.Place(x)) - int(index.Place(y)) })
 	cs.Statuses = m
 	defer func() { cs.Statuses = nil }()
+	if q.hasRoom() {
+		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "the nominated node has room, so no further pods are evicted")
+	}
 	switch end := q.resume(); {
 	case end.passed:
 		return b.noRoom(true, end.status.Reasons()...)
@@ -100,6 +103,17 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 		end.status.AppendReason(fmt.Sprintf("%s: nominated to node %s", end.plan.Policy, end.plan.Nodes[0]))
 		return framework.NewPostFilterResultWithNominatedNode(end.plan.Nodes[0]), end.status
 	}
+}
+
+// hasRoom says whether a pod that pre_filter rejected passes all filters on its nominated node, as the first pods
+// of a gang do. A search would find no victims there, and evict on one node after the other.
+func (q *postFilter) hasRoom() bool {
+	node, err := q.nodes.Get(q.pod.Status.NominatedNodeName)
+	if err != nil || !q.cs.Rejected {
+		return false
+	}
+	defer q.draft.end()
+	return q.dryRun(q.ctx, &q.draft, trial{node: node}).IsSuccess()
 }
 
 // noRoom leaves a pod to the next plugin. If there is none, a nomination from before is

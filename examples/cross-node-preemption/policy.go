@@ -10,9 +10,9 @@ var policy = berth.Policy{
 	Name:    "cross-node-preemption",
 	Version: "1.0.0",
 	Reads: []berth.Section{
-		berth.PodIdentity, berth.PodLabels, berth.PodPodAffinity, berth.PodSpread, berth.NodeLabels, berth.NodePods,
+		berth.PodIdentity, berth.PodLabels, berth.PodOwners, berth.PodPodAffinity, berth.PodSpread, berth.NodeLabels, berth.NodePods,
 	},
-	Actions: []berth.Action{berth.ActionEvict},
+	Actions: []berth.Action{berth.ActionEvict, berth.ActionStore},
 }
 
 func init() { berth.Register(&policy, &crossNode{}) }
@@ -73,34 +73,45 @@ type part struct {
 	domain berth.ID
 }
 
-// obstacles are the cycle state: pods that stand in the way, the most important first.
-type obstacles struct{ in map[part][]berth.Victim }
+// obstacles are the cycle state.
+type obstacles struct {
+	in   map[part][]berth.Victim // pods that stand in the way, the most important first; nil without rules
+	kept []domain                // for another pod
+}
 
 // Clone shares the lists: nothing changes them.
 func (o *obstacles) Clone() berth.State { return o }
 
 // PreFilterBegin leaves pods alone that no such rule keeps from a node.
 func (p *crossNode) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	if pod.NeverPreempts() || len(rules(pod)) == 0 {
+	o := &obstacles{kept: keptFrom(c, pod)}
+	if !pod.NeverPreempts() && len(rules(pod)) > 0 {
+		o.in = map[part][]berth.Victim{}
+	} else if o.kept == nil {
 		return berth.Skip()
 	}
-	c.SetState(&obstacles{map[part][]berth.Victim{}})
+	c.SetState(o)
 	return nil
 }
 
 // PreFilterNode notes the pods of a node that a rule is about and that may be
-// evicted.
+// evicted. It leaves out nodes that are kept for another pod.
 func (p *crossNode) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	o, _ := berth.StateOf[*obstacles](c)
 	for i, r := range rules(pod) {
 		domain, ok := node.Label(r.topologyKey)
-		if !ok {
+		if !ok || o.in == nil {
 			continue
 		}
 		for other := range node.Pods().All() {
 			if other.Priority() < pod.Priority() && !other.Nominated() && r.matches(other) {
 				o.in[part{i, domain}] = p.note(o.in[part{i, domain}], node, other)
 			}
+		}
+	}
+	for _, d := range o.kept {
+		if node.LabelIs(d.key, d.value) {
+			return berth.Skip()
 		}
 	}
 	return nil
@@ -146,7 +157,7 @@ func victim(node berth.Node, pod berth.NodePod) berth.Victim {
 // it or, in its part of the cluster, in the way, and puts back as many as it can.
 func (p *crossNode) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
 	o, ok := berth.StateOf[*obstacles](c.Cycle)
-	if !ok {
+	if !ok || o.in == nil {
 		return nil, noHelp
 	}
 	if s := c.MayPreempt(); s != nil {
@@ -169,6 +180,7 @@ func (p *crossNode) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.
 	if best < 0 {
 		return nil, noHelp
 	}
+	keep(c, pod, nodes[best], choices[best])
 	return &berth.Nomination{Node: nodes[best], Victims: choices[best]}, nil
 }
 

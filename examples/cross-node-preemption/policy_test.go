@@ -106,3 +106,34 @@ func TestManyObstacles(t *testing.T) {
 		}
 	}
 }
+
+// Replacements of the victims stay out of the zone for as long as the pod is nominated.
+func TestReplacements(t *testing.T) {
+	of := func(owner string, p *berthtest.PodBuilder) *berthtest.PodBuilder {
+		return p.Owner("apps/v1", "ReplicaSet", owner)
+	}
+	for name, c := range map[string]struct {
+		pod       *berthtest.PodBuilder
+		nominated bool
+		want      []string // nil is all nodes
+	}{
+		"a replacement":      {of("web", loud("new", 1)), true, []string{"n3"}},
+		"nomination is over": {of("web", loud("new", 1)), false, nil},
+		"as important":       {of("web", loud("new", 10)), true, nil},
+		"evicted for room":   {of("db", loud("new", 1)), true, nil},
+		"another namespace":  {of("web", berthtest.Pod("other", "new")), true, nil},
+	} {
+		pod := berthtest.Pod("default", "big").Priority(10).Request("cpu", 4000).AvoidPods(zoneKey, map[string]string{"noise": "loud"})
+		db := of("db", berthtest.Pod("default", "db").Request("cpu", 1000))
+		nodes := []*berthtest.NodeBuilder{node("n1", "a", of("web", loud("x", 1)), db), node("n2", "a"), node("n3", "b")}
+		h := berthtest.New(t, &policy, &crossNode{}, nil)
+		first := h.Cycle(pod)
+		first.PreFilter(nodes...)
+		if first.PostFilter(berthtest.Fits(pod), nodes[0]); c.nominated {
+			h.SetNominated("n1", pod)
+		}
+		if got := h.Cycle(c.pod).PreFilter(nodes...).Nodes; !slices.Equal(got, c.want) {
+			t.Errorf("%s: want nodes %v, got %v", name, c.want, got)
+		}
+	}
+}

@@ -58,7 +58,7 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 	if allowed != nil {
 		cs.Order, cs.narrowed = cs.World.Index.Places(allowed), narrowed
 	}
-	if rejected != nil {
+	if cs.Rejected = rejected != nil; cs.Rejected {
 		return nil, rejected
 	}
 	if cs.joint = x.joints.of(cs.Cycle); cs.apart == len(cs.Policies) && len(cs.shunning) == 0 && allowed == nil {

@@ -54,6 +54,28 @@ func TestCrossNodePreemption(t *testing.T) {
 	}
 }
 
+// The replacement of a victim doesn't return to the zone while that is being emptied.
+func TestCrossNodeReplacement(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("again", 3, cores("4"), lab.Zones("a"))})
+	g.load("cross-node-preemption", nil)
+	g.classes("again-high", 1000)
+	replica := func(p *corev1.Pod) {
+		p.Labels["noise"] = "loud"
+		p.OwnerReferences = []metav1.OwnerReference{{APIVersion: "example.com/v1", Kind: "Set", Name: "noisy", UID: "noisy", Controller: new(true)}}
+	}
+	for i := range 2 {
+		g.create(g.pod(fmt.Sprint("noisy-", i), "1", replica, lingers, on(fmt.Sprintf("again-%03d", i))))
+		g.bound(fmt.Sprint("noisy-", i))
+	}
+	g.create(g.pod("quiet", "1", class("again-high"), apartInZones("noise", "loud")))
+	g.says("quiet", "nominated to node")
+	g.create(g.pod("replacement", "1", replica))
+	g.says("replacement", "cross-node-preemption")
+	g.letGo("noisy-0")
+	g.letGo("noisy-1")
+	g.bound("quiet")
+}
+
 // A budget on victims keeps more pods than it from being evicted.
 func TestCrossNodePreemptionBudget(t *testing.T) {
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("budget", 2, cores("4"), lab.Zones("a"))})

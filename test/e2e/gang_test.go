@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -113,6 +114,39 @@ func TestGangPreemptsJobs(t *testing.T) {
 	g.gone("low-0")
 	g.gone("low-1")
 	g.until("the second gang to be placed", func() bool { return g.placed("example.com/gang=high") == 2 })
+}
+
+// lingers keeps a deleted pod, as a long grace period would.
+func lingers(p *corev1.Pod) { p.Finalizers = []string{"example.com/lingers"} }
+
+// letGo ends a pod that lingers.
+func (g *gallery) letGo(name string) {
+	g.t.Helper()
+	_, err := cluster.Client.CoreV1().Pods(g.name).Patch(g.ctx, name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
+	g.check(err)
+}
+
+// While one victim of a gang is slow to end, the other pods keep the nodes that they have freed, and evict nobody else.
+func TestGangKeepsFreedNodes(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("freed", 3, cores("1"))})
+	g.load("gang", nil)
+	g.classes("freed-low", 10, "freed-high", 1000)
+	g.create(g.pod("quick", "1", lingers), g.pod("slow", "1", lingers), g.pod("bystander", "1", class("freed-low"), labels("app", "bystander")))
+	g.until("three pods to be placed", func() bool { return g.placed("") == 3 })
+	g.create(g.gangOf("high", 2, 2, class("freed-high"))...)
+	g.says("high-0", "nominated to node")
+	g.says("high-1", "nominated to node")
+	freed, first := g.bound("quick").Spec.NodeName, "high-0"
+	if p, err := cluster.Client.CoreV1().Pods(g.name).Get(g.ctx, first, metav1.GetOptions{}); err != nil || p.Status.NominatedNodeName != freed {
+		first = "high-1"
+	}
+	g.letGo("quick")
+	g.says(first, "the nominated node has room")
+	g.letGo("slow")
+	g.until("the gang to be placed", func() bool { return g.placed("example.com/gang=high") == 2 })
+	if g.placed("app=bystander") != 1 {
+		t.Error("want the third pod where it was")
+	}
 }
 
 // Each pod that waits needs a request for its nominated node. No other request waits for all of those.
