@@ -263,9 +263,21 @@ func TestOwnWords(t *testing.T) {
 		"no room, 2 quota: no budget":  "no room; 2 quota - no budget",
 		"no room. 2 quota: a, 3 b: c":  "no room; 2 quota - a; 3 b - c",
 		"needs 4 GPUs, 2 are free":     "needs 4 GPUs; 2 are free",
-		"nominated: a, status: 2 b":    "nominated: a, status: 2 b",
+		"nominated: a, status: 2 b":    "nominated: a, status - 2 b",
 		", 2 ":                         "; 2 ",
 		"a, 12":                        "a, 12",
+
+		"ok,  2  quota: no budget":  "ok;  2  quota - no budget",
+		"no victims, quota: full":   "no victims, quota - full",
+		"a.  b.c: d; 2 e: f;  g: h": "a.  b.c - d; 2 e - f;  g - h",
+		"a, 2: b, 3d: c":            "a, 2 - b, 3d - c",
+		"a), quota (b":              "a]; quota [b",
+		"a) Policy quota (b)":       "a] Policy quota [b]",
+		"(a, quota (b)":             "[a, quota [b]",
+		"a (), quota (b)":           "a (); quota (b)",
+
+		"preemption: 2 node(s) are full (cpu, memory)":               "preemption: 2 node(s) are full (cpu, memory)",
+		"panic: runtime error: index out of range [3] with length 3": "panic: runtime error: index out of range [3] with length 3",
 	} {
 		if got := OwnWords(text); got != want {
 			t.Errorf("%q: want %q, got %q", text, want, got)

@@ -139,9 +139,12 @@ func checkText(b []byte) error {
 	return nil
 }
 
-// OwnWords is a text of a policy in which nobody else seems to speak. Events have
-// what several say about nodes in one line, as "2 quota: no budget, 3 Insufficient
-// cpu", and so ", 2 quota: " within a text becomes "; 2 quota - ".
+// OwnWords is a text of a policy in which nobody else seems to speak. Events and
+// explanations have what several say in one line, so these parts of a text change:
+//
+//	", 2 quota: "  to  "; 2 quota - "  reasons against nodes
+//	", quota: "    to  ", quota - "    other reasons
+//	"), quota ("   to  "]; quota ["    ignored policies; parentheses in pairs stay
 func OwnWords(text string) string {
 	var out []byte
 	done := 0 // of text
@@ -149,24 +152,47 @@ func OwnWords(text string) string {
 		out = append(append(out, text[done:at]...), to...)
 		done = at + 1
 	}
-	for i := 0; i+1 < len(text); i++ {
-		if sep := text[i]; text[i+1] != ' ' || sep != ',' && sep != '.' {
-			continue
-		}
-		number := span(text, i+2, func(c byte) bool { return '0' <= c && c <= '9' })
-		if number == i+2 || number == len(text) || text[number] != ' ' {
-			continue
-		}
-		change(i, ";")
-		name := span(text, number+1, func(c byte) bool { return 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-' || c == '.' })
-		if name > number+1 && strings.HasPrefix(text[name:], ": ") {
-			change(name, " -")
+	space := func(c byte) bool { return c == ' ' }
+	brackets := !paired(text)
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c == '(' && brackets:
+			change(i, "[")
+		case c == ')' && brackets:
+			change(i, "]")
+		case (c == ',' || c == '.' || c == ';') && strings.HasPrefix(text[i+1:], " "):
+			next := span(text, i+1, space)
+			number := span(text, next, func(c byte) bool { return '0' <= c && c <= '9' })
+			if number > next && strings.HasPrefix(text[number:], " ") {
+				change(i, ";")
+				next = span(text, number, space)
+			} else if strings.HasSuffix(text[:i], ")") {
+				change(i, ";")
+			}
+			name := span(text, next, func(c byte) bool { return 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-' || c == '.' })
+			if name > next && strings.HasPrefix(text[name:], ": ") {
+				change(name, " -")
+			}
 		}
 	}
 	if done == 0 {
 		return text
 	}
 	return string(append(out, text[done:]...))
+}
+
+// paired says whether a text closes the parentheses that it opens, and no others.
+func paired(text string) bool {
+	open := 0
+	for i := 0; i < len(text) && open >= 0; i++ {
+		switch text[i] {
+		case '(':
+			open++
+		case ')':
+			open--
+		}
+	}
+	return open == 0
 }
 
 // span is where the bytes from i on end that are in a set.

@@ -93,6 +93,26 @@ func TestQuarantineNamed(t *testing.T) {
 	}
 }
 
+// Only the name with which a reason begins is that of a policy.
+func TestWhoseQuarantine(t *testing.T) {
+	const said, none = "quota: quarantined after repeated faults", "0/2 nodes are available: "
+	for message, want := range map[string]string{
+		none + said + ".":                            "quota",
+		none + "2 " + said + ".":                     "quota",
+		none + "1 Insufficient cpu, 1 " + said + ".": "quota",
+		none + "2 a: no room. " + said:               "quota",
+		none + "2 a: no room for " + said + ".":      "",
+		none + "a: " + said + ".":                    "",
+		none + "a: " + none + said + ".":             "",
+		"a: " + none + said:                          "",
+	} {
+		e := &Explanation{Pod: PodState{Message: message}}
+		if got := e.quarantined(); got != want {
+			t.Errorf("%s: want %q, got %q", message, want, got)
+		}
+	}
+}
+
 // A policy may have begun to fail since the last attempt.
 func TestFailsNow(t *testing.T) {
 	e := &Explanation{Decision: &simulator.Decision{Failure: `running "Berth" filter plugin: tenant: trap`}}

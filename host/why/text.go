@@ -112,7 +112,9 @@ func (e *Explanation) outcome() string {
 	return fmt.Sprintf("%s, but it fits %d of the %d nodes now. The scheduler would choose node %s: it tries the pod again soon, or it doesn't run.", pending, max(len(d.Scores), 1), d.Nodes, d.Node)
 }
 
-var quarantine = regexp.MustCompile(`([^: ]+): ` + run.QuarantineReason)
+// quarantine matches only where a reason begins, which guest.OwnWords keeps a policy's text from imitating.
+// Without the record, there is only the pod's message.
+var quarantine = regexp.MustCompile(`(?:^|^[^:]* nodes are available: |[,.] )(?:\d+ )?([a-z0-9.-]+): ` + run.QuarantineReason)
 
 // quarantined is the policy for whose quarantine the scheduler last rejected a pending pod, or "".
 // A decision on the user's machine knows of no quarantine.
