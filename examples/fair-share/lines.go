@@ -2,7 +2,11 @@
 
 package main
 
-import "github.com/berth-scheduler/berth/guest-sdk/berth"
+import (
+	"strconv"
+
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
+)
 
 // amounts are what pods ask for, by the index of the resource.
 type amounts []float64
@@ -19,6 +23,17 @@ const forgetAfter = 10 * berth.Minute
 
 // forgetAtOnce is how many places one call drops.
 const forgetAtOnce = 100
+
+// Limits of what is remembered. With about 16,000 places, a garbage collection runs out of fuel, and
+// all lines are lost. A line costs about as much as a place.
+const (
+	maxPlacesOfTeam = 5000
+	maxPlaces       = 10_100 // two full lines, with their shared places
+	maxLines        = 1000
+)
+
+// otherTeams is the team of all pods whose own team can't get a line.
+const otherTeams = ^berth.ID(0)
 
 // lines are the teams' lines: pods that wait, in the order in which they came.
 type lines struct {
@@ -78,32 +93,54 @@ func (l *line) shorten() {
 }
 
 // place is what is in line up to a pod and with it. The pod gets a place if it
-// has none.
+// has none. Beyond the limits, it lengthens a shared place at the end of the line
+// instead, and does so again whenever it returns: it never comes earlier for that.
 func (l *lines) place(team berth.ID, uid string, cost, stored amounts, now berth.Time) amounts {
 	l.forget(now)
+	if l.teams[team] == nil && len(l.teams) >= maxLines {
+		team, stored = otherTeams, nil
+	}
 	in, p := l.of(team, stored), l.places[uid]
 	if p != nil && p.line != in {
 		l.remove(p) // it changed its team
 		p = nil
 	}
 	in.shorten()
-	if p == nil {
-		in.places++
-		in.came.add(cost, 1)
-		in.recent.add(cost, 1)
-		p = &place{uid: uid, line: in, mark: append(amounts(nil), in.came...), cost: cost}
-		l.places[uid] = p
-	} else {
+	if p != nil {
 		l.unlink(p)
+	} else {
+		if in.places >= maxPlacesOfTeam || len(l.places) >= maxPlaces {
+			// The name changes with time, or a place that is in use would grow for ever.
+			uid = strconv.Itoa(int(team)) + "/" + strconv.Itoa(int(now/berth.Time(forgetAfter)))
+		}
+		p = l.lengthen(in, uid, cost)
 	}
 	p.asked = now
 	l.link(p)
 	sum := make(amounts, len(cost))
 	for i := range sum {
 		p.mark[i] = min(p.mark[i], in.came[i])
-		sum[i] = max(p.mark[i]-in.bound[i], p.cost[i])
+		sum[i] = max(p.mark[i]-in.bound[i], cost[i])
 	}
 	return sum
+}
+
+// lengthen adds a pod to a place, and moves the place to the end of the line. The caller links it.
+func (l *lines) lengthen(in *line, uid string, cost amounts) *place {
+	p := l.places[uid]
+	if p == nil {
+		sums := make(amounts, 2*l.resources) // one object less to collect
+		p = &place{uid: uid, line: in, mark: sums[:l.resources], cost: sums[l.resources:]}
+		l.places[uid] = p
+		in.places++
+	} else {
+		l.unlink(p)
+	}
+	p.cost.add(cost, 1)
+	in.came.add(cost, 1)
+	in.recent.add(cost, 1)
+	copy(p.mark, in.came)
+	return p
 }
 
 // forget drops the places of pods that weren't asked about for long: only some

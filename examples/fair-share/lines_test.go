@@ -127,3 +127,59 @@ func TestBoundExpires(t *testing.T) {
 		q.want(t, red, "9", 1, step.want)
 	}
 }
+
+// Pods beyond the limit of a team cost no memory, come no earlier, and change nothing for other pods.
+func TestLongLine(t *testing.T) {
+	const pods = 3 * maxPlacesOfTeam
+	q := newQueue()
+	for i := 0; i < pods && !t.Failed(); i++ {
+		q.want(t, red, fmt.Sprint(i), 1, float64(i+1))
+	}
+	if n := len(q.places); n > maxPlacesOfTeam+1 {
+		t.Errorf("want at most %d places, got %d", maxPlacesOfTeam+1, n)
+	}
+	for range 2 {
+		for i := 0; i < 5000 && !t.Failed(); i++ {
+			q.want(t, red, fmt.Sprint(i), 1, float64(i+1))
+			q.want(t, blue, fmt.Sprint("blue-", i), 1, float64(i+1))
+		}
+	}
+	if got := q.ask(red, fmt.Sprint(pods-1), 1); got < pods {
+		t.Errorf("want at least %d in line up to the last pod, got %v", pods, got)
+	}
+}
+
+// A pod without a place is counted each time it returns, but not for ever.
+func TestReturnsAreForgotten(t *testing.T) {
+	q, last := newQueue(), 0.0
+	for range 12 {
+		q.now = q.now.Add(forgetAfter / 2)
+		for i := range maxPlacesOfTeam + 100 {
+			if last = q.ask(red, fmt.Sprint(i), 1); last < float64(i+1) {
+				t.Fatalf("want at least %d in line, got %v", i+1, last)
+			}
+		}
+	}
+	if want := maxPlacesOfTeam + 4*100.0; last > want {
+		t.Errorf("want at most %v in line, got %v", want, last)
+	}
+}
+
+// Users may make up teams.
+func TestManyTeams(t *testing.T) {
+	q := newQueue()
+	for round := range 8 {
+		q.now = q.now.Add(forgetAfter / 4)
+		for team := range berth.ID(3 * maxLines) {
+			q.bound[team] = amounts{float64(team)}
+			for i := range 5 {
+				if got, want := q.ask(team, fmt.Sprint(int(team), round, i), 1), float64(5*min(round, 3)+i+1); got < want {
+					t.Fatalf("team %d: want at least %v in line, got %v", team, want, got)
+				}
+			}
+		}
+		if len(q.teams) > maxLines+1 || len(q.places) > maxPlaces+2*(maxLines+1) {
+			t.Fatalf("want about %d lines and %d places, got %d and %d", maxLines, maxPlaces, len(q.teams), len(q.places))
+		}
+	}
+}
