@@ -27,9 +27,8 @@ const forgetAtOnce = 100
 // Limits of what is remembered. With about 16,000 places, a garbage collection runs out of fuel, and
 // all lines are lost. A line costs about as much as a place.
 const (
-	maxPlacesOfTeam = 5000
-	maxPlaces       = 10_100 // two full lines, with their shared places
-	maxLines        = 1000
+	maxPlaces = 11_000 // a team gets only as many as stay free, so a few teams can't take all
+	maxLines  = 1000
 )
 
 // otherTeams is the team of all pods whose own team can't get a line.
@@ -109,7 +108,7 @@ func (l *lines) place(team berth.ID, uid string, cost, stored amounts, now berth
 	if p != nil {
 		l.unlink(p)
 	} else {
-		if in.places >= maxPlacesOfTeam || len(l.places) >= maxPlaces {
+		if in.places >= maxPlaces-len(l.places) {
 			// The name changes with time, or a place that is in use would grow for ever.
 			uid = strconv.Itoa(int(team)) + "/" + strconv.Itoa(int(now/berth.Time(forgetAfter)))
 		}

@@ -130,19 +130,22 @@ func TestBoundExpires(t *testing.T) {
 
 // Pods beyond the limit of a team cost no memory, come no earlier, and change nothing for other pods.
 func TestLongLine(t *testing.T) {
-	const pods = 3 * maxPlacesOfTeam
+	const pods = 3 * maxPlaces / 2
 	q := newQueue()
 	for i := 0; i < pods && !t.Failed(); i++ {
 		q.want(t, red, fmt.Sprint(i), 1, float64(i+1))
 	}
-	if n := len(q.places); n > maxPlacesOfTeam+1 {
-		t.Errorf("want at most %d places, got %d", maxPlacesOfTeam+1, n)
+	if n := len(q.places); n > maxPlaces/2+1 {
+		t.Errorf("want at most %d places, got %d", maxPlaces/2+1, n)
 	}
 	for range 2 {
 		for i := 0; i < 5000 && !t.Failed(); i++ {
 			q.want(t, red, fmt.Sprint(i), 1, float64(i+1))
-			q.want(t, blue, fmt.Sprint("blue-", i), 1, float64(i+1))
+			q.ask(blue, fmt.Sprint("blue-", i), 1)
 		}
+	}
+	for i := 0; i < 2000 && !t.Failed(); i++ { // a third team, whose pods return once
+		q.want(t, blue+red, fmt.Sprint("third-", i%1000), 1, float64(i%1000+1))
 	}
 	if got := q.ask(red, fmt.Sprint(pods-1), 1); got < pods {
 		t.Errorf("want at least %d in line up to the last pod, got %v", pods, got)
@@ -154,13 +157,13 @@ func TestReturnsAreForgotten(t *testing.T) {
 	q, last := newQueue(), 0.0
 	for range 12 {
 		q.now = q.now.Add(forgetAfter / 2)
-		for i := range maxPlacesOfTeam + 100 {
+		for i := range maxPlaces/2 + 100 {
 			if last = q.ask(red, fmt.Sprint(i), 1); last < float64(i+1) {
 				t.Fatalf("want at least %d in line, got %v", i+1, last)
 			}
 		}
 	}
-	if want := maxPlacesOfTeam + 4*100.0; last > want {
+	if want := maxPlaces/2 + 4*100.0; last > want {
 		t.Errorf("want at most %v in line, got %v", want, last)
 	}
 }
