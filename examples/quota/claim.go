@@ -10,6 +10,7 @@ type claim struct {
 	namespace berth.ID
 	priority  int32
 	requests  map[berth.ID]int64
+	evictsOwn bool
 	at        berth.Time
 	seen      int64 // the last review that found its nomination; 0 if it was only loaded
 }

@@ -316,24 +316,26 @@ func TestGangWithinMinimum(t *testing.T) {
 	}
 }
 
-// Two nominations of one priority block each other, so the second pod mustn't wait for its own namespace.
+// Two nominations of one priority block each other, so the second pod gets none if it waits for its own namespace.
 func TestComesSecond(t *testing.T) {
 	follower := func() *berthtest.PodBuilder { return pod("evil", "follower").Priority(1) }
 	for name, c := range map[string]struct {
-		follower *berthtest.PodBuilder
-		leaving  string // the namespace of the first pod's victim
-		evicts   bool
+		follower      *berthtest.PodBuilder
+		first, second string // the namespaces of the two pods' victims
+		want          string
 	}{
-		"the same priority":        {follower(), "blue", false},
-		"a higher priority":        {follower().Priority(2), "blue", true},
-		"it was there first":       {follower().NominatedNode("n"), "blue", true},
-		"the first evicts its own": {follower(), "red", true},
+		"the same priority":        {follower(), "blue", "evil", ""},
+		"a higher priority":        {follower().Priority(2), "blue", "evil", "n"},
+		"it was there first":       {follower().NominatedNode("n"), "blue", "evil", "n"},
+		"the first evicts its own": {follower(), "red", "evil", "n"},
+		"both take loans back":     {follower(), "blue", "blue", "n"},
 	} {
-		h := newHost(t, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", ""), "evil": spec("9", "")})
-		preempt(h, pod("red", "owner").Priority(1), node("n", pods(c.leaving, 4)))
-		n := node("n", pods("evil", 4)).Pod(berthtest.Pod(c.leaving, "victim").Deleted(time.Unix(1, 0)))
-		if got := preempt(h, c.follower, n); (len(got.Victims) > 0) != c.evicts {
-			t.Errorf("%s: want victims: %t, got %v", name, c.evicts, got.Victims)
+		p := newElastic()
+		h := hostOf(t, p, map[string]map[string]any{"red": spec("9", ""), "blue": spec("0", ""), "evil": spec("9", "")})
+		preempt(h, pod("red", "owner").Priority(1), node("n", pods(c.first, 4)))
+		*p = *newElastic()
+		if got := preempt(h, c.follower, node("n", pods(c.second, 4))); got.Node != c.want || len(got.Victims) == 0 {
+			t.Errorf("%s: want victims and the node %q, got %v and %q", name, c.want, got.Victims, got.Node)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (p *elastic) stake(c *berth.Cycle, added *claim) {
 			for resource, amount := range x.requests {
 				requests[resource.String()] = amount
 			}
-			list = append(list, []any{x.uid, x.node, int64(x.priority), requests})
+			list = append(list, []any{x.uid, x.node, int64(x.priority), requests, x.evictsOwn})
 		}
 	}
 	namespace := added.namespace.String()
@@ -111,6 +111,7 @@ func (p *elastic) load(c *berth.Cycle, own string) *berth.Status {
 // parseClaim reads what stake wrote. resources saves asking the host for each name.
 func parseClaim(namespace berth.ID, entry berth.Object, resources map[string]berth.ID) *claim {
 	x := &claim{uid: entry.At(0).Text(), node: entry.At(1).Text(), namespace: namespace, priority: int32(entry.At(2).Int()), requests: map[berth.ID]int64{}}
+	x.evictsOwn = entry.At(4).Bool()
 	for i, requests := 0, entry.At(3); i < requests.Len(); i++ {
 		name := requests.Key(i)
 		if _, known := resources[name]; !known {

@@ -28,7 +28,7 @@ const byNamespace = "namespace"
 // elastic is the plugin.
 type elastic struct {
 	claims  claims // of nominated pods
-	kept    claims // of borrowers, which aren't nominated
+	kept    claims // of pods that aren't nominated, such as borrowers
 	reviews int64
 	ledger
 }

@@ -36,7 +36,6 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
 		}
 		lack := lackOn(node, own, pod, claimed[node.Name()])
-		second := !borrower && comesSecond(pod, node, claimed[node.Name()])
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
 			leaving := other.Terminating()
@@ -45,7 +44,6 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 			case !considered(other):
 				return false
 			case other.Namespace() == pod.Namespace():
-				eligible = eligible && !second
 			case borrower:
 				eligible = false
 			case u.of(other.Namespace()) != nil:
@@ -66,8 +64,9 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		return nil, noHelp
 	}
 	x := newClaim(pod, own, node, c.Now())
-	if borrower {
-		return p.borrow(x, victims)
+	x.evictsOwn = evictsOwn(c, x, victims)
+	if borrower || x.evictsOwn && x.node != pod.NominatedNode() && x.comesSecond(claimed[x.node]) {
+		return p.unnominated(x, victims, entitled)
 	}
 	if entitled {
 		p.stake(c.Cycle, x)
@@ -75,27 +74,26 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	return &berth.Nomination{Node: x.node, Victims: victims, AnyPriority: entitled, Final: true}, nil
 }
 
-// comesSecond says whether a pod of another namespace and the same priority is already taking a loan back on a node.
-// Two such nominations block each other until all victims have ended, so the second must not wait for its own namespace.
-// The first doesn't count if it does that itself: it could keep any node for as long as it likes.
-func comesSecond(pod berth.Pod, node berth.Node, claims []*claim) bool {
-	var first []berth.ID
-	for _, x := range claims {
-		if x.namespace != pod.Namespace() && x.priority == pod.Priority() && x.node != pod.NominatedNode() {
-			first = append(first, x.namespace)
-		}
+// evictsOwn says whether a claim has victims in its own namespace, which then decides how long the claim lasts.
+func evictsOwn(c *berth.PostFilterCycle, x *claim, victims []berth.Victim) bool {
+	chosen := map[string]bool{}
+	for _, v := range victims {
+		chosen[v.UID] = true
 	}
-	if first == nil {
-		return false
-	}
-	ending := map[berth.ID]bool{}
+	node, _ := c.Node(x.node)
 	for other := range node.Pods().All() {
-		if other.Terminating() {
-			ending[other.Namespace()] = true
+		if other.Namespace() == x.namespace && chosen[other.UID()] {
+			return true
 		}
 	}
-	for _, namespace := range first {
-		if !ending[namespace] {
+	return false
+}
+
+// comesSecond says whether another namespace is already taking back a loan for a pod of the same priority.
+// Two such nominations on one node block each other until all their victims have ended.
+func (x *claim) comesSecond(there []*claim) bool {
+	for _, first := range there {
+		if first.namespace != x.namespace && first.priority == x.priority && !first.evictsOwn {
 			return true
 		}
 	}
@@ -146,16 +144,16 @@ func endsLate(other berth.NodePod, now berth.Time) bool {
 	return other.Terminating() && (other.Deletion() > now.Add(keepTime) || now > other.Deletion().Add(keepTime))
 }
 
-// borrow evicts pods without nominating a node. The room of a nominated pod can't be taken
-// back, and the borrower's namespace decides how long its victims take to end.
-func (p *elastic) borrow(x *claim, victims []berth.Victim) (*berth.Nomination, *berth.Status) {
+// unnominated evicts pods without nominating a node. The room of a nominated pod can't be taken
+// back, and the pod's namespace decides how long its victims take to end.
+func (p *elastic) unnominated(x *claim, victims []berth.Victim, entitled bool) (*berth.Nomination, *berth.Status) {
 	if !p.kept.full(x.namespace, x.uid) {
 		p.kept[x.uid] = x
 	}
 	if len(victims) == 0 {
 		return nil, noHelp
 	}
-	return &berth.Nomination{Victims: victims, Final: true}, nil
+	return &berth.Nomination{Victims: victims, AnyPriority: entitled, Final: true}, nil
 }
 
 // evictions has the earlier victims of each namespace that aren't terminating yet, nil if they are too many to read.

@@ -129,7 +129,7 @@ type record struct {
 	left        map[types.UID]string               // victims that aren't gone yet, and their nodes
 	seen        map[types.UID]string               // the same, but for those that the snapshot may still hold
 	spared      map[types.UID]weak.Pointer[v1.Pod] // victims that weren't deleted, as the snapshot had them
-	begun       time.Time                          // by Start
+	begun       time.Time                          // by Start, also if its pods only wait on
 	last        bool                               // see outlasted
 	forgotten   int                                // of Pods
 	staying     int                                // victims whose evictions failed or were dropped
@@ -428,12 +428,17 @@ func (e *Evictor) outlasted(r *record) bool {
 	return r.Reclaims && !r.last && time.Since(r.begun) >= e.longest
 }
 
-// waitsOn says whether a pod that may choose other victims has chosen the same. It keeps that choice for later.
+// waitsOn says whether a pod that may choose other victims has chosen the same. It may then choose after another wait:
+// with a search in each attempt, a slow borrower could use up the time that the pod's namespace has for preemption.
 func (e *Evictor) waitsOn(p *Preemption) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := e.records[p.UID]
-	return r != nil && p.Reclaims && e.outlasted(r) && !slices.ContainsFunc(p.Victims, func(v Victim) bool { return r.left[v.Pod.UID] == "" })
+	if r == nil || !p.Reclaims || !e.outlasted(r) || slices.ContainsFunc(p.Victims, func(v Victim) bool { return r.left[v.Pod.UID] == "" }) {
+		return false
+	}
+	r.begun = time.Now()
+	return true
 }
 
 // Remaining is the number of preemptors' victims that a snapshot still holds:

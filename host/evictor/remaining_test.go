@@ -63,24 +63,29 @@ func TestNominationLost(t *testing.T) {
 	}
 }
 
-// A pod that waits on for a slow borrower isn't held again, and can still turn to another. It can do so only once.
+// A pod that waits on for a slow borrower isn't held again, and can turn to another after a further wait. It can do so only once.
 func TestChoosesAgain(t *testing.T) {
 	a, b, c := testPod("a", "n1", 1), testPod("b", "n2", 1), testPod("c", "n3", 1)
 	s := newStage(t, a, b, c)
 	s.keep()
-	s.evictor.longest = 0
 	pod := testPod("high", "", 10)
 	for i, step := range []struct {
-		victim         *v1.Pod
-		held, awaiting int // so far, and victims that keep the policy from being asked
-	}{{a, 1, 0}, {a, 1, 0}, {b, 2, 1}, {c, 3, 1}} {
+		victim      *v1.Pod
+		held, asked bool // at once, and after the wait
+	}{{a, true, true}, {a, false, true}, {b, true, false}, {c, true, false}} {
 		node := step.victim.Spec.NodeName
 		pod.Status.NominatedNodeName = node
 		p := &Preemption{Handle: s, UID: pod.UID, Pods: []*v1.Pod{pod}, Nodes: []string{node}, Victims: []Victim{{Pod: step.victim, Node: node}}, Reclaims: true}
 		s.evictor.Start(p)
-		s.until("the preemptor", func() bool { return len(s.activated) == step.held })
-		if n := s.remaining(p, step.victim); n != step.awaiting {
-			t.Errorf("choice %d: want %d victims to wait for, got %d", i, step.awaiting, n)
+		if _, held := s.evictor.Gates(pod.UID); held != step.held || s.remaining(p, step.victim) != 1 {
+			t.Errorf("choice %d: want a victim to wait for, and held: %t; got held: %t", i, step.held, held)
+		}
+		s.evictor.mu.Lock()
+		r := s.evictor.records[pod.UID]
+		r.open, r.begun = true, r.begun.Add(-LongestWait)
+		s.evictor.mu.Unlock()
+		if asked := s.remaining(p, step.victim) == 0; asked != step.asked {
+			t.Errorf("choice %d: want the policy asked after the wait: %t, got %t", i, step.asked, asked)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func testLoans(t *testing.T, e Engine) {
 		follower *v1.Pod
 		event    string
 	}{
-		"a part of the room": {in("evil", "follower", 10, cpus(1)), "no evictions help"},
+		"a part of the room": {in("evil", "follower", 10, cpus(1)), "evicting 2 pods"},
 		"other room":         {in("evil", "follower", 20, requests{"memory": "64Gi"}), "nominated to node n"},
 	} {
 		t.Run(name, func(t *testing.T) {
