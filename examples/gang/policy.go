@@ -151,6 +151,7 @@ type attempt struct {
 	size   int64
 	placed int64    // pods of the gang on nodes, assumed ones included
 	room   int64    // how many pods like this one fit at most
+	soon   int64    // the same without terminating pods; 0 unless the pod is nominated
 	most   int64    // the same without pods that may be evicted
 	hosts  []string // nodes with pods of other gangs that have a lower priority
 
@@ -199,6 +200,9 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 		return nil
 	}
 	a.room += fits(pod, node, nil)
+	if pod.NominatedNode() != "" {
+		a.soon += fits(pod, node, berth.NodePod.Terminating)
+	}
 	a.most += fits(pod, node, func(other berth.NodePod) bool {
 		return other.Priority() < pod.Priority() || p.loans && other.Namespace() != pod.Namespace()
 	})
@@ -255,11 +259,13 @@ func free(node berth.Node, name berth.ID, mayGo func(berth.NodePod) bool) (amoun
 
 // PreFilterEnd turns the pod away if its gang can't be placed as a whole. It is an
 // upper bound: not all that keeps a pod off a node is known yet.
-func (p *gang) PreFilterEnd(c *berth.Cycle, _ berth.Pod) *berth.Status {
+func (p *gang) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	a, _ := berth.StateOf[*attempt](c)
 	switch {
 	case a.placed+a.most < a.size:
 		return neverFit
+	case pod.NominatedNode() != "" && a.placed+a.soon < a.size:
+		// It would keep its nominated node without end, if the other pods differ from it or are missing. Permit has a timeout.
 	case a.placed+a.room < a.size && !p.loans: // loans are taken back pod by pod
 		return noRoom
 	}

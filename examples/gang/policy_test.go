@@ -49,6 +49,8 @@ func TestPreFilter(t *testing.T) {
 		{"placed already", worker("g", "a", "3"), nil, []*berthtest.NodeBuilder{node("n1", 2, worker("g", "b", "3"), worker("g", "c", "3")), node("n2", 1)}, "success"},
 		{"of another namespace", worker("g", "a", "2"), nil, []*berthtest.NodeBuilder{node("n1", 2, berthtest.Pod("else", "b").Label("example.com/gang", "g").Request("cpu", 1000))}, "unschedulable_and_unresolvable: there is no room for the whole gang, even without pods of lower priority"},
 		{"room without others", worker("g", "a", "2"), nil, []*berthtest.NodeBuilder{node("n1", 2, low)}, "unschedulable: there is no room for the whole gang"},
+		{"nominated, and room is coming", worker("g", "a", "2").NominatedNode("n1"), nil, []*berthtest.NodeBuilder{node("n1", 2, low.Copy("ending").Deleted(now))}, "unschedulable: there is no room for the whole gang"},
+		{"nominated, and none is coming", worker("g", "a", "2").NominatedNode("n1"), nil, []*berthtest.NodeBuilder{node("n1", 2, low)}, "success"},
 		{"other nodes only", worker("g", "a", "1").NodeSelector("pool", "x"), nil, []*berthtest.NodeBuilder{node("n1", 2)}, "unschedulable_and_unresolvable: there is no room for the whole gang, even without pods of lower priority"},
 		{"tainted", worker("g", "a", "1"), nil, []*berthtest.NodeBuilder{node("n1", 2).Taint("k", "v", "NoSchedule")}, "unschedulable_and_unresolvable: there is no room for the whole gang, even without pods of lower priority"},
 		{"pausing", worker("g", "a", "1"), map[string]any{paused + "default/g": true}, []*berthtest.NodeBuilder{node("n1", 2)}, "unschedulable_and_unresolvable: the gang could not be placed as a whole a moment ago"},
