@@ -7,8 +7,8 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 // The scheduler keeps only the nominated node for a pod. Replacements of its victims would return to the
 // other nodes of the zone, and be evicted in turn. So the host stores the zone for each victim's controller.
 
-// domain is the nodes with a label.
-type domain struct{ key, value berth.ID }
+// label is what the nodes of a zone have in common.
+type label struct{ key, value berth.ID }
 
 // keyOf has the namespace, because users can name any owner.
 func keyOf(namespace berth.ID, owner string) string { return namespace.String() + "/" + owner }
@@ -42,24 +42,24 @@ func keep(c *berth.PostFilterCycle, pod berth.Pod, nominated string, victims []b
 	}
 }
 
-// keptFrom are the domains that a replacement must leave to a pod that is still nominated.
-func keptFrom(c *berth.Cycle, pod berth.Pod) (kept []domain) {
+// keptFrom are the zones that a replacement must leave to a pod that is still nominated.
+func keptFrom(c *berth.Cycle, pod berth.Pod) (kept []label) {
 	for owner := range pod.Owners().All() {
 		if !owner.Controller() {
 			continue
 		}
 		stored, s := c.Stored(keyOf(pod.Namespace(), owner.UID()))
-		if s != nil || !stored.Exists() || int64(pod.Priority()) >= stored.Get("priority").Int() || !nominated(c, stored) {
+		if s != nil || !stored.Exists() || int64(pod.Priority()) >= stored.Get("priority").Int() || !stillNominated(c, stored) {
 			return nil
 		}
 		for i, labels := 0, stored.Get("labels"); i < labels.Len(); i++ {
-			kept = append(kept, domain{berth.Intern(labels.Key(i)), berth.Intern(labels.At(i).Text())})
+			kept = append(kept, label{berth.Intern(labels.Key(i)), berth.Intern(labels.At(i).Text())})
 		}
 	}
 	return kept
 }
 
-func nominated(c *berth.Cycle, stored berth.Object) bool {
+func stillNominated(c *berth.Cycle, stored berth.Object) bool {
 	pods, _ := c.NominatedIn(stored.Get("node").Text(), stored.Get("namespace").Text())
 	for pod := range pods.All() {
 		if pod.Get("uid").Text() == stored.Get("uid").Text() {

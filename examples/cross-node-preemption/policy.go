@@ -76,13 +76,13 @@ type part struct {
 // obstacles are the cycle state.
 type obstacles struct {
 	in   map[part][]berth.Victim // pods that stand in the way, the most important first; nil without rules
-	kept []domain                // for another pod
+	kept []label                 // for another pod
 }
 
 // Clone shares the lists: nothing changes them.
 func (o *obstacles) Clone() berth.State { return o }
 
-// PreFilterBegin leaves pods alone that no such rule keeps from a node.
+// PreFilterBegin skips pods that have no such rule and replace no victim.
 func (p *crossNode) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	o := &obstacles{kept: keptFrom(c, pod)}
 	if !pod.NeverPreempts() && len(rules(pod)) > 0 {

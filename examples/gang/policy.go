@@ -257,8 +257,8 @@ func free(node berth.Node, name berth.ID, mayGo func(berth.NodePod) bool) (amoun
 	return amount
 }
 
-// PreFilterEnd turns the pod away if its gang can't be placed as a whole. It is an
-// upper bound: not all that keeps a pod off a node is known yet.
+// PreFilterEnd turns the pod away if its gang can't be placed as a whole. The room is an
+// upper bound: not all that keeps a pod off a node is known yet. A nominated pod keeps its node meanwhile.
 func (p *gang) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	a, _ := berth.StateOf[*attempt](c)
 	switch {

@@ -16,7 +16,7 @@ type claim struct {
 }
 
 const (
-	keepTime    = 2 * berth.Minute // until a borrower that isn't placed is taken to be gone
+	keepTime    = 2 * berth.Minute // until a pod without a node or a nomination is taken to be gone
 	maxClaims   = 64               // of one namespace: all others pay for looking at them
 	maxReviewed = 500              // nodes and nominated pods per attempt
 )
@@ -124,7 +124,7 @@ func (p *elastic) countClaims(c *berth.Cycle, u *usage, pod berth.Pod) {
 }
 
 // aheadOf are the claims whose room a pod must not take, although the scheduler would let it: those of its namespace's
-// borrowers, and for a borrower the nominations of a lower priority. Otherwise the replacements
+// unnominated pods, and for a borrower the nominations of a lower priority. Otherwise the replacements
 // of their victims would take the room, and be evicted in turn. Pods within their minimum may take it: two
 // of them on one node would else wait for each other's victims.
 func (p *elastic) aheadOf(pod berth.Pod, u *usage, now berth.Time) map[string][]*claim {

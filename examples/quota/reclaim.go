@@ -64,7 +64,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		return nil, noHelp
 	}
 	x := newClaim(pod, own, node, c.Now())
-	x.evictsOwn = evictsOwn(c, x, victims)
+	x.evictsOwn = !borrower && evictsOwn(c, x, victims)
 	if borrower || x.evictsOwn && x.node != pod.NominatedNode() && x.comesSecond(claimed[x.node]) {
 		return p.unnominated(x, victims, entitled)
 	}

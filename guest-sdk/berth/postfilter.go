@@ -29,7 +29,7 @@ type Nomination struct {
 	ViolatePDBs bool
 	// AnyPriority evicts victims whose priority isn't below the pod's, too:
 	// declare ActionReclaim. Otherwise the host refuses the nomination if there
-	// is one. While the victims stay, PostFilter is called again at most every five minutes, until it chooses others.
+	// is one. While the victims stay, PostFilter is called again at most every five minutes, until it chooses other victims.
 	AnyPriority bool
 	// Final keeps everybody else from making room if the host refuses the nomination: a
 	// disruption budget may have changed meanwhile. Otherwise the next policy is asked,

@@ -129,7 +129,7 @@ type record struct {
 	left        map[types.UID]string               // victims that aren't gone yet, and their nodes
 	seen        map[types.UID]string               // the same, but for those that the snapshot may still hold
 	spared      map[types.UID]weak.Pointer[v1.Pod] // victims that weren't deleted, as the snapshot had them
-	begun       time.Time                          // by Start, also if its pods only wait on
+	begun       time.Time                          // by Start, also if its pods only keep waiting
 	last        bool                               // see outlasted
 	forgotten   int                                // of Pods
 	staying     int                                // victims whose evictions failed or were dropped
@@ -161,9 +161,9 @@ func (e *Evictor) Close() {
 	e.wg.Wait()
 }
 
-// Start begins a preemption and returns at once. From now on its pods are held, unless they only wait on.
+// Start begins a preemption and returns at once. From now on its pods are held, unless they only keep waiting.
 func (e *Evictor) Start(p *Preemption) {
-	if e.waitsOn(p) {
+	if e.keepsWaiting(p) {
 		return
 	}
 	r := &record{Preemption: new(*p), begun: time.Now(), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
@@ -428,9 +428,9 @@ func (e *Evictor) outlasted(r *record) bool {
 	return r.Reclaims && !r.last && time.Since(r.begun) >= e.longest
 }
 
-// waitsOn says whether a pod that may choose other victims has chosen the same. It may then choose after another wait:
+// keepsWaiting says whether a pod that may choose other victims has chosen the same. It may then choose after another wait:
 // with a search in each attempt, a slow borrower could use up the time that the pod's namespace has for preemption.
-func (e *Evictor) waitsOn(p *Preemption) bool {
+func (e *Evictor) keepsWaiting(p *Preemption) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := e.records[p.UID]

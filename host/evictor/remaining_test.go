@@ -63,7 +63,7 @@ func TestNominationLost(t *testing.T) {
 	}
 }
 
-// A pod that waits on for a slow borrower isn't held again, and can turn to another after a further wait. It can do so only once.
+// A pod that keeps waiting for a slow borrower isn't held again, and can turn to another after a further wait. It can do so only once.
 func TestChoosesAgain(t *testing.T) {
 	a, b, c := testPod("a", "n1", 1), testPod("b", "n2", 1), testPod("c", "n3", 1)
 	s := newStage(t, a, b, c)

@@ -49,7 +49,7 @@ type Cycle struct {
 	narrowed []string       // policies that left only the nodes of Order
 	sets     []*scoreSet    // one a PreScore
 	sampling sampling       // of slots at Filter
-	Rejected bool           // by a policy's pre_filter, so no node was tried
+	Rejected bool           // as unschedulable in PreFilter, so no node was tried
 	apart    int            // the first policy that filters and isn't in the joint
 
 	nominated locked.Value[map[string]*Trial] // by node: see Filtered

@@ -18,6 +18,7 @@ import (
 	schedulingv1 "k8s.io/api/scheduling/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/berth-scheduler/berth/config"
@@ -241,6 +242,16 @@ func (g *gallery) gone(name string) {
 		list, err := cluster.Client.CoreV1().Pods(g.name).List(g.ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
 		return err == nil && len(list.Items) == 0
 	})
+}
+
+// lingers keeps a deleted pod, as a long grace period would.
+func lingers(p *corev1.Pod) { p.Finalizers = []string{"example.com/lingers"} }
+
+// letGo ends a pod that lingers.
+func (g *gallery) letGo(name string) {
+	g.t.Helper()
+	_, err := cluster.Client.CoreV1().Pods(g.name).Patch(g.ctx, name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
+	g.check(err)
 }
 
 // delete deletes pods at once.

@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -116,16 +115,6 @@ func TestGangPreemptsJobs(t *testing.T) {
 	g.until("the second gang to be placed", func() bool { return g.placed("example.com/gang=high") == 2 })
 }
 
-// lingers keeps a deleted pod, as a long grace period would.
-func lingers(p *corev1.Pod) { p.Finalizers = []string{"example.com/lingers"} }
-
-// letGo ends a pod that lingers.
-func (g *gallery) letGo(name string) {
-	g.t.Helper()
-	_, err := cluster.Client.CoreV1().Pods(g.name).Patch(g.ctx, name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
-	g.check(err)
-}
-
 // While one victim of a gang is slow to end, the other pods keep the nodes that they have freed, and evict nobody else.
 func TestGangKeepsFreedNodes(t *testing.T) {
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("freed", 3, cores("1"))})
@@ -137,7 +126,9 @@ func TestGangKeepsFreedNodes(t *testing.T) {
 	g.says("high-0", "nominated to node")
 	g.says("high-1", "nominated to node")
 	freed, first := g.bound("quick").Spec.NodeName, "high-0"
-	if p, err := cluster.Client.CoreV1().Pods(g.name).Get(g.ctx, first, metav1.GetOptions{}); err != nil || p.Status.NominatedNodeName != freed {
+	p, err := cluster.Client.CoreV1().Pods(g.name).Get(g.ctx, first, metav1.GetOptions{})
+	g.check(err)
+	if p.Status.NominatedNodeName != freed {
 		first = "high-1"
 	}
 	g.letGo("quick")

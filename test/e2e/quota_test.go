@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -88,7 +87,7 @@ func TestQuotaBorrowerWaits(t *testing.T) {
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("quota-waits", 1, cores("4"))})
 	other := g.quotas("2", "4")
 	g.classes("quota-low", -1)
-	g.create(g.pod("victim", "1", class("quota-low"), func(p *corev1.Pod) { p.Finalizers = []string{"example.com/slow"} }))
+	g.create(g.pod("victim", "1", class("quota-low"), lingers))
 	g.bound("victim")
 	g.create(g.pod("borrower", "4"))
 	g.says("borrower", "quota: evicting 1 pods")
@@ -101,8 +100,7 @@ func TestQuotaBorrowerWaits(t *testing.T) {
 	})
 
 	g.check(owners.Delete(g.ctx, "owner", metav1.DeleteOptions{}))
-	_, err := cluster.Client.CoreV1().Pods(g.name).Patch(g.ctx, "victim", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
-	g.check(err)
+	g.letGo("victim")
 	g.bound("borrower")
 }
 

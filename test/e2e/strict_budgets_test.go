@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -37,7 +35,7 @@ func TestNominationTakenOver(t *testing.T) {
 	api := cluster.Client.CoreV1().Pods(g.name)
 	g.classes("taken-first", 10, "taken-second", 1000)
 	g.load("strict-budgets", nil)
-	g.create(g.pod("victim", "1", func(p *corev1.Pod) { p.Finalizers = []string{"example.com/slow"} }))
+	g.create(g.pod("victim", "1", lingers))
 	g.bound("victim")
 	for _, name := range []string{"first", "second"} {
 		g.create(g.pod(name, "1", class("taken-"+name)))
@@ -46,8 +44,7 @@ func TestNominationTakenOver(t *testing.T) {
 			return err == nil && len(l.Items) == 1 && l.Items[0].Name == name
 		})
 	}
-	_, err := api.Patch(g.ctx, "victim", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
-	g.check(err)
+	g.letGo("victim")
 	g.bound("second")
 }
 
