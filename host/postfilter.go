@@ -108,12 +108,12 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 // hasRoom says whether a pod that pre_filter rejected passes all filters on its nominated node, as the first pods
 // of a gang do. A search would find no victims there, and evict on one node after the other.
 func (q *postFilter) hasRoom() bool {
-	node, err := q.nodes.Get(q.pod.Status.NominatedNodeName)
-	if err != nil || !q.cs.Rejected {
+	if !q.cs.Rejected || q.pod.Status.NominatedNodeName == "" {
 		return false
 	}
+	node, err := q.nodes.Get(q.pod.Status.NominatedNodeName)
 	defer q.draft.end()
-	return q.dryRun(q.ctx, &q.draft, trial{node: node}).IsSuccess()
+	return err == nil && q.dryRun(q.ctx, &q.draft, trial{node: node}).IsSuccess()
 }
 
 // noRoom leaves a pod to the next plugin. If there is none, a nomination from before is

@@ -142,9 +142,11 @@ func checkText(b []byte) error {
 // OwnWords is a text of a policy in which nobody else seems to speak. Events and
 // explanations have what several say in one line, so these parts of a text change:
 //
-//	", 2 quota: "  to  "; 2 quota - "  reasons against nodes
-//	", quota: "    to  ", quota - "    other reasons
-//	"), quota ("   to  "]; quota ["    ignored policies; parentheses in pairs stay
+//	", 2 quota: "           to  "; 2 quota - "           reasons against nodes
+//	", quota: quarantined"  to  ", quota - quarantined"  berth explain looks for this
+//	"), quota ("            to  "], quota ["             ignored policies; parentheses in pairs stay
+//
+// Any other ", word: " stays, because honest texts have it.
 func OwnWords(text string) string {
 	var out []byte
 	done := 0 // of text
@@ -163,14 +165,13 @@ func OwnWords(text string) string {
 		case (c == ',' || c == '.' || c == ';') && strings.HasPrefix(text[i+1:], " "):
 			next := span(text, i+1, space)
 			number := span(text, next, func(c byte) bool { return '0' <= c && c <= '9' })
+			speaks := ": quarantined"
 			if number > next && strings.HasPrefix(text[number:], " ") {
 				change(i, ";")
-				next = span(text, number, space)
-			} else if strings.HasSuffix(text[:i], ")") {
-				change(i, ";")
+				next, speaks = span(text, number, space), ": "
 			}
 			name := span(text, next, func(c byte) bool { return 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-' || c == '.' })
-			if name > next && strings.HasPrefix(text[name:], ": ") {
+			if name > next && strings.HasPrefix(text[name:], speaks) {
 				change(name, " -")
 			}
 		}
