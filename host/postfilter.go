@@ -80,6 +80,11 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	case n > 0:
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}
+	cs.Statuses = m
+	defer func() { cs.Statuses = nil }()
+	if q.hasRoom() {
+		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "the nominated node has room, so no further pods are evicted")
+	}
 	var err error
 	if q.candidates, err = m.NodesForStatusCode(q.nodes, fwk.Unschedulable); err != nil {
 		return nil, fwk.AsStatus(err)
@@ -87,11 +92,6 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	index := &b.host.world.Index
 	q.candidates = slices.DeleteFunc(slices.Clone(q.candidates), func(ni fwk.NodeInfo) bool { _, ok := index.SlotOf(ni); return !ok })
 	slices.SortFunc(q.candidates, func(x, y fwk.NodeInfo) int { return int(index.Place(x)) - int(index.Place(y)) })
-	cs.Statuses = m
-	defer func() { cs.Statuses = nil }()
-	if q.hasRoom() {
-		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "the nominated node has room, so no further pods are evicted")
-	}
 	switch end := q.resume(); {
 	case end.passed:
 		return b.noRoom(true, end.status.Reasons()...)

@@ -84,13 +84,14 @@ func (o *obstacles) Clone() berth.State { return o }
 
 // PreFilterBegin skips pods that have no such rule and replace no victim.
 func (p *crossNode) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	o := &obstacles{kept: keptFrom(c, pod)}
-	if !pod.NeverPreempts() && len(rules(pod)) > 0 {
-		o.in = map[part][]berth.Victim{}
-	} else if o.kept == nil {
+	switch kept := keptFrom(c, pod); {
+	case !pod.NeverPreempts() && len(rules(pod)) > 0:
+		c.SetState(&obstacles{map[part][]berth.Victim{}, kept})
+	case kept != nil:
+		c.SetState(&obstacles{kept: kept})
+	default:
 		return berth.Skip()
 	}
-	c.SetState(o)
 	return nil
 }
 
