@@ -47,6 +47,7 @@ var (
 	noRoom   = berth.Unschedulable("there is no room for the whole gang")
 	neverFit = berth.UnschedulableAndUnresolvable("there is no room for the whole gang, even without pods of lower priority")
 	waiting  = berth.Wait("waits for the rest of its gang")
+	resting  = berth.UnschedulableAndUnresolvable("the gang gave up repeatedly, so it evicts no pods for up to five minutes")
 	noHelp   = berth.Unschedulable("no pods of lower priority make room for the gang")
 )
 
@@ -72,6 +73,8 @@ func (p *gang) Config() berth.Properties {
 const (
 	gaveUp = "gave up" // the gang that gave its nodes back a moment ago
 	paused = "paused/" // and the gang: it lets others go first
+	rests  = "rests/"  // and the gang: nobody evicts for it
+	rested = "rested/" // and the gang: how long its last rest was
 	since  = "since/"  // and the gang: when its first pod came
 	stuck  = "stuck/"  // and the gang: when it first kept its nodes because another gave up
 )
@@ -155,8 +158,12 @@ type attempt struct {
 	most   int64    // the same without pods that may be evicted
 	hosts  []string // nodes with pods of other gangs that have a lower priority
 
+	resting   bool // see rest
 	permitted bool // the pod has come as far as Permit
 }
+
+// lacksRoom says that the gang needs evictions.
+func (a *attempt) lacksRoom() bool { return a.placed+a.room < a.size }
 
 // Clone copies what AddPod and RemovePod could change, were there any.
 func (a *attempt) Clone() berth.State { copied := *a; return &copied }
@@ -178,8 +185,10 @@ func (p *gang) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	} else if pause.Exists() {
 		return pausing
 	}
+	rest, s := c.Stored(rests + name)
+	a.resting = s == nil && rest.Exists()
 	c.SetState(a)
-	return nil
+	return s
 }
 
 // PreFilterNode counts the gang's pods on a node, and how many more fit.
@@ -196,7 +205,7 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 	if hosts {
 		a.hosts = append(a.hosts, clone(node.Name()))
 	}
-	if _, tainted := pod.UntoleratedTaint(node); tainted || !pod.Selects(node) {
+	if !suits(pod, node) {
 		return nil
 	}
 	a.room += fits(pod, node, nil)
@@ -207,6 +216,12 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 		return other.Priority() < pod.Priority() || p.loans && other.Namespace() != pod.Namespace()
 	})
 	return nil
+}
+
+// suits says whether a pod selects a node and tolerates its taints.
+func suits(pod berth.Pod, node berth.Node) bool {
+	_, tainted := pod.UntoleratedTaint(node)
+	return !tainted && pod.Selects(node)
 }
 
 // clone keeps a text over the call.
@@ -266,7 +281,10 @@ func (p *gang) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		return neverFit
 	case pod.NominatedNode() != "" && a.placed+a.soon < a.size:
 		// It would keep its nominated node without end, if the other pods differ from it or are missing. Permit has a timeout.
-	case a.placed+a.room < a.size && !p.loans: // loans are taken back pod by pod
+	case a.lacksRoom() && !p.loans: // loans are taken back pod by pod
+		if a.resting {
+			return resting
+		}
 		return noRoom
 	}
 	return nil
@@ -282,20 +300,47 @@ func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomin
 	if s := c.MayPreempt(); s != nil {
 		return nil, s
 	}
-	if best := p.choose(c, p.jobsOf(c, pod.Priority(), a)); best.Node != "" {
-		return &best, nil
+	refusal := resting
+	if !a.resting {
+		if node := freeNode(c, pod, a); node != "" {
+			return &berth.Nomination{Node: node}, nil
+		}
+		if best := p.choose(c, p.jobsOf(c, pod.Priority(), a)); best.Node != "" {
+			return &best, nil
+		}
+		refusal = noHelp
 	}
 	if held, s := c.Held(a.name); s != nil {
 		return nil, s
 	} else if held == 0 {
-		return nil, noHelp
+		return nil, refusal
 	}
 	if keeps, s := p.keepsNodes(c.Cycle, a.name); s != nil {
 		return nil, s
 	} else if !keeps {
 		p.disband(c.Cycle, a.name)
 	}
-	return nil, noHelp
+	return nil, refusal
+}
+
+// freeNode is a node that has room for a pod whose gang lacks room, or "". Without it, each
+// pod would evict while the victims of the first one end. Only a dry run counts nominated pods.
+func freeNode(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) string {
+	if a.room == 0 || !a.lacksRoom() {
+		return ""
+	}
+	var trials []berth.Trial
+	for node := range c.Candidates() {
+		if suits(pod, node) && fits(pod, node, nil) > 0 {
+			trials = append(trials, berth.Trial{Node: clone(node.Name())})
+		}
+	}
+	for some := range slices.Chunk(trials, 16) { // mostly the first has room
+		if i := slices.Index(c.DryRun(some), nil); i >= 0 {
+			return some[i].Node
+		}
+	}
+	return ""
 }
 
 // moment is how long it takes until the nodes that a gang gave back are free.
@@ -418,6 +463,25 @@ func (p *gang) disband(c *berth.Cycle, name string) {
 	c.Store(paused+name, true, berth.Duration(p.pause)*berth.Second)
 	c.Store(gaveUp, name, moment)
 	c.Forget(stuck + name)
+	p.rest(c, name)
+}
+
+// longestRest is as long as the kubelet waits for a container that keeps crashing.
+const longestRest = 5 * berth.Minute
+
+// rest keeps a gang from evicting, twice as long each time. A gang that can never start would
+// otherwise evict after each pause. Giving up doesn't prolong a rest, or it might never end.
+func (p *gang) rest(c *berth.Cycle, name string) {
+	if rest, s := c.Stored(rests + name); s != nil || rest.Exists() {
+		return
+	}
+	last, s := c.Stored(rested + name)
+	if s != nil {
+		return
+	}
+	length := min(max(2*berth.Duration(last.Int()), berth.Duration(p.pause)*berth.Second), longestRest)
+	c.Store(rests+name, true, length)
+	c.Store(rested+name, length, berth.Hour)
 }
 
 // Permit holds the pod until enough of its gang have a node.
@@ -433,6 +497,7 @@ func (p *gang) Permit(c *berth.Cycle, pod berth.Pod, _ berth.Node) (*berth.Statu
 		return waiting, berth.Duration(p.timeout) * berth.Second
 	}
 	c.AllowAll(name)
+	c.Forget(rested + name)
 	return nil, 0
 }
 

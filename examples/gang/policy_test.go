@@ -201,6 +201,57 @@ func TestPostFilter(t *testing.T) {
 	}
 }
 
+// A pod takes free room before it evicts, unless a filter or a nominated pod keeps it from there.
+func TestFreeNodeFirst(t *testing.T) {
+	pod := worker("g", "a", "2").Priority(10)
+	nodes := []*berthtest.NodeBuilder{node("full", 1, berthtest.Pod("else", "low").Request("cpu", 1000)), node("free", 1)}
+	for taken, want := range map[bool]string{false: "free []", true: "full [uid-else-low]"} {
+		c := newHost(t).Cycle(pod)
+		c.PreFilter(nodes...)
+		trials := 0
+		got := c.PostFilter(func(n *berthtest.NodeBuilder) berthtest.Verdict {
+			if trials++; taken && trials == 1 {
+				return berthtest.Verdict{Code: berthtest.Unschedulable}
+			}
+			return berthtest.Fits(pod)(n)
+		}, nodes...)
+		if got := fmt.Sprint(got.Node, " ", got.Victims); got != want {
+			t.Errorf("taken %t: want %s, got %s", taken, want, got)
+		}
+	}
+}
+
+// A gang that keeps giving up evicts ever more rarely, also if it tries free room meanwhile.
+func TestRests(t *testing.T) {
+	h, pod := newHost(t), worker("g", "a", "1").Priority(10)
+	full, free := node("n1", 1, berthtest.Pod("else", "low").Request("cpu", 1000)), node("n2", 1)
+	var evicts []int
+	for second := 0; second < 1000; second += 3 {
+		h.SetNow(now.Add(time.Duration(second) * time.Second))
+		c := h.Cycle(pod)
+		if v := c.PreFilter(full, free).Verdict; v.Code != berthtest.Success {
+			t.Fatalf("after %d s: want free room for the gang, got %v", second, v)
+		}
+		got := c.PostFilter(berthtest.Fits(pod), full) // a filter has rejected the free node
+		if got.Node != "" {
+			evicts = append(evicts, second)
+		} else if alone := h.Cycle(pod).PreFilter(full).Verdict; got.Code != berthtest.UnschedulableAndUnresolvable || alone != got.Verdict {
+			t.Fatalf("after %d s: want no other plugin to evict, got %v and %v", second, got.Verdict, alone)
+		}
+		c.Unreserve(free)
+	}
+	if diff := cmp.Diff([]int{0, 3, 9, 21, 45, 93, 189, 381, 681, 981}, evicts); diff != "" {
+		t.Errorf("seconds with evictions (-want +got):\n%s", diff)
+	}
+	h.SetNow(now.Add(30 * time.Minute))
+	c := h.Cycle(pod)
+	c.PreFilter(free)
+	c.Permit(free)
+	if last := h.Stored(rested + "default/g"); last != nil {
+		t.Errorf("want the rests forgotten when the gang starts, got %v", last)
+	}
+}
+
 // The queue holds a gang's pods together, more important ones before.
 func TestQueueKey(t *testing.T) {
 	h := newHost(t)

@@ -140,6 +140,28 @@ func TestGangKeepsFreedNodes(t *testing.T) {
 	}
 }
 
+// A gang that lacks one node evicts one pod, however slowly that ends.
+func TestGangTakesFreeNodes(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("spare", 6, cores("1"))})
+	g.load("gang", nil)
+	g.classes("spare-high", 1000)
+	for i := range 3 {
+		g.create(g.pod(fmt.Sprint("low-", i), "1", lingers))
+	}
+	g.until("three pods to be placed", func() bool { return g.placed("") == 3 })
+	g.create(g.gangOf("high", 4, 4, class("spare-high"))...)
+	for i := range 4 {
+		g.says(fmt.Sprint("high-", i), "no room for the whole gang")
+	}
+	for i := range 3 {
+		g.letGo(fmt.Sprint("low-", i))
+	}
+	g.until("the gang to be placed", func() bool { return g.placed("example.com/gang=high") == 4 })
+	if n := g.placed("!example.com/gang"); n != 2 {
+		t.Errorf("want two pods left, got %d", n)
+	}
+}
+
 // Each pod that waits needs a request for its nominated node. No other request waits for all of those.
 func TestWaitingPodsShareRequests(t *testing.T) {
 	const waiting = 600
