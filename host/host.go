@@ -24,6 +24,7 @@ import (
 	frameworkruntime "k8s.io/kubernetes/pkg/scheduler/framework/runtime"
 
 	"github.com/berth-scheduler/berth/host/args"
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/fleet"
@@ -184,7 +185,7 @@ func (h *Host) newPlugin(ctx context.Context, obj runtime.Object, handle fwk.Han
 		Resources: h.options.Dynamic, Off: h.options.SuspendAll, Instead: h.options.Instead, Enforce: h.options.Enforce,
 	}
 	if c := handle.KubeConfig(); o.Resources == nil && c != nil {
-		if o.Resources, err = dynamic.NewForConfig(c); err != nil {
+		if o.Resources, err = data.NewClient(c); err != nil {
 			return nil, fmt.Errorf("client for declared resources: %w", err)
 		}
 	}

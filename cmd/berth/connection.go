@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/store"
 )
 
@@ -90,7 +91,7 @@ func (c *connection) connect() (*liveCluster, error) {
 	if l.objects, err = metadata.NewForConfig(config); err != nil {
 		return nil, err
 	}
-	if l.resources, err = dynamic.NewForConfig(config); err != nil {
+	if l.resources, err = data.NewClient(config); err != nil {
 		return nil, err
 	}
 	return l, nil

@@ -21,7 +21,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	clientscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
@@ -30,6 +29,7 @@ import (
 
 	berthconfig "github.com/berth-scheduler/berth/config"
 	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/simulator"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/why"
@@ -243,7 +243,7 @@ func (l *liveCluster) simulator(ctx context.Context, cfg *config.KubeSchedulerCo
 	if err != nil {
 		return nil, err
 	}
-	objects, err := dynamic.NewForConfig(rest)
+	objects, err := data.NewClient(rest)
 	if err != nil {
 		return nil, err
 	}

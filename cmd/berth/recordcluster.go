@@ -11,9 +11,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/pager"
 	"sigs.k8s.io/yaml"
 
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/record"
 )
 
@@ -57,8 +59,13 @@ func (l *liveCluster) complete(ctx context.Context, r *record.Record, config str
 		lists := pager.New(func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 			return l.resources.Resource(kind.GroupVersionResource).Namespace(namespace).List(ctx, o)
 		})
+		var broken []string
 		err := lists.EachListItem(ctx, metav1.ListOptions{}, func(o runtime.Object) error {
 			u := o.(*unstructured.Unstructured)
+			if data.Broken(u) { // or a replay would refuse the whole record
+				broken = append(broken, cache.MetaObjectToName(u).String())
+				return nil
+			}
 			u.SetManagedFields(nil)
 			r.Objects = append(r.Objects, &record.Object{Other: u})
 			return nil
@@ -69,6 +76,8 @@ func (l *liveCluster) complete(ctx context.Context, r *record.Record, config str
 			fmt.Fprintf(io.err, "left out %s, which you have no permission to list: a replay does without\n", resourceName(kind.GroupVersionResource))
 		case err != nil:
 			return fmt.Errorf("list %s: %w", resourceName(kind.GroupVersionResource), err)
+		case len(broken) > 0:
+			fmt.Fprintf(io.err, "left out %d of the %s, which a replay can't read. The first is %s\n", len(broken), resourceName(kind.GroupVersionResource), broken[0])
 		}
 	}
 	return nil

@@ -92,7 +92,7 @@ func (in *Informers) Acquire(ctx context.Context, resources []abi.Resource, chan
 		case <-s.failed:
 			return nil, s.failure
 		case <-ctx.Done():
-			return nil, unready(r.Name, s.gvr, ctx.Err())
+			return nil, s.unlisted(ctx.Err())
 		}
 	}
 	for _, s := range l.sets {
@@ -127,7 +127,7 @@ func (l *Lease) OnTrouble(tell func()) {
 }
 
 // Trouble is, in one line, what can't be watched any more though it was, and why:
-// a right was taken away, or the resource isn't served now. The objects stay as
+// a right was taken away, the resource isn't served now, or its lists keep failing. The objects stay as
 // they were. It is "" if there is nothing to say, as of a nil Lease.
 func (l *Lease) Trouble() string {
 	if l == nil {
@@ -266,9 +266,16 @@ func (in *Informers) feed(ctx context.Context, s *set) {
 		o.LabelSelector = s.key.selector
 	}).Informer()
 	_ = informer.SetTransform(s.transform())
-	_ = informer.SetWatchErrorHandlerWithContext(func(_ context.Context, _ *cache.Reflector, err error) {
-		if s.trouble(err) {
-			go in.find(ctx, s)
+	var stuckAt string // the informer's version at the last error
+	var stuckSince time.Time
+	_ = informer.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) {
+		at := r.LastSyncResourceVersion()
+		if at != stuckAt || stuckSince.IsZero() {
+			stuckAt, stuckSince = at, time.Now()
+		}
+		if s.trouble(err, time.Since(stuckSince) > in.again) {
+			// A watch of nothing shows that a refusal is over. Other errors may be about one object.
+			go in.find(ctx, s, func() bool { return lasting(err) || r.LastSyncResourceVersion() != at })
 		}
 	})
 	reg, err := informer.AddEventHandler(s.events())
@@ -292,7 +299,7 @@ func (in *Informers) try(ctx context.Context, s *set) error {
 
 // find waits until a set that was lost can be watched again. The informer tries
 // by itself, but doesn't tell.
-func (in *Informers) find(ctx context.Context, s *set) {
+func (in *Informers) find(ctx context.Context, s *set, mayBeBack func() bool) {
 	tick := time.NewTicker(in.again)
 	defer tick.Stop()
 	for {
@@ -301,7 +308,7 @@ func (in *Informers) find(ctx context.Context, s *set) {
 			return
 		case <-tick.C:
 		}
-		if in.try(ctx, s) == nil {
+		if mayBeBack() && in.try(ctx, s) == nil {
 			s.setLost("")
 			return
 		}

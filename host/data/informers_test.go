@@ -440,6 +440,55 @@ func TestLost(t *testing.T) {
 	l.Release()
 }
 
+// Lists that keep failing are told to the users too, before the first one and after it. A watch of nothing doesn't end that.
+func TestStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const why = "no such JSON"
+		client := newClient()
+		var works atomic.Bool
+		var lists atomic.Int32
+		client.PrependReactor("list", "quotas", func(clienttesting.Action) (bool, runtime.Object, error) {
+			if !works.Load() {
+				return true, nil, errors.New(why)
+			}
+			list := &unstructured.UnstructuredList{}
+			list.SetResourceVersion(fmt.Sprint(lists.Add(1)))
+			return true, list, nil
+		})
+		client.PrependWatchReactor("quotas", func(clienttesting.Action) (bool, watch.Interface, error) {
+			events := make(chan watch.Event)
+			close(events) // so the informer lists again and again
+			return true, watch.NewProxyWatcher(events), nil
+		})
+		in := NewInformers(t.Context(), client, nil)
+		acquire := func() (*Lease, error) {
+			return in.Acquire(t.Context(), []abi.Resource{{Name: quotaName}}, func(string, *Object, *Object) {})
+		}
+		if _, err := acquire(); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), why) {
+			t.Fatalf("want %q, got %v", why, err)
+		}
+		works.Store(true)
+		time.Sleep(linger / 2)
+		l, err := acquire()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Release()
+		var told atomic.Int32
+		l.OnTrouble(func() { told.Add(1) })
+		works.Store(false)
+		time.Sleep(10 * time.Minute)
+		if got := l.Trouble(); !strings.Contains(got, why) || told.Load() != 1 {
+			t.Errorf("want %q told once, got %q, told %d times", why, got, told.Load())
+		}
+		works.Store(true)
+		time.Sleep(2 * time.Minute)
+		if got := l.Trouble(); got != "" {
+			t.Errorf("want the trouble over, got %q", got)
+		}
+	})
+}
+
 // A tenant's objects can make a first list take long. The tries, which the fleet repeats ever more
 // rarely, all wait for the same list, and keep those that are complete.
 func TestSlowFirstList(t *testing.T) {

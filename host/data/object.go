@@ -54,6 +54,12 @@ func (o *Object) same(other *Object) bool {
 	return err == nil && bytes.Equal(a, b)
 }
 
+// Broken says that an object is of a built-in kind, and can't be had in its Go type. The API server takes some such
+// objects, for example with a time before the year 0.
+func Broken(u *unstructured.Unstructured) bool {
+	return scheme.Scheme.Recognizes(u.GroupVersionKind()) && typed(u) == u
+}
+
 // typed is a whole object of a built-in kind in its Go type, in which quantities have numbers. Any other stays as it is.
 func typed(u *unstructured.Unstructured) runtime.Object {
 	obj, err := scheme.Scheme.New(u.GroupVersionKind())

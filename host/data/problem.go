@@ -31,6 +31,8 @@ func lasting(err error) bool {
 	return apierrors.IsForbidden(err) || apierrors.IsNotFound(err) || apierrors.IsUnauthorized(err) || apierrors.IsMethodNotSupported(err)
 }
 
+const listFailed = "list and watch: "
+
 // unready makes the one line that tells an operator what to do.
 func unready(name string, gvr schema.GroupVersionResource, err error) error {
 	e := &Unready{Resource: name, cause: err}
@@ -42,7 +44,7 @@ func unready(name string, gvr schema.GroupVersionResource, err error) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		e.text = "want its first list in time, got none yet"
 	default:
-		e.text = "list and watch: " + said(err)
+		e.text = listFailed + said(err)
 	}
 	return e
 }

@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -84,9 +85,14 @@ func (r *room) fit(obj any) any {
 	if kept := typed(u); r.resize(u, sizeOf(kept)) {
 		return kept
 	}
+	return byName(u.GroupVersionKind(), u)
+}
+
+// byName is an incomplete object.
+func byName(kind schema.GroupVersionKind, o metav1.Object) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": u.GetAPIVersion(), "kind": u.GetKind(), incomplete: true,
-		"metadata": map[string]any{"name": u.GetName(), "namespace": u.GetNamespace(), "uid": string(u.GetUID()), "resourceVersion": u.GetResourceVersion()},
+		"apiVersion": kind.GroupVersion().String(), "kind": kind.Kind, incomplete: true,
+		"metadata": map[string]any{"name": o.GetName(), "namespace": o.GetNamespace(), "uid": string(o.GetUID()), "resourceVersion": o.GetResourceVersion()},
 	}}
 }
 

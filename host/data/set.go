@@ -134,11 +134,11 @@ func (s *set) events() cache.ResourceEventHandler {
 
 // trouble notes an error of the list or the watch: before the first list it may
 // be an answer for those who wait, after it the log says it once, and the users
-// hear of one that lasts. It says whether they do for the first time.
-func (s *set) trouble(err error) (lost bool) {
+// hear of one that lasts or keeps the informer stuck. It says whether they do for the first time.
+func (s *set) trouble(err error, stuck bool) (lost bool) {
 	select {
 	case <-s.ready:
-		lost = lasting(err) && s.setLost(unready(s.key.resource, s.gvr, err).Error())
+		lost = (lasting(err) || stuck) && s.setLost(unready(s.key.resource, s.gvr, err).Error())
 	default:
 		if lasting(err) {
 			s.fail(err)
@@ -154,6 +154,16 @@ func (s *set) trouble(err error) (lost bool) {
 		s.logger.Error(err, "Watch of a resource that policies read", "resource", s.key.resource)
 	}
 	return lost
+}
+
+// unlisted says that the wait for the first list has ended, with the list's last error if there is one.
+func (s *set) unlisted(end error) error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.err == "" {
+		return unready(s.key.resource, s.gvr, end)
+	}
+	return &Unready{Resource: s.key.resource, cause: end, text: listFailed + s.err}
 }
 
 // setLost notes why the resource can't be watched any more, or with "" that it

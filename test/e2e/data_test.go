@@ -141,6 +141,10 @@ spec:
 	second := pending("reader: a pod was bound just now")
 	g.bound(second)
 
+	// An object that is nested too deeply for a JSON watch hides no later one.
+	gates := cluster.Client.CoreV1().RESTClient().Post().AbsPath("/apis/e2e.example.com/v1/namespaces", g.name, "gates").SetHeader("Content-Type", "application/json")
+	g.check(gates.Body([]byte(`{"apiVersion":"e2e.example.com/v1","kind":"Gate","spec":{"open":true},"metadata":{"name":"deep","labels":{"kind":"door"},"managedFields":[` +
+		`{"manager":"m","operation":"Update","apiVersion":"e2e.example.com/v1","fieldsType":"FieldsV1","fieldsV1":` + nested(9996) + `}]}}`)).Do(g.ctx).Error())
 	g.gate("back", false)
 	third := pending("reader: a gate is closed")
 	client, err := dynamic.NewForConfig(cluster.Config)

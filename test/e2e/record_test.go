@@ -35,7 +35,11 @@ func TestRecord(t *testing.T) {
 		t.Errorf("berth explain: want what happened, got %s", out)
 	}
 	file := filepath.Join(c.dir, "record.gz")
-	berth("record", "-f", file, "--config", config, "--scheduler", scheduler.URL)
+	w.unreadable()
+	const leftOut = "left out 1 of the replicasets"
+	if _, stderr, ok := c.run(nil, c.berth, "record", "-f", file, "--config", config, "--scheduler", scheduler.URL); !ok || !strings.Contains(stderr, leftOut) {
+		t.Fatalf("berth record: want %q, got %s", leftOut, stderr)
+	}
 	out = berth("explain", "pod", "lost-000", "-n", w.name, "-f", file)
 	if !strings.Contains(out, "policy team-pools") || !strings.Contains(out, "nodes are rejected by policy team-pools") {
 		t.Errorf("berth explain -f: want the policy's reason, got %s", out)

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package data
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+)
+
+// NewClient is a dynamic client whose lists and watches no single object can break. The API server
+// takes objects that are nested too deeply for a JSON list, so objects end at maxDepth. Built-in kinds
+// come as protobuf, because the API server itself ends JSON watches at their deepest objects.
+func NewClient(config *rest.Config) (dynamic.Interface, error) {
+	config = dynamic.ConfigFor(config)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return shallowTransport{next} })
+	custom, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
+	config.NegotiatedSerializer = untypedCodecs{scheme.Codecs.WithoutConversion()}
+	builtIn, err := rest.UnversionedRESTClientFor(config)
+	if err != nil {
+		return nil, err
+	}
+	return client{builtIn: dynamic.New(builtIn), custom: custom}, nil
+}
+
+type client struct{ builtIn, custom dynamic.Interface }
+
+func (c client) Resource(gvr schema.GroupVersionResource) dynamic.NamespaceableResourceInterface {
+	if isBuiltIn(gvr) {
+		return c.builtIn.Resource(gvr)
+	}
+	return c.custom.Resource(gvr)
+}
+
+// isBuiltIn says whether a resource has a Go type.
+func isBuiltIn(gvr schema.GroupVersionResource) bool {
+	for kind := range scheme.Scheme.KnownTypes(gvr.GroupVersion()) {
+		if plural, _ := apimeta.UnsafeGuessKindToResource(gvr.GroupVersion().WithKind(kind)); plural == gvr {
+			return true
+		}
+	}
+	return false
+}
+
+// untypedCodecs decode built-in kinds to what a dynamic client returns.
+type untypedCodecs struct{ runtime.NegotiatedSerializer }
+
+func (untypedCodecs) DecoderToVersion(d runtime.Decoder, _ runtime.GroupVersioner) runtime.Decoder {
+	return untypedDecoder{d}
+}
+
+type untypedDecoder struct{ typed runtime.Decoder }
+
+func (d untypedDecoder) Decode(body []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object, *schema.GroupVersionKind, error) {
+	obj, kind, err := d.typed.Decode(body, defaults, nil)
+	if _, isStatus := obj.(*metav1.Status); err != nil || isStatus {
+		return obj, kind, err
+	}
+	switch into := into.(type) {
+	case *unstructured.UnstructuredList:
+		return into, kind, untypeList(obj, *kind, into)
+	case *unstructured.Unstructured:
+		return into, kind, untype(obj, *kind, into)
+	}
+	u := new(unstructured.Unstructured) // for a watch
+	return u, kind, untype(obj, *kind, u)
+}
+
+func untypeList(list runtime.Object, kind schema.GroupVersionKind, into *unstructured.UnstructuredList) error {
+	m, err := apimeta.ListAccessor(list)
+	if err != nil {
+		return err
+	}
+	into.SetGroupVersionKind(kind)
+	into.SetResourceVersion(m.GetResourceVersion())
+	into.SetContinue(m.GetContinue())
+	kind.Kind = strings.TrimSuffix(kind.Kind, "List")
+	return apimeta.EachListItem(list, func(obj runtime.Object) error {
+		into.Items = append(into.Items, unstructured.Unstructured{})
+		return untype(obj, kind, &into.Items[len(into.Items)-1])
+	})
+}
+
+// untype makes of an object what the API server would have sent as JSON. If there is no such JSON, it has only its name.
+func untype(obj runtime.Object, kind schema.GroupVersionKind, into *unstructured.Unstructured) error {
+	m, err := apimeta.Accessor(obj)
+	if err != nil {
+		return err
+	}
+	m.SetManagedFields(nil)
+	obj.GetObjectKind().SetGroupVersionKind(kind)
+	if text, err := json.Marshal(obj); err != nil || into.UnmarshalJSON(new(nesting).cut(text)) != nil {
+		*into = *byName(kind, m)
+	}
+	return nil
+}
+
+// maxDepth is far beyond what a policy is shown, and far below the 10,000 levels that Go's JSON decoder takes.
+const maxDepth = 256
+
+// nesting is the place in a stream of JSON.
+type nesting struct {
+	depth           int
+	quoted, escaped bool
+}
+
+// cut empties the maps and lists below maxDepth in the next bytes of the stream. It overwrites these bytes.
+func (n *nesting) cut(text []byte) []byte {
+	out := text[:0]
+	for _, c := range text {
+		before := n.depth
+		switch {
+		case n.escaped:
+			n.escaped = false
+		case n.quoted:
+			n.quoted, n.escaped = c != '"', c == '\\'
+		case c == '"':
+			n.quoted = true
+		case c == '{' || c == '[':
+			n.depth++
+		case c == '}' || c == ']':
+			n.depth--
+		}
+		if min(before, n.depth) <= maxDepth {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// shallowTransport cuts the JSON of responses.
+type shallowTransport struct{ next http.RoundTripper }
+
+func (t shallowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(r)
+	if err == nil && strings.HasPrefix(response.Header.Get("Content-Type"), runtime.ContentTypeJSON) {
+		response.Body = &shallowBody{ReadCloser: response.Body}
+	}
+	return response, err
+}
+
+type shallowBody struct {
+	io.ReadCloser
+	nesting
+}
+
+func (b *shallowBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	return len(b.cut(p[:n])), err
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/berth-scheduler/berth/host/data"
+)
+
+// nested is JSON of so many levels. Go decodes 10,000.
+func nested(levels int) string {
+	return strings.Repeat(`{"f:a":`, levels-1) + "{}" + strings.Repeat("}", levels-1)
+}
+
+// unreadable creates ReplicaSets that the API server takes as protobuf, and that break its JSON lists or their readers.
+func (w *world) unreadable() {
+	w.t.Helper()
+	config := rest.CopyConfig(cluster.Config)
+	config.ContentType = runtime.ContentTypeProtobuf
+	api := kubernetes.NewForConfigOrDie(config).AppsV1().ReplicaSets(w.name)
+	managed := func(fields string) []metav1.ManagedFieldsEntry {
+		return []metav1.ManagedFieldsEntry{{Manager: "m", Operation: "Update", APIVersion: "apps/v1", FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(fields)}}
+	}
+	for name, change := range map[string]func(own, template *metav1.ObjectMeta){
+		"deep":          func(own, _ *metav1.ObjectMeta) { own.ManagedFields = managed(nested(10_000)) },
+		"deep-template": func(_, template *metav1.ObjectMeta) { template.ManagedFields = managed(nested(9_999)) },
+		"ancient": func(_, template *metav1.ObjectMeta) {
+			template.CreationTimestamp = metav1.Date(-1, 1, 1, 0, 0, 0, 0, time.UTC)
+		},
+	} {
+		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		set.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": name}}
+		set.Spec.Template.Labels = set.Spec.Selector.MatchLabels
+		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "a", Image: "a"}}
+		change(&set.ObjectMeta, &set.Spec.Template.ObjectMeta)
+		_, err := api.Create(w.ctx, set, metav1.CreateOptions{})
+		w.check(err)
+		w.t.Cleanup(func() { w.check(api.Delete(context.Background(), name, metav1.DeleteOptions{})) })
+	}
+}
+
+// Such objects break no list and no watch of what policies read.
+func TestUnreadableObjects(t *testing.T) {
+	w := newWorld(t)
+	client, err := data.NewClient(cluster.Config)
+	w.check(err)
+	api := client.Resource(appsv1.SchemeGroupVersion.WithResource("replicasets")).Namespace(w.name)
+	events, err := api.Watch(w.ctx, metav1.ListOptions{})
+	w.check(err)
+	defer events.Stop()
+	w.unreadable()
+	list, err := api.List(w.ctx, metav1.ListOptions{})
+	w.check(err)
+
+	var listed, watched []string
+	for _, o := range list.Items {
+		event := <-events.ResultChan()
+		if event.Type != watch.Added {
+			t.Fatalf("want an added object, got %v", event)
+		}
+		listed, watched = append(listed, app(&o)), append(watched, app(event.Object.(*unstructured.Unstructured)))
+	}
+	slices.Sort(watched)
+	want := []string{"ancient", "deep", "deep-template"}
+	if diff := cmp.Diff(want, listed) + cmp.Diff(want, watched); diff != "" {
+		t.Errorf("labels of the objects' templates (-want +got):\n%s", diff)
+	}
+}
+
+func app(set *unstructured.Unstructured) string {
+	label, _, _ := unstructured.NestedString(set.Object, "spec", "template", "metadata", "labels", "app")
+	return label
+}
