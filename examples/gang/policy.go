@@ -47,7 +47,7 @@ var (
 	noRoom   = berth.Unschedulable("there is no room for the whole gang")
 	neverFit = berth.UnschedulableAndUnresolvable("there is no room for the whole gang, even without pods of lower priority")
 	waiting  = berth.Wait("waits for the rest of its gang")
-	resting  = berth.UnschedulableAndUnresolvable("the gang gave up repeatedly, so it evicts no pods for up to five minutes")
+	resting  = berth.UnschedulableAndUnresolvable("the gang has evicted pods and still could not start, so it evicts no more for up to five minutes")
 	noHelp   = berth.Unschedulable("no pods of lower priority make room for the gang")
 )
 
@@ -71,13 +71,21 @@ func (p *gang) Config() berth.Properties {
 
 // Keys of what is kept in the host.
 const (
-	gaveUp = "gave up" // the gang that gave its nodes back a moment ago
-	paused = "paused/" // and the gang: it lets others go first
-	rests  = "rests/"  // and the gang: nobody evicts for it
-	rested = "rested/" // and the gang: how long its last rest was
-	since  = "since/"  // and the gang: when its first pod came
-	stuck  = "stuck/"  // and the gang: when it first kept its nodes because another gave up
+	gaveUp  = "gave up"  // the gang that gave its nodes back a moment ago
+	paused  = "paused/"  // and the gang: it lets others go first
+	gathers = "gathers/" // and the gang: a pod was nominated just now, so victims may not be terminating yet
+	evicted = "evicted/" // and the gang: it has evicted since its last rest
+	rests   = "rests/"   // and the gang: nobody evicts for it
+	rested  = "rested/"  // and the gang: how long its last rest was
+	since   = "since/"   // and the gang: when its first pod came
+	stuck   = "stuck/"   // and the gang: when it first kept its nodes because another gave up
 )
+
+// isSet says whether a key is stored.
+func isSet(c *berth.Cycle, key string) bool {
+	value, s := c.Stored(key)
+	return s == nil && value.Exists()
+}
 
 // identity names a pod's gang: namespace and name; empty where it is in none.
 func (p *gang) identity(pod berth.Pod) string {
@@ -158,7 +166,6 @@ type attempt struct {
 	most   int64    // the same without pods that may be evicted
 	hosts  []string // nodes with pods of other gangs that have a lower priority
 
-	resting   bool // see rest
 	permitted bool // the pod has come as far as Permit
 }
 
@@ -182,13 +189,26 @@ func (p *gang) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	}
 	if pause, s := c.Stored(paused + name); s != nil {
 		return s
-	} else if pause.Exists() {
+	} else if pause.Exists() && !nominated(c, pod) { // it would lose the room that it has evicted for
 		return pausing
 	}
-	rest, s := c.Stored(rests + name)
-	a.resting = s == nil && rest.Exists()
 	c.SetState(a)
-	return s
+	return nil
+}
+
+// nominated says whether the scheduler keeps a node for a pod. The pod's own
+// field also names the node that it has just given back, until the API server is told.
+func nominated(c *berth.Cycle, pod berth.Pod) bool {
+	if pod.NominatedNode() == "" {
+		return false
+	}
+	pods, _ := c.NominatedIn(pod.NominatedNode(), pod.Namespace().String())
+	for other := range pods.All() {
+		if other.Get("uid").Text() == pod.UID() {
+			return true
+		}
+	}
+	return false
 }
 
 // PreFilterNode counts the gang's pods on a node, and how many more fit.
@@ -279,10 +299,10 @@ func (p *gang) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	switch {
 	case a.placed+a.most < a.size:
 		return neverFit
-	case pod.NominatedNode() != "" && a.placed+a.soon < a.size:
+	case pod.NominatedNode() != "" && a.placed+a.soon < a.size && !isSet(c, gathers+a.name):
 		// It would keep its nominated node without end, if the other pods differ from it or are missing. Permit has a timeout.
 	case a.lacksRoom() && !p.loans: // loans are taken back pod by pod
-		if a.resting {
+		if pod.NominatedNode() == "" && isSet(c, rests+a.name) {
 			return resting
 		}
 		return noRoom
@@ -301,12 +321,9 @@ func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomin
 		return nil, s
 	}
 	refusal := resting
-	if !a.resting {
-		if node := freeNode(c, pod, a); node != "" {
-			return &berth.Nomination{Node: node}, nil
-		}
-		if best := p.choose(c, p.jobsOf(c, pod.Priority(), a)); best.Node != "" {
-			return &best, nil
+	if !isSet(c.Cycle, rests+a.name) {
+		if best := p.nominate(c, pod, a); best != nil {
+			return best, nil
 		}
 		refusal = noHelp
 	}
@@ -321,6 +338,22 @@ func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomin
 		p.disband(c.Cycle, a.name)
 	}
 	return nil, refusal
+}
+
+// nominate finds a node for a pod, with victims only if none is free. It is nil if there is no node.
+func (p *gang) nominate(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) *berth.Nomination {
+	best := berth.Nomination{Node: freeNode(c, pod, a)}
+	if best.Node == "" {
+		best = p.choose(c, p.jobsOf(c, pod.Priority(), a))
+	}
+	if best.Node == "" {
+		return nil
+	}
+	c.Store(gathers+a.name, true, berth.Duration(p.pause)*berth.Second)
+	if len(best.Victims) > 0 {
+		c.Store(evicted+a.name, true, berth.Hour)
+	}
+	return &best
 }
 
 // freeNode is a node that has room for a pod whose gang lacks room, or "". Without it, each
@@ -469,16 +502,14 @@ func (p *gang) disband(c *berth.Cycle, name string) {
 // longestRest is as long as the kubelet waits for a container that keeps crashing.
 const longestRest = 5 * berth.Minute
 
-// rest keeps a gang from evicting, twice as long each time. A gang that can never start would
-// otherwise evict after each pause. Giving up doesn't prolong a rest, or it might never end.
+// rest keeps a gang that has evicted in vain from evicting, twice as long each time. A gang
+// that can never start would otherwise evict after each pause.
 func (p *gang) rest(c *berth.Cycle, name string) {
-	if rest, s := c.Stored(rests + name); s != nil || rest.Exists() {
-		return
-	}
 	last, s := c.Stored(rested + name)
-	if s != nil {
+	if s != nil || !isSet(c, evicted+name) {
 		return
 	}
+	c.Forget(evicted + name)
 	length := min(max(2*berth.Duration(last.Int()), berth.Duration(p.pause)*berth.Second), longestRest)
 	c.Store(rests+name, true, length)
 	c.Store(rested+name, length, berth.Hour)
@@ -497,6 +528,7 @@ func (p *gang) Permit(c *berth.Cycle, pod berth.Pod, _ berth.Node) (*berth.Statu
 		return waiting, berth.Duration(p.timeout) * berth.Second
 	}
 	c.AllowAll(name)
+	c.Forget(evicted + name)
 	c.Forget(rested + name)
 	return nil, 0
 }

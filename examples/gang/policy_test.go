@@ -221,6 +221,43 @@ func TestFreeNodeFirst(t *testing.T) {
 	}
 }
 
+// A pod on a free node doesn't begin its timeout before the other pods have had time to evict.
+func TestGathers(t *testing.T) {
+	h, pod := newHost(t), worker("g", "a", "2").Priority(10)
+	nodes := []*berthtest.NodeBuilder{node("full", 1, berthtest.Pod("else", "low").Request("cpu", 1000)), node("free", 1)}
+	c := h.Cycle(pod)
+	c.PreFilter(nodes...)
+	pod.NominatedNode(c.PostFilter(berthtest.Fits(pod), nodes...).Node)
+	for i, want := range []berthtest.Code{berthtest.Unschedulable, berthtest.Success} {
+		h.SetNow(now.Add(time.Duration(2+2*i) * time.Second))
+		c = h.Cycle(pod)
+		if got := c.PreFilter(nodes...).Code; got != want {
+			t.Errorf("attempt %d: want %v, got %v", i, want, got)
+		}
+	}
+	c.Unreserve(nodes[1])
+	if h.Stored(rests+"default/g") != nil {
+		t.Error("want no rest for a gang that hasn't evicted")
+	}
+}
+
+// A pod keeps the room that it has evicted for when the others give up. One that has given its node back pauses.
+func TestNominatedGoesOn(t *testing.T) {
+	pod := worker("g", "a", "1").Priority(10).NominatedNode("n1")
+	full := node("n1", 1, berthtest.Pod("else", "ending").Request("cpu", 1000).Deleted(now))
+	for keeps, want := range map[bool]berthtest.Code{true: berthtest.Unschedulable, false: berthtest.UnschedulableAndUnresolvable} {
+		h := newHost(t)
+		h.SetStored(paused+"default/g", true)
+		h.SetStored(rests+"default/g", true)
+		if keeps {
+			h.SetNominated("n1", pod)
+		}
+		if got := h.Cycle(pod).PreFilter(full).Verdict; got.Code != want {
+			t.Errorf("nominated %t: want %v, got %v", keeps, want, got)
+		}
+	}
+}
+
 // A gang that keeps giving up evicts ever more rarely, also if it tries free room meanwhile.
 func TestRests(t *testing.T) {
 	h, pod := newHost(t), worker("g", "a", "1").Priority(10)
