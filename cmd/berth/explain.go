@@ -192,7 +192,7 @@ func decided(ctx context.Context, in snapshot, pod *v1.Pod, o explainOptions, no
 		return nil, err
 	}
 	defer s.Close()
-	switch e.Decision, err = s.Attempt(ctx, pod); {
+	switch e.Decision, err = s.Decide(ctx, pod); {
 	case errors.Is(err, simulator.ErrProfile):
 		return nil, fmt.Errorf("Berth doesn't schedule this pod: %w (%s); for another scheduler's pod, give its configuration by --config", err, from)
 	case err != nil:
@@ -227,7 +227,7 @@ func shadowOf(ctx context.Context, in snapshot, cfg *config.KubeSchedulerConfigu
 		return nil, err
 	}
 	defer s.Close()
-	then, err := s.Attempt(ctx, pod)
+	then, err := s.Decide(ctx, pod)
 	if err != nil || change(now, then) == "" {
 		return nil, err
 	}

@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/yaml"
 
 	"github.com/berth-scheduler/berth/host/record"
 	"github.com/berth-scheduler/berth/host/simulator"
@@ -157,6 +156,6 @@ func tidy(o runtime.Object) ([]byte, error) {
 	for _, field := range []string{"serviceAccount", "serviceAccountName", "schedulerName", "dnsPolicy", "restartPolicy", "terminationGracePeriodSeconds", "enableServiceLinks", "volumes"} {
 		unstructured.RemoveNestedField(content, "spec", field)
 	}
-	text, err := yaml.Marshal(content)
+	text, err := toYAML(content)
 	return bytes.TrimLeft(text, "\n"), err
 }

@@ -62,7 +62,7 @@ func (l *liveCluster) complete(ctx context.Context, r *record.Record, config str
 		var broken []string
 		err := lists.EachListItem(ctx, metav1.ListOptions{}, func(o runtime.Object) error {
 			u := o.(*unstructured.Unstructured)
-			if data.Broken(u) { // or a replay would refuse the whole record
+			if data.IsIncomplete(u) {
 				broken = append(broken, cache.MetaObjectToName(u).String())
 				return nil
 			}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -115,6 +116,26 @@ func TestReplayPolicy(t *testing.T) {
 	}
 	if moved == 0 {
 		t.Error("another version: want pods that go elsewhere because their nodes lack the label, got none")
+	}
+}
+
+// A pod for which a plugin fails ends no comparison. If only the new version fails, that is a difference.
+func TestFailuresCompared(t *testing.T) {
+	module := filepath.Join(t.TempDir(), "policy.wasm")
+	berth(t, "", "build", "-f", module, "testdata/fails").want(t, exitOK)
+	policy := writeTemp(t, "policy.yaml", []byte(policyOf("tenant", "failurePolicies: {filter: Fail}")))
+	const node = "---\napiVersion: v1\nkind: Node\nmetadata: {name: %s}\nstatus: {allocatable: {pods: '9'}}\n"
+	const pod = "---\napiVersion: v1\nkind: Pod\nmetadata: {namespace: %[1]s, name: p, uid: %[1]s}\nspec: {schedulerName: berth, containers: [{name: a}], affinity: {%[2]s}}\n"
+	dump := writeTemp(t, "dump.yaml", []byte(fmt.Sprintf(node, "a")+fmt.Sprintf(node, "b")+fmt.Sprintf(pod, "honest", "")+
+		fmt.Sprintf(pod, "score", "nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, preference: {matchExpressions: [{key: a, operator: Gt, values: [abc]}]}}]}")+
+		fmt.Sprintf(pod, "term", "podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: a, labelSelector: {matchLabels: {a: 'no value'}}}]}")))
+	for _, args := range [][]string{{"diff", "-f", dump}, {"replay", dump}} {
+		got := berth(t, "", append(args, policy, module, "--fail-if", "pending")...).want(t, exitNotActive)
+		for _, want := range []string{"1 of 3 pods", "honest/p", "policy tenant fails for this pod"} {
+			if !strings.Contains(got.out, want) {
+				t.Errorf("%s: want %q, got %s", args[0], want, got.out)
+			}
+		}
 	}
 }
 

@@ -423,6 +423,8 @@ func (t *policyTest) decide(ctx context.Context, name string) (x expectation, _ 
 	d, err := t.sim.Decide(ctx, pod)
 	if err != nil {
 		return x, err
+	} else if d.Failure != "" {
+		return x, errors.New(d.Failure)
 	}
 	plugin := "policy " + t.name
 	x = expectation{Pod: name, Node: &d.Node, Rejects: map[string]string{}, Scores: map[string]int64{}}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/berth-scheduler/berth/host/source"
 )
@@ -53,6 +54,19 @@ func TestTestFails(t *testing.T) {
 	if r.code != exitProblem || !strings.Contains(r.out, "pool is mine") || !strings.Contains(r.out, "FAIL team-pools: 1 differences") {
 		t.Errorf("want exit code 1 and the difference, got %d: %s%s", r.code, r.out, r.err)
 	}
+}
+
+// A crash isn't written down as an expectation.
+func TestTestCrashes(t *testing.T) {
+	dir, module := t.TempDir(), filepath.Join(t.TempDir(), "m.wasm")
+	berth(t, "", "build", "-f", module, "testdata/fails").want(t, exitOK)
+	if err := os.CopyFS(dir, fstest.MapFS{
+		source.PolicyFile:             {Data: []byte(policyOf("tenant", "failurePolicies: {filter: Fail}"))},
+		fixturesDir + "/cluster.yaml": {Data: []byte(strings.Replace(aDump, `cpu: "9"`, `cpu: "1"`, 1))},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	berth(t, "", "test", dir, "--module", module, "--update").want(t, exitProblem).wantErr(t, "panic: no tenant")
 }
 
 // A policy may read what the fixtures have nothing of.

@@ -3,9 +3,11 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 
@@ -114,9 +116,21 @@ func writeAs(out io.Writer, format string, v any) error {
 	if format == "json" {
 		return writeJSON(out, v)
 	}
-	text, err := yaml.Marshal(v)
+	text, err := toYAML(v)
 	if err == nil {
 		_, err = out.Write(text)
 	}
 	return err
+}
+
+// controls are the characters that JSON has as they are, and YAML doesn't.
+var controls = regexp.MustCompile(`[\x7f-\x9f\x{fffe}\x{ffff}]`)
+
+// toYAML is yaml.Marshal, which reads JSON as YAML, for texts that users may have written.
+func toYAML(v any) ([]byte, error) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	return yaml.JSONToYAML(controls.ReplaceAllFunc(text, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, bytes.Runes(c)[0]) }))
 }

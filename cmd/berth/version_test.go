@@ -4,11 +4,14 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -46,5 +49,15 @@ func TestPlugin(t *testing.T) {
 	}
 	if r := berth(t, "", "pack").want(t, exitUsage); !strings.HasPrefix(r.err, "kubectl berth pack: ") {
 		t.Errorf("got %q", r.err)
+	}
+}
+
+// Any annotation of any user's pod can be written as YAML.
+func TestToYAML(t *testing.T) {
+	const want = "a\\\x7f\u0085\u009f\ufeff\ufffe\x00é"
+	text, err := toYAML(want)
+	var got string
+	if err = errors.Join(err, yaml.Unmarshal(text, &got)); err != nil || got != want {
+		t.Errorf("want %q, got %q, %v", want, got, err)
 	}
 }

@@ -16,6 +16,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+
+	"github.com/berth-scheduler/berth/host/digits"
 )
 
 // NewClient is a dynamic client whose lists and watches no single object can break. The API server
@@ -95,7 +97,8 @@ func untypeList(list runtime.Object, kind schema.GroupVersionKind, into *unstruc
 	})
 }
 
-// untype makes of an object what the API server would have sent as JSON. If there is no such JSON, it has only its name.
+// untype makes of an object what the API server would have sent as JSON. If that takes
+// long or can't be read again, the object has only its name.
 func untype(obj runtime.Object, kind schema.GroupVersionKind, into *unstructured.Unstructured) error {
 	m, err := apimeta.Accessor(obj)
 	if err != nil {
@@ -103,9 +106,12 @@ func untype(obj runtime.Object, kind schema.GroupVersionKind, into *unstructured
 	}
 	m.SetManagedFields(nil)
 	obj.GetObjectKind().SetGroupVersionKind(kind)
-	if text, err := json.Marshal(obj); err != nil || into.UnmarshalJSON(new(nesting).cut(text)) != nil {
-		*into = *byName(kind, m)
+	if !digits.Many(obj) {
+		if text, err := json.Marshal(obj); err == nil && into.UnmarshalJSON(new(nesting).cut(text)) == nil {
+			return nil
+		}
 	}
+	*into = *byName(kind, m)
 	return nil
 }
 

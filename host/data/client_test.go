@@ -10,6 +10,8 @@ import (
 	"testing/iotest"
 
 	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -44,11 +46,16 @@ func FuzzCut(f *testing.F) {
 	})
 }
 
-func TestWithoutJSON(t *testing.T) {
-	revision := &appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{Name: "x"}, Data: runtime.RawExtension{Raw: []byte("{")}}
-	var u unstructured.Unstructured
-	if err := untype(revision, appsv1.SchemeGroupVersion.WithKind("ControllerRevision"), &u); err != nil || !isIncomplete(&u) || u.GetName() != "x" || !Broken(&u) {
-		t.Errorf("want the object by name, got %v, %v", u, err)
+func TestUnprintable(t *testing.T) {
+	meta := metav1.ObjectMeta{Name: "x"}
+	for kind, obj := range map[string]runtime.Object{
+		"ControllerRevision": &appsv1.ControllerRevision{ObjectMeta: meta, Data: runtime.RawExtension{Raw: []byte("{")}},
+		"ResourceQuota":      &v1.ResourceQuota{ObjectMeta: meta, Spec: v1.ResourceQuotaSpec{Hard: v1.ResourceList{"cpu": resource.MustParse("1234567890123456789012e99999")}}},
+	} {
+		var u unstructured.Unstructured
+		if err := untype(obj, v1.SchemeGroupVersion.WithKind(kind), &u); err != nil || !IsIncomplete(&u) || u.GetName() != "x" {
+			t.Errorf("%s: want the object by name, got %.200v, %v", kind, u, err)
+		}
 	}
 }
 

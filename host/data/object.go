@@ -28,7 +28,7 @@ func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
 		return nil, err
 	}
 	o := &Object{Object: view.Object{Value: obj, Keep: fields.root}, meta: m}
-	if isIncomplete(obj) {
+	if IsIncomplete(obj) {
 		o.Keep = nil
 	}
 	if _, ok := obj.(*unstructured.Unstructured); !ok {
@@ -54,16 +54,10 @@ func (o *Object) same(other *Object) bool {
 	return err == nil && bytes.Equal(a, b)
 }
 
-// Broken says that an object is of a built-in kind, and can't be had in its Go type. The API server takes some such
-// objects, for example with a time before the year 0.
-func Broken(u *unstructured.Unstructured) bool {
-	return scheme.Scheme.Recognizes(u.GroupVersionKind()) && typed(u) == u
-}
-
 // typed is a whole object of a built-in kind in its Go type, in which quantities have numbers. Any other stays as it is.
 func typed(u *unstructured.Unstructured) runtime.Object {
 	obj, err := scheme.Scheme.New(u.GroupVersionKind())
-	if err != nil || isIncomplete(u) {
+	if err != nil || IsIncomplete(u) {
 		return u
 	}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj); err != nil {

@@ -96,8 +96,8 @@ func byName(kind schema.GroupVersionKind, o metav1.Object) *unstructured.Unstruc
 	}}
 }
 
-// isIncomplete says whether an object is kept by its name only.
-func isIncomplete(obj any) bool {
+// IsIncomplete says whether an object is kept by its name only.
+func IsIncomplete(obj any) bool {
 	u, ok := obj.(*unstructured.Unstructured)
 	return ok && u.Object[incomplete] == true
 }

@@ -38,7 +38,7 @@ func TestRoom(t *testing.T) {
 	}
 	whole := func(namespace string) (n int) {
 		for _, o := range l.List(quotaName, namespace) {
-			if !isIncomplete(o.Value) {
+			if !IsIncomplete(o.Value) {
 				n++
 			}
 		}
@@ -92,7 +92,7 @@ func TestRoomStaysWritable(t *testing.T) {
 	for i := range 100 {
 		r.fit(object("bbb", i))
 	}
-	if isIncomplete(r.fit(object("aaa", 0))) {
+	if IsIncomplete(r.fit(object("aaa", 0))) {
 		t.Error("want an update of the same size whole, got its name only")
 	}
 }
@@ -168,7 +168,7 @@ func TestIncompleteStays(t *testing.T) {
 	s.room, large.Object["spec"] = newRoom(10_000), strings.Repeat("x", 20_000)
 	s.fields, _ = ParseFields([]string{"spec"})
 	once, _ := s.transform()(large)
-	if twice, _ := s.transform()(once); !isIncomplete(twice) {
+	if twice, _ := s.transform()(once); !IsIncomplete(twice) {
 		t.Errorf("want it marked as incomplete, got %v", twice)
 	}
 }

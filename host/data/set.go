@@ -84,7 +84,7 @@ func (s *set) put(obj any, gone bool) {
 	if gone {
 		s.room.resize(o.meta, 0)
 	}
-	if gone || !s.selector.Matches(labels.Set(o.meta.GetLabels())) && !isIncomplete(r) { // which has no labels
+	if gone || !s.selector.Matches(labels.Set(o.meta.GetLabels())) && !IsIncomplete(r) { // which has no labels
 		o = nil
 	}
 	old := s.get(key.Namespace, key.Name) // only the informer's goroutine puts

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package digits finds quantities that take long to print.
+// Package digits finds quantities that take long to print, and times that can't be read once they are printed.
 package digits
 
 import (
 	"math"
 	"reflect"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// Many says whether an API object has a quantity beyond the range of a float. [measured] It
+// Many says whether an API object has a quantity beyond the range of a float, or a year that RFC 3339 doesn't have. [measured] It
 // takes seconds to print 1234567890123456789012e99999, and an object's Size prints all.
 func Many(object any) bool { return many(reflect.ValueOf(object)) }
 
@@ -24,6 +25,9 @@ func many(v reflect.Value) (found bool) {
 	case reflect.Struct:
 		if q, ok := reflect.TypeAssert[resource.Quantity](v); ok {
 			return math.IsInf(q.AsApproximateFloat64(), 0)
+		}
+		if t, ok := reflect.TypeAssert[time.Time](v); ok {
+			return t.UTC().Year() < 0 || t.UTC().Year() > 9999
 		}
 		for i := 0; i < v.NumField() && !found; i++ {
 			found = many(v.Field(i))

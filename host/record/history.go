@@ -190,7 +190,7 @@ func outline(pod *v1.Pod) *v1.Pod {
 		Spec:       v1.PodSpec{NodeName: pod.Spec.NodeName, Priority: pod.Spec.Priority, Containers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: requests}}}},
 	}
 	for _, c := range pod.Status.Conditions {
-		if c.Type == v1.PodScheduled {
+		if c.Type == v1.PodScheduled && !digits.Many(c.LastTransitionTime) {
 			p.Status.Conditions = []v1.PodCondition{{Type: c.Type, Status: c.Status, LastTransitionTime: c.LastTransitionTime}}
 		}
 	}

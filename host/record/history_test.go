@@ -5,12 +5,15 @@ package record
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"runtime"
 	"strconv"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // Deleted pods stay within the record's memory, whatever their size.
@@ -53,5 +56,16 @@ func TestHistoryManyDigits(t *testing.T) {
 		if text, err := json.Marshal(o); err != nil || !o.Cut || bytes.Contains(text, []byte(many[:10])) {
 			t.Errorf("want a pod that is cut, without these digits, got %s, %v", text, err)
 		}
+	}
+}
+
+// A time that can't be read again would end the reading of the whole file.
+func TestHistoryAncientTime(t *testing.T) {
+	p := pod("ancient", "1").Obj()
+	p.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled, LastTransitionTime: metav1.Date(-1, 1, 1, 0, 0, 0, 0, time.UTC)}}
+	text, err := json.Marshal(podObject(p))
+	var read Object
+	if err = errors.Join(err, json.Unmarshal(text, &read)); err != nil || !read.Cut {
+		t.Errorf("want a pod that is cut, got %s, %v", text, err)
 	}
 }

@@ -45,7 +45,7 @@ func (s *Simulator) Changes(ctx context.Context, pod *v1.Pod, d *Decision) (list
 		for _, e := range edits {
 			c.What = append(c.What, e.what)
 		}
-		got, err := s.Attempt(ctx, c.of(pod))
+		got, err := s.Decide(ctx, c.of(pod))
 		if err != nil || got.Node == "" {
 			return err
 		}
@@ -180,7 +180,7 @@ func (s *Simulator) smaller(ctx context.Context, pod *v1.Pod) (list []edit, _ er
 			middle := (low + high) / 2
 			changed := pod.DeepCopy()
 			of(sizes[middle]).apply(changed)
-			got, err := s.Attempt(ctx, changed)
+			got, err := s.Decide(ctx, changed)
 			if err != nil {
 				return nil, err
 			}

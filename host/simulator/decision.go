@@ -38,7 +38,7 @@ type Decision struct {
 	Node string `json:"node,omitempty"`
 	// Message is the scheduler's own, as in the event FailedScheduling.
 	Message string `json:"message,omitempty"`
-	// Failure is the error that ended the attempt, such as a policy's fault. See Simulator.Attempt.
+	// Failure is the error that ended the attempt, such as a policy's fault.
 	Failure string `json:"failure,omitempty"`
 	// Nodes is how many nodes the cluster has.
 	Nodes int `json:"nodes"`
@@ -87,7 +87,8 @@ func (s *Simulator) profile(pod *v1.Pod) (framework.Framework, error) {
 	return f, nil
 }
 
-// Decide runs one attempt for a pod, as if it had no node yet.
+// Decide runs one attempt for a pod, as if it had no node yet. A plugin's error is a decision, too,
+// since any user's pod can cause one: it has a Failure, and nothing about any node.
 func (s *Simulator) Decide(ctx context.Context, pod *v1.Pod) (_ *Decision, err error) {
 	ctx = klog.NewContext(ctx, klog.Logger{})
 	if placed, err := s.scheduler.Cache.GetPod(pod); err == nil {
@@ -102,24 +103,6 @@ func (s *Simulator) Decide(ctx context.Context, pod *v1.Pod) (_ *Decision, err e
 	}
 	return v.Explain(), nil
 }
-
-// Attempt is Decide, except that a plugin's error is a decision, too: one with a Failure, and nothing
-// about any node.
-func (s *Simulator) Attempt(ctx context.Context, pod *v1.Pod) (*Decision, error) {
-	d, err := s.Decide(ctx, pod)
-	if f := (*failedError)(nil); errors.As(err, &f) && ctx.Err() == nil {
-		return f.decision, nil
-	}
-	return d, err
-}
-
-// failedError is the error of a plugin, with what is known of the attempt that it ended.
-type failedError struct {
-	error
-	decision *Decision
-}
-
-func (f *failedError) Unwrap() error { return f.error }
 
 // HasNode says whether the cluster had a node at the last decision.
 func (s *Simulator) HasNode(name string) bool {
@@ -154,10 +137,7 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 	if d.Gates, err = gates(ctx, f, pod); err != nil || len(d.Gates) > 0 {
 		return &Verdict{Decision: d}, err
 	}
-	info, err := framework.NewPodInfo(pod)
-	if err != nil {
-		return nil, err
-	}
+	info, _ := framework.NewPodInfo(pod) // as the queue does: the plugin that reads a bad term reports it
 	r := &remembering{Framework: f, known: known}
 	w := &watched{steady: steady{r, s.seed}, parts: r.parts}
 	state := framework.NewCycleState()
@@ -178,7 +158,7 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 		return &Verdict{Decision: d}, nil
 	default:
 		d.Message, d.Failure = err.Error(), err.Error()
-		return nil, &failedError{err, d}
+		return &Verdict{Decision: d}, ctx.Err()
 	}
 	return &Verdict{d, nodes, w}, nil
 }

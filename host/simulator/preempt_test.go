@@ -124,8 +124,8 @@ func TestLargePodInPreemption(t *testing.T) {
 	s.preempts = true
 	refusals := metrics.Limits.WithLabelValues("limit", metrics.LimitView)
 	before, _ := testutil.GetCounterMetricValue(refusals)
-	if _, err := s.Decide(t.Context(), evil.Obj()); err != nil {
-		t.Fatal(err)
+	if d, err := s.Decide(t.Context(), evil.Obj()); err != nil || d.Failure != "" {
+		t.Fatal(d, err)
 	}
 	if n, err := testutil.GetCounterMetricValue(refusals); n == before {
 		t.Errorf("want the pod refused when its time is over, got no refusal: %v", err)

@@ -76,7 +76,7 @@ func TestUnreadableObjects(t *testing.T) {
 		listed, watched = append(listed, app(&o)), append(watched, app(event.Object.(*unstructured.Unstructured)))
 	}
 	slices.Sort(watched)
-	want := []string{"ancient", "deep", "deep-template"}
+	want := []string{"", "deep", "deep-template"} // the ancient one has only its name
 	if diff := cmp.Diff(want, listed) + cmp.Diff(want, watched); diff != "" {
 		t.Errorf("labels of the objects' templates (-want +got):\n%s", diff)
 	}
