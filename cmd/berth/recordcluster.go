@@ -77,7 +77,7 @@ func (l *liveCluster) complete(ctx context.Context, r *record.Record, config str
 		case err != nil:
 			return fmt.Errorf("list %s: %w", resourceName(kind.GroupVersionResource), err)
 		case len(broken) > 0:
-			fmt.Fprintf(io.err, "left out %d of the %s, which a replay can't read. The first is %s\n", len(broken), resourceName(kind.GroupVersionResource), broken[0])
+			fmt.Fprintf(io.err, "left out %d of the %s, such as %s, because a replay can't read them\n", len(broken), resourceName(kind.GroupVersionResource), broken[0])
 		}
 	}
 	return nil

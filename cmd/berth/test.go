@@ -471,7 +471,7 @@ func (t *policyTest) record(ctx context.Context, file string, io streams) error 
 		}
 		all = append(all, x)
 	}
-	text, err := yaml.Marshal(all)
+	text, err := toYAML(all)
 	if err != nil {
 		return err
 	}

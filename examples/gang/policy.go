@@ -47,7 +47,7 @@ var (
 	noRoom   = berth.Unschedulable("there is no room for the whole gang")
 	neverFit = berth.UnschedulableAndUnresolvable("there is no room for the whole gang, even without pods of lower priority")
 	waiting  = berth.Wait("waits for the rest of its gang")
-	resting  = berth.UnschedulableAndUnresolvable("the gang has evicted pods and still could not start, so it evicts no more for up to five minutes")
+	resting  = berth.UnschedulableAndUnresolvable("the gang could not start after its evictions, and can evict again within five minutes")
 	noHelp   = berth.Unschedulable("no pods of lower priority make room for the gang")
 )
 
@@ -74,7 +74,7 @@ const (
 	gaveUp  = "gave up"  // the gang that gave its nodes back a moment ago
 	paused  = "paused/"  // and the gang: it lets others go first
 	gathers = "gathers/" // and the gang: a pod was nominated just now, so victims may not be terminating yet
-	evicted = "evicted/" // and the gang: it has evicted since its last rest
+	evicted = "evicted/" // and the gang: whether it has evicted in this try, if this policy has nominated its pods
 	rests   = "rests/"   // and the gang: nobody evicts for it
 	rested  = "rested/"  // and the gang: how long its last rest was
 	since   = "since/"   // and the gang: when its first pod came
@@ -299,7 +299,7 @@ func (p *gang) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	switch {
 	case a.placed+a.most < a.size:
 		return neverFit
-	case pod.NominatedNode() != "" && a.placed+a.soon < a.size && !isSet(c, gathers+a.name):
+	case pod.NominatedNode() != "" && !a.expectsRoom(c):
 		// It would keep its nominated node without end, if the other pods differ from it or are missing. Permit has a timeout.
 	case a.lacksRoom() && !p.loans: // loans are taken back pod by pod
 		if pod.NominatedNode() == "" && isSet(c, rests+a.name) {
@@ -308,6 +308,13 @@ func (p *gang) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		return noRoom
 	}
 	return nil
+}
+
+// expectsRoom says whether evictions are about to make room for the whole gang. If it has
+// only taken free nodes, the terminating pods aren't its victims.
+func (a *attempt) expectsRoom(c *berth.Cycle) bool {
+	did, s := c.Stored(evicted + a.name)
+	return isSet(c, gathers+a.name) || a.placed+a.soon >= a.size && (s != nil || !did.Exists() || did.Bool())
 }
 
 // PostFilter evicts pods of lower priority, of gangs all pods or none. Without
@@ -349,9 +356,9 @@ func (p *gang) nominate(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) *be
 	if best.Node == "" {
 		return nil
 	}
-	c.Store(gathers+a.name, true, berth.Duration(p.pause)*berth.Second)
-	if len(best.Victims) > 0 {
-		c.Store(evicted+a.name, true, berth.Hour)
+	c.Store(gathers+a.name, true, 2*moment)
+	if evicts := len(best.Victims) > 0; evicts || !isSet(c.Cycle, evicted+a.name) {
+		c.Store(evicted+a.name, evicts, berth.Hour)
 	}
 	return &best
 }
@@ -505,11 +512,14 @@ const longestRest = 5 * berth.Minute
 // rest keeps a gang that has evicted in vain from evicting, twice as long each time. A gang
 // that can never start would otherwise evict after each pause.
 func (p *gang) rest(c *berth.Cycle, name string) {
-	last, s := c.Stored(rested + name)
-	if s != nil || !isSet(c, evicted+name) {
+	did, s := c.Stored(evicted + name)
+	if c.Forget(evicted + name); s != nil || !did.Bool() {
 		return
 	}
-	c.Forget(evicted + name)
+	last, s := c.Stored(rested + name)
+	if s != nil {
+		return
+	}
 	length := min(max(2*berth.Duration(last.Int()), berth.Duration(p.pause)*berth.Second), longestRest)
 	c.Store(rests+name, true, length)
 	c.Store(rested+name, length, berth.Hour)
@@ -529,6 +539,7 @@ func (p *gang) Permit(c *berth.Cycle, pod berth.Pod, _ berth.Node) (*berth.Statu
 	}
 	c.AllowAll(name)
 	c.Forget(evicted + name)
+	c.Forget(rests + name)
 	c.Forget(rested + name)
 	return nil, 0
 }

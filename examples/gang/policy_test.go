@@ -221,23 +221,31 @@ func TestFreeNodeFirst(t *testing.T) {
 	}
 }
 
-// A pod on a free node doesn't begin its timeout before the other pods have had time to evict.
+// A pod on a free node begins its timeout when the other pods have had time to evict. It waits for no pod that ends by itself.
 func TestGathers(t *testing.T) {
-	h, pod := newHost(t), worker("g", "a", "2").Priority(10)
-	nodes := []*berthtest.NodeBuilder{node("full", 1, berthtest.Pod("else", "low").Request("cpu", 1000)), node("free", 1)}
-	c := h.Cycle(pod)
-	c.PreFilter(nodes...)
-	pod.NominatedNode(c.PostFilter(berthtest.Fits(pod), nodes...).Node)
-	for i, want := range []berthtest.Code{berthtest.Unschedulable, berthtest.Success} {
-		h.SetNow(now.Add(time.Duration(2+2*i) * time.Second))
-		c = h.Cycle(pod)
-		if got := c.PreFilter(nodes...).Code; got != want {
-			t.Errorf("attempt %d: want %v, got %v", i, want, got)
+	for evicts, want := range map[bool]berthtest.Code{false: berthtest.Success, true: berthtest.Unschedulable} {
+		h, pod, other := newHost(t), worker("g", "a", "2").Priority(10), worker("g", "b", "2").Priority(10)
+		full, free := node("full", 1, berthtest.Pod("else", "low").Request("cpu", 1000).Deleted(now)), node("free", 1)
+		nominate := func(pod *berthtest.PodBuilder, to *berthtest.NodeBuilder) {
+			c := h.Cycle(pod)
+			c.PreFilter(full, free)
+			pod.NominatedNode(c.PostFilter(berthtest.Fits(pod), to).Node)
 		}
-	}
-	c.Unreserve(nodes[1])
-	if h.Stored(rests+"default/g") != nil {
-		t.Error("want no rest for a gang that hasn't evicted")
+		if evicts {
+			nominate(other, full)
+		}
+		nominate(pod, free)
+		if got := h.Cycle(pod).PreFilter(full, free).Code; got != berthtest.Unschedulable {
+			t.Errorf("evicts %t: want no timeout at first, got %v", evicts, got)
+		}
+		h.SetNow(now.Add(3 * time.Second))
+		c := h.Cycle(pod)
+		if got := c.PreFilter(full, free).Code; got != want {
+			t.Errorf("evicts %t: want %v, got %v", evicts, want, got)
+		}
+		if c.Unreserve(free); (h.Stored(rests+"default/g") != nil) != evicts {
+			t.Errorf("evicts %t: want a rest only after evictions", evicts)
+		}
 	}
 }
 
@@ -245,15 +253,18 @@ func TestGathers(t *testing.T) {
 func TestNominatedGoesOn(t *testing.T) {
 	pod := worker("g", "a", "1").Priority(10).NominatedNode("n1")
 	full := node("n1", 1, berthtest.Pod("else", "ending").Request("cpu", 1000).Deleted(now))
-	for keeps, want := range map[bool]berthtest.Code{true: berthtest.Unschedulable, false: berthtest.UnschedulableAndUnresolvable} {
+	for keeps, want := range map[bool]string{
+		true:  "unschedulable: there is no room for the whole gang",
+		false: "unschedulable_and_unresolvable: the gang could not be placed as a whole a moment ago",
+	} {
 		h := newHost(t)
 		h.SetStored(paused+"default/g", true)
 		h.SetStored(rests+"default/g", true)
 		if keeps {
 			h.SetNominated("n1", pod)
 		}
-		if got := h.Cycle(pod).PreFilter(full).Verdict; got.Code != want {
-			t.Errorf("nominated %t: want %v, got %v", keeps, want, got)
+		if got := h.Cycle(pod).PreFilter(full).Verdict.String(); got != want {
+			t.Errorf("nominated %t: want %q, got %q", keeps, want, got)
 		}
 	}
 }
@@ -280,11 +291,11 @@ func TestRests(t *testing.T) {
 	if diff := cmp.Diff([]int{0, 3, 9, 21, 45, 93, 189, 381, 681, 981}, evicts); diff != "" {
 		t.Errorf("seconds with evictions (-want +got):\n%s", diff)
 	}
-	h.SetNow(now.Add(30 * time.Minute))
+	h.SetNow(now.Add(1010 * time.Second))
 	c := h.Cycle(pod)
 	c.PreFilter(free)
 	c.Permit(free)
-	if last := h.Stored(rested + "default/g"); last != nil {
+	if last := h.Stored(rested + "default/g"); last != nil || h.Stored(rests+"default/g") != nil {
 		t.Errorf("want the rests forgotten when the gang starts, got %v", last)
 	}
 }

@@ -33,7 +33,7 @@ func many(v reflect.Value) (found bool) {
 			found = many(v.Field(i))
 		}
 	case reflect.Slice:
-		for i := 0; i < v.Len() && !found; i++ {
+		for i := 0; i < v.Len() && !found && v.Type().Elem().Kind() != reflect.Uint8; i++ {
 			found = many(v.Index(i))
 		}
 	case reflect.Map:
