@@ -3,6 +3,7 @@
 package host
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -48,7 +49,7 @@ func TestLateAnswerOfDeletedPod(t *testing.T) {
 	x.host.gate.release()
 	pod := hosttest.LongPod(0, 2*run.HeavyEntries)
 	x.host.podGone(pod)
-	if s := x.plugin.PreEnqueue(t.Context(), pod); !strings.HasSuffix(s.Message(), run.NotAskedYet) {
+	if s := x.plugin.PreEnqueue(t.Context(), pod); !errors.Is(s.AsError(), run.ErrNotAskedYet) || !strings.HasSuffix(s.Message(), ": waiting for the policy's answer") {
 		t.Fatalf("want the pod to wait, got %v", s)
 	}
 	x.host.world.Closing.Wait()

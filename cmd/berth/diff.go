@@ -52,7 +52,7 @@ the cluster has, and with your version in place of the policy with the same name
 kube-scheduler's own code, as berth explain does, and changes nothing in the cluster.
 
 Each pod is decided about alone, as if it had no node yet and all others stayed where they
-are. Pending pods come first, then running ones from the whole cluster, up to --pods.
+are. Namespaces share --pods equally. In each namespace, pending pods come first.
 
 With -f, you need no cluster. FILE is the output of
 ` + dumpHelp + `.
@@ -131,7 +131,9 @@ func newerPolicy(args []string, io streams) (doc source.Document, _ error) {
 type diffReport struct {
 	Policy string `json:"policy"`
 	// Pods is how many were decided about.
-	Pods    int       `json:"pods"`
+	Pods int `json:"pods"`
+	// LeftOut is how many pods were beyond --pods.
+	LeftOut int       `json:"leftOut,omitempty"`
 	Changes []podDiff `json:"changes"`
 	// Uses are how the cluster would be left, of a replay.
 	Uses []useDiff `json:"uses,omitempty"`
@@ -177,7 +179,7 @@ func diff(ctx context.Context, in snapshot, namespace string, doc source.Documen
 	if err != nil {
 		return nil, err
 	}
-	r := &diffReport{Policy: doc.Name, Changes: []podDiff{}}
+	r := &diffReport{Policy: doc.Name, LeftOut: max(len(pods)-o.pods, 0), Changes: []podDiff{}}
 	for _, p := range sample(pods, o.pods) {
 		a, err := now.Decide(ctx, p)
 		if err != nil {
@@ -260,11 +262,24 @@ func otherScores(now, then *simulator.Decision) string {
 	return fmt.Sprintf("%s gives %s %d points and %s %d (before: %d and %d)", best, a, thenA[best], b, thenB[best], nowA[best], nowB[best])
 }
 
-// sample takes at most n pods: pending ones, then running ones from the whole list.
-func sample(pods []*v1.Pod, n int) []*v1.Pod {
-	slices.SortFunc(pods, func(a, b *v1.Pod) int {
-		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
-	})
+// sample takes at most n pods. Namespaces get equal parts, or one with a backlog would hide all others.
+func sample(pods []*v1.Pod, n int) (chosen []*v1.Pod) {
+	of := map[string][]*v1.Pod{}
+	for _, p := range pods {
+		of[p.Namespace] = append(of[p.Namespace], p)
+	}
+	namespaces := sortedKeys(of)
+	slices.SortStableFunc(namespaces, func(a, b string) int { return len(of[a]) - len(of[b]) }) // small ones leave a rest
+	for i, namespace := range namespaces {
+		chosen = append(chosen, sampleOfNamespace(of[namespace], (n-len(chosen))/(len(namespaces)-i))...)
+	}
+	slices.SortStableFunc(chosen, func(a, b *v1.Pod) int { return cmp.Compare(a.Namespace, b.Namespace) })
+	return chosen
+}
+
+// sampleOfNamespace takes at most n pods: pending ones, then running ones from the whole list.
+func sampleOfNamespace(pods []*v1.Pod, n int) []*v1.Pod {
+	slices.SortFunc(pods, func(a, b *v1.Pod) int { return cmp.Compare(a.Name, b.Name) })
 	var chosen, running []*v1.Pod
 	for _, p := range pods {
 		if p.Spec.NodeName == "" {
@@ -302,6 +317,9 @@ func (r *diffReport) write(io streams, format string) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "With this version of %s, %d of %d pods would be decided on differently: %d would go to another node, %d would fit no node any more, %d that fit none now would fit one.\n",
 		r.Policy, len(r.Changes), r.Pods, count[becomesMoved], count[becomesPending], count[becomesFitting])
+	if r.LeftOut > 0 {
+		fmt.Fprintf(&b, "%d more pods weren't compared. Raise --pods to include them.\n", r.LeftOut)
+	}
 	if len(r.Changes) > 0 {
 		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "\nPOD\tNOW\tTHEN\tWHY")

@@ -62,6 +62,25 @@ func TestSample(t *testing.T) {
 	}
 }
 
+// A namespace's backlog doesn't push the pods of others out of the sample.
+func TestSampleShares(t *testing.T) {
+	var pods []*v1.Pod
+	for namespace, n := range map[string]int{"backlog": 500, "shop": 30, "small": 2} {
+		for i := range n {
+			pods = append(pods, &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint(i)}})
+		}
+	}
+	for n, want := range map[int]string{42: "map[backlog:20 shop:20 small:2]", 531: "map[backlog:499 shop:30 small:2]", 600: "map[backlog:500 shop:30 small:2]"} {
+		count := map[string]int{}
+		for _, p := range sample(pods, n) {
+			count[p.Namespace]++
+		}
+		if got := fmt.Sprint(count); got != want {
+			t.Errorf("%d: want %s, got %s", n, want, got)
+		}
+	}
+}
+
 func TestFailIf(t *testing.T) {
 	for _, c := range []struct {
 		what, failIf string

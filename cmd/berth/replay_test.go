@@ -137,6 +137,9 @@ func TestFailuresCompared(t *testing.T) {
 			}
 		}
 	}
+	if got := berth(t, "", "diff", "-f", dump, policy, module, "--pods", "1").want(t, exitOK); !strings.Contains(got.out, "2 more pods weren't compared") {
+		t.Errorf("--pods 1: want the others counted, got %s", got.out)
+	}
 }
 
 func policyOf(name, spec string) string {

@@ -88,7 +88,7 @@ func (d *Desk) lineUp(pod *v1.Pod) {
 	}
 }
 
-var putOff = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, run.NotAskedYet)
+var putOff = fwk.NewStatus(fwk.UnschedulableAndUnresolvable).WithError(run.ErrNotAskedYet)
 
 // workOff brings the pods back until there are none. Each priority of each namespace has its
 // turn, the highest and the oldest first. A strict order would let one tenant keep all others out.

@@ -42,6 +42,9 @@ func (c *Client) Pull(ctx context.Context, ref string, most int) (wasm []byte, d
 	if err != nil {
 		return nil, "", err
 	}
+	if layer.Digest.Validate() != nil { // it becomes a part of a URL
+		return nil, "", ContentError(fmt.Sprintf("want the digest of a layer, got %.100q", layer.Digest))
+	}
 	if layer.Size > int64(most) {
 		return nil, "", ContentError(fmt.Sprintf("want a module of at most %d bytes, got a layer of %d", most, layer.Size))
 	}

@@ -245,6 +245,18 @@ func TestPullLayouts(t *testing.T) {
 	}
 }
 
+// A manifest can't have another path of the registry requested.
+func TestLayerDigest(t *testing.T) {
+	host := serve(t, &fake.Registry{})
+	m := layers([]string{wasmType}, [][]byte{module})
+	m.Layers[0].Digest = "../../../secret/blobs/" + m.Layers[0].Digest
+	is := image(t, host, ocispec.MediaTypeImageManifest, m)
+	_, _, err := (&Client{}).Pull(t.Context(), fmt.Sprintf("%s/other@%s", host, is.Digest), most)
+	if !errors.As(err, new(ContentError)) || !strings.Contains(err.Error(), "want the digest of a layer") {
+		t.Errorf("want the digest refused, got %v", err)
+	}
+}
+
 func TestReferences(t *testing.T) {
 	for _, ref := range []string{"", "pools", "team/pools:v1", "Registry.example.com/Pools:v1", "registry.example.com/pools@sha256:12", "https://registry.example.com/pools:v1"} {
 		if _, _, err := (&Client{}).Pull(t.Context(), ref, most); err == nil || !strings.Contains(err.Error(), "want HOST/REPOSITORY:TAG") {

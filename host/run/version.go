@@ -4,6 +4,8 @@ package run
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,9 +25,9 @@ import (
 // many calls of a simulation one that does.
 const gcEvery = 256
 
-// NotAskedYet is the reason for which a pod stays out of the queue until a policy has been
-// asked about it, which takes a moment.
-const NotAskedYet = "waiting for the policy's answer"
+// ErrNotAskedYet is why a pod stays out of the queue until a policy has been asked about it, which
+// takes a moment. It is the error of a Status, because a policy can imitate a reason.
+var ErrNotAskedYet = errors.New("waiting for the policy's answer")
 
 // NoPodYet is what the status says of a policy that has had nothing to decide.
 const NoPodYet = "no pod has come yet that it matches"
@@ -132,7 +134,7 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	for _, s := range v.Aside.both() {
 		s.v, s.Restarts = v, newRestarts()
 	}
-	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, v.Name+": "+NotAskedYet)
+	v.Aside.Wait = fwk.NewStatus(fwk.UnschedulableAndUnresolvable).WithError(fmt.Errorf("%s: %w", v.Name, ErrNotAskedYet))
 	v.meters = newMeters(v.Name)
 	v.own, v.isolated = newSession(v, &v.views, x.Memo > 0, 0), newSession(v, &v.isolatedViews, false, 1<<63)
 	v.memo.init(v.Name, x.Memo)

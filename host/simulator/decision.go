@@ -173,7 +173,7 @@ func gates(ctx context.Context, f framework.Framework, pod *v1.Pod) (list []Reas
 			if status.IsSuccess() {
 				break
 			}
-			if !strings.HasSuffix(status.Message(), run.NotAskedYet) {
+			if !errors.Is(status.AsError(), run.ErrNotAskedYet) {
 				return append(list, record.ReasonsOf(p.Name(), status)...), nil
 			}
 			select { // the policy is asked outside of the queue's lock

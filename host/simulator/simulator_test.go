@@ -262,6 +262,14 @@ func withSpec(t testing.TB, pkg, flags, spec string) string {
 		"pluginConfig": [{"name": "Berth", "args": {"apiVersion": "berth.dev/v1alpha1", "kind": "BerthArgs", "policyDir": %q}}]}]}`, dir)
 }
 
+// The simulator doesn't take a policy's reason for an answer that is still to come.
+func TestImitatedWait(t *testing.T) {
+	d, err := of(t, withPolicy(t, "./testdata/waits", "")).Decide(t.Context(), pod("p", "1").Obj())
+	if err != nil || len(d.Gates) != 1 || d.Gates[0].Plugin != "policy waits" {
+		t.Errorf("want the policy's gate, got %+v, %v", d, err)
+	}
+}
+
 // Policies are told the time of the snapshot, and in a replay that of the attempt, whenever that is
 // asked.
 func TestClock(t *testing.T) {
