@@ -34,7 +34,7 @@ func benchmarkReplay(b *testing.B, configuration string) {
 	for b.Loop() {
 		s := of(b, configuration)
 		begun := time.Now()
-		got, err := s.Replay(b.Context(), &p.Record, func(*Outcome, *Verdict) {})
+		got, err := s.Replay(b.Context(), &p.Record, noFailure(b))
 		if took += time.Since(begun); err != nil || len(got) != pods {
 			b.Fatalf("want %d pods decided about, got %d, %v", pods, len(got), err)
 		}

@@ -67,8 +67,8 @@ func TestKnownChangesNothing(t *testing.T) {
 		_, err := s.Replay(t.Context(), &p.Record, func(o *Outcome, v *Verdict) {
 			got := v.Explain()
 			want, err := s.Decide(t.Context(), pods[o.Pod])
-			if diff := cmp.Diff(want, got); err != nil || diff != "" {
-				t.Fatalf("%s: %v, -anew +replayed\n%s", name, err, diff)
+			if diff := cmp.Diff(want, got); err != nil || got.Failure != "" || diff != "" {
+				t.Fatalf("%s: %v, failure %q, -anew +replayed\n%s", name, err, got.Failure, diff)
 			}
 		})
 		if err != nil || len(s.known.rows) != 7 {

@@ -46,7 +46,7 @@ func (p *past) tried(pod *v1.Pod, node string) {
 func replayed(t *testing.T, configuration string, r *record.Record) ([]Outcome, *Simulator) {
 	t.Helper()
 	s := of(t, configuration)
-	got, err := s.Replay(t.Context(), r, func(*Outcome, *Verdict) {})
+	got, err := s.Replay(t.Context(), r, noFailure(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,5 +131,14 @@ func TestReplayRepeats(t *testing.T) {
 	}
 	if moved == 0 {
 		t.Error("want another configuration to place some pod elsewhere")
+	}
+}
+
+// noFailure watches a replay in which no plugin may fail.
+func noFailure(t testing.TB) func(*Outcome, *Verdict) {
+	return func(o *Outcome, v *Verdict) {
+		if v != nil && v.Failure != "" {
+			t.Fatalf("pod %s: want no failure, got %s", o.Pod, v.Failure)
+		}
 	}
 }

@@ -149,8 +149,8 @@ func TestRandomClusters(t *testing.T) {
 func check(t *testing.T, a, b *Simulator, p *v1.Pod) *Decision {
 	t.Helper()
 	d, err := a.Decide(t.Context(), p)
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || d.Failure != "" {
+		t.Fatal(d, err)
 	}
 	again, err := b.Decide(t.Context(), p)
 	if err != nil {
@@ -276,8 +276,8 @@ func TestClock(t *testing.T) {
 	configuration := withPolicy(t, "./testdata/clock", "")
 	s, waiting := of(t, configuration, node("a", "1").Obj()), pod("waiting", "1").Obj()
 	d, err := s.Decide(t.Context(), waiting)
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || d.Failure != "" {
+		t.Fatal(d, err)
 	}
 	if want := "clock: at 2026-12-22T09:00:00Z"; !strings.Contains(d.Message, want) {
 		t.Errorf("want %q, got %q", want, d.Message)
