@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"slices"
+
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
+)
+
+// nominate finds a node for a pod, with victims only if none is free. It is nil if there is no node.
+func (p *gang) nominate(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) *berth.Nomination {
+	best := berth.Nomination{Node: freeNode(c, pod, a)}
+	if best.Node == "" {
+		best = p.choose(c, p.jobsOf(c, pod.Priority(), a))
+	}
+	if best.Node == "" {
+		return nil
+	}
+	c.Store(gathers+a.name, true, 2*moment)
+	if evicts := len(best.Victims) > 0; evicts || !isSet(c.Cycle, evicted+a.name) {
+		c.Store(evicted+a.name, evicts, berth.Hour)
+	}
+	return &best
+}
+
+// freeNode is a node that has room for a pod whose gang lacks room, or "". Without it, each
+// pod would evict while the victims of the first one end. Only a dry run counts nominated pods.
+func freeNode(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) string {
+	if a.room == 0 || !a.lacksRoom() {
+		return ""
+	}
+	var trials []berth.Trial
+	for node := range c.Candidates() {
+		if suits(pod, node) && fits(pod, node, nil) > 0 {
+			trials = append(trials, berth.Trial{Node: clone(node.Name())})
+		}
+	}
+	for some := range slices.Chunk(trials, 16) { // mostly the first has room
+		if i := slices.Index(c.DryRun(some), nil); i >= 0 {
+			return some[i].Node
+		}
+	}
+	return ""
+}
+
+// jobs are the pods of lower priority in other gangs, by gang.
+type jobs map[job][]berth.Victim
+
+// jobsOf finds them. Tenants may have very many, so that is done for preemption only.
+func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs {
+	all := jobs{}
+	if c.CandidateCount() == 0 {
+		return all
+	}
+	for some := range slices.Chunk(a.hosts, berth.MaxNodes) {
+		for node := range c.Nodes(some...) {
+			host := clone(node.Name())
+			for other := range node.Pods().All() {
+				if j := p.jobOf(other); j.name != 0 && !a.isFor(j) && other.Priority() < priority {
+					all[j] = append(all[j], berth.Victim{Node: host, UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// maxCompared is how many victims one search compares. A large gang can come up on each node.
+const maxCompared = 100 * berth.MaxVictims
+
+// choose finds the node where the victims and their gangs hurt least.
+func (p *gang) choose(c *berth.PostFilterCycle, others jobs) (best berth.Nomination) {
+	var all []berth.Victim
+	compared := 0
+	for node := range c.Candidates() {
+		name := clone(node.Name())
+		gangs := map[string]job{} // by UID
+		victims, s := c.SelectVictims(node, func(other berth.NodePod) bool {
+			if j := p.jobOf(other); j.name != 0 {
+				gangs[clone(other.UID())] = j
+			}
+			return true
+		})
+		if s != nil {
+			continue
+		}
+		all = others.whole(append(all[:0], victims...), gangs)
+		if len(all) <= berth.MaxVictims && (best.Node == "" || berth.PickNode([][]berth.Victim{best.Victims, all}) == 1) {
+			best.Node, best.Victims = name, append(best.Victims[:0], all...)
+		}
+		if compared += len(all); compared > maxCompared {
+			break
+		}
+	}
+	return best
+}
+
+// whole adds the rest of the gangs of victims, until they are too many.
+func (j jobs) whole(victims []berth.Victim, gangs map[string]job) []berth.Victim {
+	added, taken := map[job]bool{}, map[string]bool{}
+	for _, v := range victims {
+		taken[v.UID] = true
+	}
+	for _, v := range victims {
+		name := gangs[v.UID]
+		if added[name] {
+			continue
+		}
+		added[name] = true
+		for _, m := range j[name] {
+			if len(victims) > berth.MaxVictims {
+				return victims
+			}
+			if !taken[m.UID] {
+				victims = append(victims, m)
+			}
+		}
+	}
+	return victims
+}
