@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
-	"github.com/berth-scheduler/berth/host/digits"
+	"github.com/berth-scheduler/berth/host/unprintable"
 )
 
 // NewClient is a dynamic client whose lists and watches no single object can break. The API server
@@ -106,7 +106,7 @@ func untype(obj runtime.Object, kind schema.GroupVersionKind, into *unstructured
 	}
 	m.SetManagedFields(nil)
 	obj.GetObjectKind().SetGroupVersionKind(kind)
-	if !digits.Many(obj) {
+	if !unprintable.In(obj) {
 		if text, err := json.Marshal(obj); err == nil && into.UnmarshalJSON(new(nesting).cut(text)) == nil {
 			return nil
 		}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
-	"github.com/berth-scheduler/berth/host/digits"
+	"github.com/berth-scheduler/berth/host/unprintable"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -232,7 +232,7 @@ func slim(obj runtime.Object) (runtime.Object, []string) {
 		left = append(left, "metadata.annotations")
 	}
 	m.SetManagedFields(nil) // never shown
-	if s, ok := m.(interface{ Size() int }); ok && (digits.Many(m) || s.Size() > MaxEventBytes) {
+	if s, ok := m.(interface{ Size() int }); ok && (unprintable.In(m) || s.Size() > MaxEventBytes) {
 		for field, part := range map[string]string{"Spec": "spec", "Status": "status"} {
 			if f := to.Elem().FieldByName(field); f.IsValid() {
 				f.SetZero()

@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	resourcehelper "k8s.io/component-helpers/resource"
 
-	"github.com/berth-scheduler/berth/host/digits"
+	"github.com/berth-scheduler/berth/host/unprintable"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -167,7 +167,7 @@ func podObject(pod *v1.Pod) Object {
 	p := *pod // shallow: what is changed below is copied first
 	p.TypeMeta, p.ManagedFields = podKind, nil
 	p.Spec.Containers, p.Spec.InitContainers = unread(p.Spec.Containers), unread(p.Spec.InitContainers)
-	if digits.Many(&p) {
+	if unprintable.In(&p) {
 		return Object{Pod: outline(&p), Cut: true}
 	}
 	return Object{Pod: &p}
@@ -190,7 +190,7 @@ func outline(pod *v1.Pod) *v1.Pod {
 		Spec:       v1.PodSpec{NodeName: pod.Spec.NodeName, Priority: pod.Spec.Priority, Containers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: requests}}}},
 	}
 	for _, c := range pod.Status.Conditions {
-		if c.Type == v1.PodScheduled && !digits.Many(c.LastTransitionTime) {
+		if c.Type == v1.PodScheduled && !unprintable.In(c.LastTransitionTime) {
 			p.Status.Conditions = []v1.PodCondition{{Type: c.Type, Status: c.Status, LastTransitionTime: c.LastTransitionTime}}
 		}
 	}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package digits finds quantities that take long to print, and times that can't be read once they are printed.
-package digits
+// Package unprintable finds quantities that take long to print, and times that can't be read once they are printed.
+package unprintable
 
 import (
 	"math"
@@ -11,17 +11,17 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// Many says whether an API object has a quantity beyond the range of a float, or a year that RFC 3339 doesn't have. [measured] It
+// In says whether an API object has a quantity beyond the range of a float, or a year that RFC 3339 doesn't have. [measured] It
 // takes seconds to print 1234567890123456789012e99999, and an object's Size prints all.
-func Many(object any) bool { return many(reflect.ValueOf(object)) }
+func In(object any) bool { return in(reflect.ValueOf(object)) }
 
-func many(v reflect.Value) (found bool) {
+func in(v reflect.Value) (found bool) {
 	if !v.IsValid() || !v.CanInterface() {
 		return false
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
-		return many(v.Elem())
+		return in(v.Elem())
 	case reflect.Struct:
 		if q, ok := reflect.TypeAssert[resource.Quantity](v); ok {
 			return math.IsInf(q.AsApproximateFloat64(), 0)
@@ -30,15 +30,15 @@ func many(v reflect.Value) (found bool) {
 			return t.UTC().Year() < 0 || t.UTC().Year() > 9999
 		}
 		for i := 0; i < v.NumField() && !found; i++ {
-			found = many(v.Field(i))
+			found = in(v.Field(i))
 		}
 	case reflect.Slice:
 		for i := 0; i < v.Len() && !found && v.Type().Elem().Kind() != reflect.Uint8; i++ {
-			found = many(v.Index(i))
+			found = in(v.Index(i))
 		}
 	case reflect.Map:
 		for entry := v.MapRange(); !found && entry.Next(); {
-			found = many(entry.Value())
+			found = in(entry.Value())
 		}
 	}
 	return found
