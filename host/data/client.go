@@ -14,10 +14,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
+	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/unprintable"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // NewClient is a dynamic client whose lists and watches no single object can break. The API server
@@ -31,15 +34,22 @@ func NewClient(config *rest.Config) (dynamic.Interface, error) {
 		return nil, err
 	}
 	config.AcceptContentTypes = runtime.ContentTypeProtobuf + "," + runtime.ContentTypeJSON
+	typed, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
 	config.NegotiatedSerializer = untypedCodecs{scheme.Codecs.WithoutConversion()}
 	builtIn, err := rest.UnversionedRESTClientFor(config)
 	if err != nil {
 		return nil, err
 	}
-	return client{builtIn: dynamic.New(builtIn), custom: custom}, nil
+	return client{builtIn: dynamic.New(builtIn), custom: custom, typed: typed}, nil
 }
 
-type client struct{ builtIn, custom dynamic.Interface }
+type client struct {
+	builtIn, custom dynamic.Interface
+	typed           kubernetes.Interface // for Informers
+}
 
 func (c client) Resource(gvr schema.GroupVersionResource) dynamic.NamespaceableResourceInterface {
 	if isBuiltIn(gvr) {
@@ -107,7 +117,7 @@ func untype(obj runtime.Object, kind schema.GroupVersionKind, into *unstructured
 	m.SetManagedFields(nil)
 	obj.GetObjectKind().SetGroupVersionKind(kind)
 	if !unprintable.In(obj) {
-		if text, err := json.Marshal(obj); err == nil && into.UnmarshalJSON(new(nesting).cut(text)) == nil {
+		if text, err := json.Marshal(obj); err == nil && fuel.Exponents(text) <= view.MaxTreeWork && into.UnmarshalJSON(new(nesting).cut(text)) == nil {
 			return nil
 		}
 	}

@@ -50,6 +50,7 @@ func TestUnprintable(t *testing.T) {
 	meta := metav1.ObjectMeta{Name: "x"}
 	for kind, obj := range map[string]runtime.Object{
 		"ControllerRevision": &appsv1.ControllerRevision{ObjectMeta: meta, Data: runtime.RawExtension{Raw: []byte("{")}},
+		"SlowNumbers":        &appsv1.ControllerRevision{ObjectMeta: meta, Data: runtime.RawExtension{Raw: []byte(`{"a":[` + strings.Repeat("5e-324,", 1000) + `0]}`)}},
 		"ResourceQuota":      &v1.ResourceQuota{ObjectMeta: meta, Spec: v1.ResourceQuotaSpec{Hard: v1.ResourceList{"cpu": resource.MustParse("1234567890123456789012e99999")}}},
 	} {
 		var u unstructured.Unstructured

@@ -5,8 +5,11 @@ package data
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
+
+	"sigs.k8s.io/structured-merge-diff/v6/value"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/view"
@@ -113,4 +116,42 @@ func trim(b view.Keep, v any) any {
 		return out
 	}
 	return v
+}
+
+// trimTyped is trim for a pointer to a Go type. It changes what that points to. What has
+// a JSON form of its own, and the values of maps, stay whole: a view.Writer leaves the rest out.
+func trimTyped(keep view.Keep, v reflect.Value) {
+	if len(keep) == 0 {
+		return
+	}
+	switch v.Kind() {
+	case reflect.Pointer:
+		trimTyped(keep, v.Elem())
+	case reflect.Slice:
+		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {
+			trimTyped(keep, v.Index(i))
+		}
+	case reflect.Struct:
+		of := value.TypeReflectEntryOf(v.Type())
+		if of.CanConvertToUnstructured() {
+			return
+		}
+		for _, field := range of.OrderedFields() {
+			if below, ok := keep[field.JsonName]; ok {
+				trimTyped(below, field.GetFrom(v))
+			} else {
+				field.GetFrom(v).SetZero()
+			}
+		}
+	case reflect.Map:
+		if v.IsNil() {
+			return
+		}
+		out := reflect.MakeMap(v.Type()) // the room of deleted entries would stay
+		for name := range keep {
+			key := reflect.ValueOf(name).Convert(v.Type().Key())
+			out.SetMapIndex(key, v.MapIndex(key)) // sets nothing if there is none
+		}
+		v.Set(out)
+	}
 }

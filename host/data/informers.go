@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
@@ -262,9 +264,7 @@ func (in *Informers) feed(ctx context.Context, s *set) {
 		s.fail(err)
 		return
 	}
-	informer := dynamicinformer.NewFilteredDynamicInformer(in.client, s.gvr, metav1.NamespaceAll, 0, cache.Indexers{}, func(o *metav1.ListOptions) {
-		o.LabelSelector = s.key.selector
-	}).Informer()
+	informer := in.own(s)
 	_ = informer.SetTransform(s.transform())
 	var stuckAt string // the informer's version at the last error
 	var stuckSince time.Time
@@ -285,6 +285,18 @@ func (in *Informers) feed(ctx context.Context, s *set) {
 	}
 	go await(ctx, reg, s)
 	informer.RunWithContext(ctx)
+}
+
+// own is a new informer for a set. Built-in kinds stay in their Go types: [measured] it can take
+// five seconds to convert one object, for which those of all other namespaces would wait.
+func (in *Informers) own(s *set) cache.SharedIndexInformer {
+	selected := func(o *metav1.ListOptions) { o.LabelSelector = s.key.selector }
+	if c, ok := in.client.(client); ok {
+		if builtIn, err := informers.NewSharedInformerFactoryWithOptions(c.typed, 0, informers.WithTweakListOptions(selected)).ForResource(s.gvr); err == nil {
+			return builtIn.Informer()
+		}
+	}
+	return dynamicinformer.NewFilteredDynamicInformer(in.client, s.gvr, metav1.NamespaceAll, 0, cache.Indexers{}, selected).Informer()
 }
 
 // try asks for a watch of nothing.
@@ -327,18 +339,14 @@ func await(ctx context.Context, reg cache.ResourceEventHandlerRegistration, s *s
 // transform makes of an object what the informer keeps. It may be given its own result.
 func (s *set) transform() cache.TransformFunc {
 	trimmed := s.fields.and("metadata", "resourceVersion").and(incomplete) // the informer compares the version
-	return func(obj any) (any, error) { return s.room.fit(trimRaw(obj, trimmed)), nil }
-}
-
-// trimRaw drops what nobody reads before an object is kept.
-func trimRaw(obj any, fields Fields) any {
-	u, ok := obj.(*unstructured.Unstructured)
-	if !ok {
-		return obj
+	return func(obj any) (any, error) {
+		kept := typed(obj.(runtime.Object))
+		kept.(metav1.Object).SetManagedFields(nil)
+		if u, ok := kept.(*unstructured.Unstructured); ok {
+			u.Object = trimmed.trim(u.Object)
+		} else {
+			trimTyped(trimmed.root, reflect.ValueOf(kept))
+		}
+		return s.room.fit(kept), nil
 	}
-	if meta, ok := u.Object["metadata"].(map[string]any); ok {
-		delete(meta, "managedFields")
-	}
-	u.Object = fields.trim(u.Object)
-	return u
 }

@@ -9,8 +9,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -32,10 +35,7 @@ func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
 		o.Keep = nil
 	}
 	if _, ok := obj.(*unstructured.Unstructured); !ok {
-		// Informers' typed objects don't hold their kind.
-		if kinds, _, err := scheme.Scheme.ObjectKinds(obj); err == nil && len(kinds) > 0 {
-			o.APIVersion, o.Kind = kinds[0].GroupVersion().String(), kinds[0].Kind
-		}
+		o.APIVersion, o.Kind = kindOf(obj).ToAPIVersionAndKind()
 	}
 	return o, nil
 }
@@ -43,24 +43,37 @@ func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
 // Meta is the object's metadata. It must not be changed.
 func (o *Object) Meta() metav1.Object { return o.meta }
 
-// same says whether two objects look the same to a policy. Those that are too large
-// for a record never do.
+// MaxCompareWork is the fuel that it may take to compare two objects, for about half a millisecond. The
+// changes of all other objects wait meanwhile, and the informer keeps each of them.
+const MaxCompareWork = 6_000_000
+
+// same says whether two objects look the same to a policy. Those that take too long to compare never do.
 func (o *Object) same(other *Object) bool {
-	a, err := view.ValueOf(o.Object)
+	purse := fuel.NewPurse(MaxCompareWork)
+	a, err := new(view.Writer).Write(o.Object, abi.MaxValueBytes, &purse)
 	if err != nil {
 		return false
 	}
-	b, err := view.ValueOf(other.Object)
+	b, err := new(view.Writer).Write(other.Object, len(a), &purse)
 	return err == nil && bytes.Equal(a, b)
 }
 
-// typed is a whole object of a built-in kind in its Go type, in which quantities have numbers. Any other stays as it is.
-func typed(u *unstructured.Unstructured) runtime.Object {
-	obj, err := scheme.Scheme.New(u.GroupVersionKind())
-	if err != nil || IsIncomplete(u) {
-		return u
+// kindOf is the kind of an object. Informers' typed objects don't hold theirs.
+func kindOf(obj runtime.Object) schema.GroupVersionKind {
+	if kinds, _, err := scheme.Scheme.ObjectKinds(obj); err == nil && len(kinds) > 0 {
+		return kinds[0]
 	}
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj); err != nil {
+	return schema.GroupVersionKind{}
+}
+
+// typed is an object of a built-in kind in its Go type, in which quantities have numbers. Only those from files lack it.
+func typed(obj runtime.Object) runtime.Object {
+	u, ok := obj.(*unstructured.Unstructured)
+	if !ok || IsIncomplete(u) {
+		return obj
+	}
+	obj, err := scheme.Scheme.New(u.GroupVersionKind())
+	if err != nil || runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, obj) != nil {
 		return u
 	}
 	return obj

@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 )
@@ -76,16 +77,12 @@ func (r *room) resize(o metav1.Object, size int) bool {
 	return fits
 }
 
-// fit is an object as there is room for it, in the form in which it is kept.
-func (r *room) fit(obj any) any {
-	u, ok := obj.(*unstructured.Unstructured)
-	if !ok {
-		return obj
+// fit is an object as there is room for it.
+func (r *room) fit(obj runtime.Object) runtime.Object {
+	if m := obj.(metav1.Object); !r.resize(m, sizeOf(obj)) {
+		return byName(kindOf(obj), m)
 	}
-	if kept := typed(u); r.resize(u, sizeOf(kept)) {
-		return kept
-	}
-	return byName(u.GroupVersionKind(), u)
+	return obj
 }
 
 // byName is an incomplete object.

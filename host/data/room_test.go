@@ -84,7 +84,9 @@ func TestRoomOfReplaced(t *testing.T) {
 
 // A namespace can still change what it has, however much another one has taken since.
 func TestRoomStaysWritable(t *testing.T) {
-	object := func(namespace string, i int) any { return quota(namespace, fmt.Sprintf("o-%03d", i), 1, nil) }
+	object := func(namespace string, i int) runtime.Object {
+		return quota(namespace, fmt.Sprintf("o-%03d", i), 1, nil)
+	}
 	r := newRoom(100 * sizeOf(quota("aaa", "o-000", 1, nil)))
 	for i := range 50 {
 		r.fit(object("aaa", i))

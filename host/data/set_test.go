@@ -3,10 +3,19 @@
 package data
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/host/fuel"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 func testSet() *set {
@@ -33,5 +42,44 @@ func TestReadWhileComparing(t *testing.T) {
 	s.put(o, false)
 	if !free {
 		t.Error("want objects compared without the lock")
+	}
+}
+
+// Others' changes wait while two objects are compared. If that would take long, the object counts as changed.
+func TestCompareBounded(t *testing.T) {
+	for values, want := range map[int]int{1000: 1, MaxCompareWork / fuel.Value: 2} {
+		s, o, changes := testSet(), quota("tenant", "a", 1, nil), 0
+		s.watchers = map[*Lease]Change{nil: func(string, *Object, *Object) { changes++ }}
+		o.Object["spec"] = make([]any, values)
+		s.put(o, false)
+		if s.put(o, false); changes != want {
+			t.Errorf("%d values: want %d changes, got %d", values, want, changes)
+		}
+	}
+}
+
+// A policy sees of a trimmed Go type what it would see of the whole one, and the rest takes no memory.
+func TestTrimTyped(t *testing.T) {
+	large := strings.Repeat("x", 1<<20)
+	whole := &v1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "p", Annotations: map[string]string{"a": "b", "large": large}, CreationTimestamp: metav1.Unix(1, 0)},
+		Spec: v1.PodSpec{
+			Containers: []v1.Container{{Name: "c", Image: large, Resources: v1.ResourceRequirements{Limits: v1.ResourceList{"cpu": resource.MustParse("1"), "memory": {}}}}},
+			Volumes:    []v1.Volume{{Name: large, VolumeSource: v1.VolumeSource{HostPath: &v1.HostPathVolumeSource{Path: "/"}}}, {}},
+		},
+		Status: v1.PodStatus{Message: large},
+	}
+	s := testSet()
+	s.fields, _ = ParseFields(strings.Fields(`metadata.annotations.a metadata.annotations.none metadata.creationTimestamp.x spec.nodeSelector.x
+		spec.containers.name spec.containers.resources.limits.cpu spec.volumes.hostPath.path spec.affinity.podAffinity none.at.all`))
+	kept, _ := s.transform()(whole.DeepCopy())
+	want, _ := view.Tree(view.Object{Value: whole, Keep: s.fields.root})
+	got, err := view.Tree(view.Object{Value: kept.(*v1.Pod), Keep: s.fields.root})
+	if diff := cmp.Diff(want, got); err != nil || diff != "" || s.room.all > len(large) {
+		t.Errorf("want few bytes and no error, got %d and %v (-want +got):\n%s", s.room.all, err, diff)
+	}
+	s.room = newRoom(1)
+	if kept, _ = s.transform()(whole); !IsIncomplete(kept) || kept.(runtime.Object).GetObjectKind().GroupVersionKind().Kind != "Pod" {
+		t.Errorf("without room: want kind and name, got %.200v", kept)
 	}
 }

@@ -55,6 +55,7 @@ const (
 	Digits  = 25000 // a quantity that needs arithmetic beyond 64 bits
 	Wide    = 20    // a byte of a text that isn't ASCII
 	Raw     = 500   // a byte of JSON within an object
+	Power   = 1000  // of ten, in the exponent of a number there
 	entry   = 300   // of a map, and for each doubling of their number
 )
 
@@ -68,6 +69,31 @@ const (
 
 // Entries is the price of bringing the keys of a map into order.
 func Entries(n int) int64 { return int64(n) * entry * int64(bits.Len(uint(n))+1) }
+
+// Exponents is the price of the exponents in JSON. [measured] 5e-324 takes 400 times as long to parse as 5e-004.
+func Exponents(text []byte) (units int64) {
+	const most = 400 // no float has more
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '"':
+			for i++; i < len(text) && text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case 'e', 'E':
+			var exponent int64
+			if i+1 < len(text) && (text[i+1] == '-' || text[i+1] == '+') {
+				i++
+			}
+			for ; i+1 < len(text) && '0' <= text[i+1] && text[i+1] <= '9'; i++ {
+				exponent = min(10*exponent+int64(text[i+1]-'0'), most)
+			}
+			units += exponent * Power
+		}
+	}
+	return units
+}
 
 // Purse is what a piece of work may take. The zero value has no end. It is for one
 // goroutine.

@@ -167,8 +167,8 @@ func (x *happening) write() ([]byte, error) {
 		obj any
 	}{{"old", x.before}, {"new", x.after}} {
 		t, left, err := eventTree(side.obj)
-		if err != nil {
-			return nil, err
+		if err != nil { // too large, or too slow
+			t, left = nameTree(metaOf(side.obj)), []string{"metadata", "spec", "status"}
 		}
 		tree[side.key] = t
 		for _, part := range left {
@@ -195,7 +195,7 @@ func eventTree(obj any) (tree any, left []string, err error) {
 		}
 		t, err := view.Tree(o.Object)
 		if err != nil {
-			return nameTree(o.Meta()), []string{"metadata", "spec", "status"}, nil
+			return nil, nil, err
 		}
 		whole, _ := t.(map[string]any)
 		return whole, slimTree(whole), nil

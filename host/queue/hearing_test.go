@@ -5,6 +5,7 @@ package queue
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
@@ -341,6 +344,10 @@ func TestHappeningEncode(t *testing.T) {
 		env = append(env, v1.EnvVar{Name: "a"})
 	}
 	plain := pod(func(*v1.Pod) {})
+	slow := &resourceapi.ResourceClaim{}
+	slow.Spec.Devices.Config = []resourceapi.DeviceClaimConfiguration{{DeviceConfiguration: resourceapi.DeviceConfiguration{Opaque: &resourceapi.OpaqueDeviceConfiguration{
+		Parameters: runtime.RawExtension{Raw: []byte(`{"a":[` + strings.Repeat("5e-324,", 1000) + `0]}`)},
+	}}}}
 	declared := func(change func(*v1.Pod)) *data.Object {
 		o, err := data.NewObject(pod(change), data.Fields{})
 		if err != nil {
@@ -360,6 +367,7 @@ func TestHappeningEncode(t *testing.T) {
 		"declared":         {nil, declared(func(*v1.Pod) {}), nil, "y", "n1"},
 		"declared, labels": {nil, declared(func(p *v1.Pod) { p.Labels = many }), []string{"new.metadata.labels"}, "", "n1"},
 		"declared, spec":   {nil, declared(func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Env: env[:10_000]}} }), []string{"new.spec", "new.status"}, "y", ""},
+		"slow numbers":     {nil, slow, []string{"new.metadata", "new.spec", "new.status"}, "", ""},
 		"a large spec":     {nil, pod(func(p *v1.Pod) { p.Spec.Containers = []v1.Container{{Env: env}} }), []string{"new.spec", "new.status"}, "y", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -190,6 +190,13 @@ func newArena(tb testing.TB, objects int) *arena {
 		Parameters: apiruntime.RawExtension{Raw: []byte(`{"a": [` + strings.Repeat(`{"a": [1, 2.5]}, `, 1000) + `1]}`)},
 	}}}}
 
+	claims := []*resourceapi.ResourceClaim{claim}
+	for i, number := range []string{"5e-324", "0." + strings.Repeat("0", 323) + "5", "2.4703282292062327208e-90", "1.7976931348623158079e308", strings.Repeat("7", 300) + "e-615"} {
+		slow := claim.DeepCopy()
+		slow.Name, slow.Spec.Devices.Config[0].Opaque.Parameters.Raw = fmt.Sprint("numbers-", i), []byte(`{"a": [`+strings.Repeat(number+",", 3)+`1]}`)
+		claims = append(claims, slow)
+	}
+
 	v := testVersion(tb, "worst", "")
 	h, b, _ := testHost(entryOf(v))
 	clock := h.world.Clock
@@ -201,7 +208,7 @@ func newArena(tb testing.TB, objects int) *arena {
 			klog.Logger{}.Info("Policy says", "line", line)
 		}
 	}
-	handle := &eventless{Handle: hosttest.Handle{Snapshot: internalcache.NewTestSnapshotWithPodGroups(pods, []*v1.Node{node, usual, {ObjectMeta: metav1.ObjectMeta{Name: "n3"}}}, groups), DRA: hosttest.Claims{All: []*resourceapi.ResourceClaim{claim}}, CSI: hosttest.CSINodes{}}}
+	handle := &eventless{Handle: hosttest.Handle{Snapshot: internalcache.NewTestSnapshotWithPodGroups(pods, []*v1.Node{node, usual, {ObjectMeta: metav1.ObjectMeta{Name: "n3"}}}, groups), DRA: hosttest.Claims{All: claims}, CSI: hosttest.CSINodes{}}}
 	for _, p := range pods[:20] {
 		info, err := framework.NewPodInfo(p)
 		if err != nil {
@@ -271,7 +278,10 @@ func newArena(tb testing.TB, objects int) *arena {
 		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], odds+"\x00\x00"+name)
 	}
 	slices.Sort(x.keys[abi.ReadObject])
-	x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], odds+"\x00\x00none", "v1/pods\x00a\x00none", "resource.k8s.io/v1/resourceclaims\x00a\x00claim")
+	x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], odds+"\x00\x00none", "v1/pods\x00a\x00none")
+	for _, c := range claims {
+		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], "resource.k8s.io/v1/resourceclaims\x00a\x00"+c.Name)
+	}
 	x.keys[abi.ReadObjects] = []string{"v1/pods\x00\x00", "v1/pods\x00ns-1\x00", "v1/pods\x00\x00app=1", odds + "\x00\x00", "v1/nodes\x00\x00", "resource.k8s.io/v1/resourceclaims\x00\x00", "none\x00\x00"}
 	x.keys[abi.ReadState] = []string{"k", "none"}
 	x.keys[abi.ReadDataSet] = []string{"few\x00", "many\x00", "many\x00node-1", "few\x00none", "none"}

@@ -320,7 +320,7 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 		of = value.TypeReflectEntryOf(v.Type())
 	}
 	if of.CanConvertToUnstructured() {
-		if err := w.pay(textOf(v) * fuel.Raw); err != nil {
+		if err := w.payForText(v); err != nil {
 			return err
 		}
 		return w.converted(at, v, of, keep, where, depth)
@@ -382,14 +382,18 @@ func (w *Writer) quantity(at int, q resource.Quantity, depth int) error {
 	return w.any(at, abi.Quantity{Text: q.String(), Value: whole(&q), Milli: milli(&q)}, nil, inner, depth)
 }
 
-// textOf is how many bytes a struct with a JSON form of its own has to be parsed for it. A percentage may have a million.
-func textOf(v reflect.Value) (n int64) {
-	for i := range v.NumField() {
-		if f := v.Field(i); f.Kind() == reflect.String || f.Kind() == reflect.Slice {
-			n += int64(f.Len())
+// payForText pays for what is parsed for a struct with a JSON form of its own. A percentage may have a million bytes.
+func (w *Writer) payForText(v reflect.Value) (err error) {
+	for i := 0; i < v.NumField() && err == nil; i++ {
+		f := v.Field(i)
+		if f.Kind() == reflect.String || f.Kind() == reflect.Slice {
+			err = w.pay(int64(f.Len()) * fuel.Raw)
+		}
+		if err == nil && f.Type() == reflect.TypeFor[[]byte]() {
+			err = w.pay(fuel.Exponents(f.Bytes()))
 		}
 	}
-	return n
+	return err
 }
 
 // converted writes what has a JSON form of its own: times, for example.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -155,6 +156,17 @@ func TestWriterPaysForRepairs(t *testing.T) {
 			if _, err := w.Write(v, abi.MaxValueBytes, &purse); err != nil || purse.Spent()/int64(len(long)) != perByte {
 				t.Errorf("%q in a %T: want %d units per byte, got %d for %d bytes, %v", text, v, perByte, purse.Spent(), len(long), err)
 			}
+		}
+	}
+}
+
+// Numbers that are slow to parse are paid for before they are parsed.
+func TestWriterPaysForExponents(t *testing.T) {
+	for number, fits := range map[string]bool{"5e-004": true, "5e-324": false} {
+		revision := &appsv1.ControllerRevision{Data: runtime.RawExtension{Raw: []byte(`{"a":[` + strings.Repeat(number+",", 1000) + `0]}`)}}
+		purse := fuel.NewPurse(10_000_000)
+		if _, err := new(view.Writer).Write(revision, abi.MaxValueBytes, &purse); (err == nil) != fits {
+			t.Errorf("%s: want the fuel to be enough: %t, got %v", number, fits, err)
 		}
 	}
 }

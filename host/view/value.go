@@ -16,13 +16,17 @@ func ValueOf(v any) ([]byte, error) {
 	return new(Writer).Write(v, abi.MaxValueBytes, new(fuel.Purse))
 }
 
+// MaxTreeWork is the fuel that a Tree may take, for about 20 ms. No policy pays for it.
+const MaxTreeWork = 250_000_000
+
 // Tree is the value record of an Object or a runtime.Object as a tree for
 // abi.EncodeValue.
 func Tree(obj any) (any, error) {
 	if v := reflect.ValueOf(obj); !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 		return nil, errors.New("value of an object: want one, got none")
 	}
-	record, err := ValueOf(obj)
+	purse := fuel.NewPurse(MaxTreeWork)
+	record, err := new(Writer).Write(obj, abi.MaxValueBytes, &purse)
 	if err != nil {
 		return nil, err
 	}

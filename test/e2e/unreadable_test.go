@@ -19,7 +19,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // nested is JSON of so many levels. Go decodes 10,000.
@@ -39,6 +41,9 @@ func (w *world) unreadable() {
 	for name, change := range map[string]func(own, template *metav1.ObjectMeta){
 		"deep":          func(own, _ *metav1.ObjectMeta) { own.ManagedFields = managed(nested(10_000)) },
 		"deep-template": func(_, template *metav1.ObjectMeta) { template.ManagedFields = managed(nested(9_999)) },
+		"slow": func(_, template *metav1.ObjectMeta) {
+			template.ManagedFields = managed(`{"a":[` + strings.Repeat("5e-324,", 1000) + `0]}`)
+		},
 		"ancient": func(_, template *metav1.ObjectMeta) {
 			template.CreationTimestamp = metav1.Date(-1, 1, 1, 0, 0, 0, 0, time.UTC)
 		},
@@ -76,9 +81,25 @@ func TestUnreadableObjects(t *testing.T) {
 		listed, watched = append(listed, app(&o)), append(watched, app(event.Object.(*unstructured.Unstructured)))
 	}
 	slices.Sort(watched)
-	want := []string{"", "deep", "deep-template"} // the ancient one has only its name
+	slices.Sort(listed)
+	want := []string{"", "", "deep", "deep-template"} // the ancient and the slow one have only their names
 	if diff := cmp.Diff(want, listed) + cmp.Diff(want, watched); diff != "" {
 		t.Errorf("labels of the objects' templates (-want +got):\n%s", diff)
+	}
+
+	// For policies nothing is converted, so they get the declared fields of all.
+	const sets = "apps/v1/replicasets"
+	lease, err := data.NewInformers(w.ctx, client, nil).Acquire(w.ctx, []abi.Resource{{Name: sets, Fields: []string{"spec.template.metadata.labels"}}}, func(string, *data.Object, *data.Object) {})
+	w.check(err)
+	defer lease.Release()
+	var read []string
+	for _, o := range lease.List(sets, w.name) {
+		tree, err := view.Tree(o.Object)
+		w.check(err)
+		read = append(read, app(&unstructured.Unstructured{Object: tree.(map[string]any)}))
+	}
+	if diff := cmp.Diff([]string{"ancient", "deep", "deep-template", "slow"}, read); diff != "" {
+		t.Errorf("labels that a policy reads (-want +got):\n%s", diff)
 	}
 }
 
