@@ -132,11 +132,13 @@ const maxDepth = 256
 type nesting struct {
 	depth           int
 	quoted, escaped bool
+	last            uint64 // the last bytes outside of strings
 }
 
-// cut empties the maps and lists below maxDepth in the next bytes of the stream. It overwrites these bytes.
+// cut empties the maps and lists below maxDepth in the next bytes of the stream. It also makes
+// the numbers below 1e-299 zero. They are the only ones that the API server prints and that are slow to parse.
 func (n *nesting) cut(text []byte) []byte {
-	out := text[:0]
+	out := make([]byte, 0, len(text))
 	for _, c := range text {
 		before := n.depth
 		switch {
@@ -151,11 +153,21 @@ func (n *nesting) cut(text []byte) []byte {
 		case c == '}' || c == ']':
 			n.depth--
 		}
-		if min(before, n.depth) <= maxDepth {
-			out = append(out, c)
+		if min(before, n.depth) > maxDepth {
+			continue
+		}
+		out = append(out, c)
+		if !n.quoted && n.endsTiny(c) {
+			out = append(out, '0') // ten times the exponent
 		}
 	}
 	return out
+}
+
+// endsTiny says whether a byte ends an exponent from e-300 to e-399.
+func (n *nesting) endsTiny(c byte) bool {
+	n.last = n.last<<8 | uint64(c)
+	return n.last>>16&0xffffff == 'e'<<16|'-'<<8|'3' && byte(n.last>>8)-'0' < 10 && c-'0' < 10
 }
 
 // shallowTransport cuts the JSON of responses.
@@ -172,9 +184,18 @@ func (t shallowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 type shallowBody struct {
 	io.ReadCloser
 	nesting
+	rest []byte // cut, but not read yet
+	err  error  // that follows it
 }
 
-func (b *shallowBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	return len(b.cut(p[:n])), err
+func (b *shallowBody) Read(p []byte) (n int, err error) {
+	if len(b.rest) == 0 {
+		n, b.err = b.ReadCloser.Read(p)
+		b.rest = b.cut(p[:n])
+	}
+	n = copy(p, b.rest)
+	if b.rest = b.rest[n:]; len(b.rest) == 0 {
+		err = b.err
+	}
+	return n, err
 }

@@ -26,10 +26,11 @@ func TestCut(t *testing.T) {
 	for text, want := range map[string]string{
 		inLists(maxDepth, "1"):                       inLists(maxDepth, "1"),
 		inLists(maxDepth, `1,{"a":["]}\""]},2,[3]`):  inLists(maxDepth, "1,{},2,[]"),
+		`[5e-324,-324,"5e-324",1e-30,1e-3,1e-299]`:   `[5e-3240,-324,"5e-324",1e-30,1e-3,1e-299]`,
 		inLists(1, brackets+",1"):                    inLists(1, brackets+",1"),
 		inLists(20_000, "1") + "\n" + `{"next":[1]}`: inLists(maxDepth+1, "") + "\n" + `{"next":[1]}`,
 	} {
-		got, err := io.ReadAll(&shallowBody{ReadCloser: io.NopCloser(iotest.OneByteReader(strings.NewReader(text)))})
+		got, err := io.ReadAll(iotest.OneByteReader(&shallowBody{ReadCloser: io.NopCloser(iotest.DataErrReader(strings.NewReader(text)))}))
 		if err != nil || string(got) != want {
 			t.Errorf("want %s, got %s, %v", want, got, err)
 		}
