@@ -47,6 +47,7 @@ var (
 	neverFit = berth.UnschedulableAndUnresolvable("there is no room for the whole gang, even without pods of lower priority")
 	waiting  = berth.Wait("waits for the rest of its gang")
 	resting  = berth.UnschedulableAndUnresolvable("the gang could not start after its evictions, and can evict again within five minutes")
+	tooSlow  = berth.UnschedulableAndUnresolvable("the evicted pods don't end") // this ends the nomination
 	noHelp   = berth.Unschedulable("no pods of lower priority make room for the gang")
 )
 
@@ -73,7 +74,7 @@ const (
 	gaveUp  = "gave up"  // the gang that gave its nodes back a moment ago
 	paused  = "paused/"  // and the gang: it lets others go first
 	gathers = "gathers/" // and the gang: a pod was nominated just now, so victims may not be terminating yet
-	evicted = "evicted/" // and the gang: whether it has evicted in this try, if this policy has nominated its pods
+	evicted = "evicted/" // and the gang: see firstEviction; 0 if this policy has nominated its pods to free nodes only
 	rests   = "rests/"   // and the gang: nobody evicts for it
 	rested  = "rested/"  // and the gang: how long its last rest was
 	since   = "since/"   // and the gang: when its first pod came
@@ -161,10 +162,13 @@ type attempt struct {
 	size   int64
 	placed int64    // pods of the gang on nodes, assumed ones included
 	room   int64    // how many pods like this one fit at most
-	soon   int64    // the same without terminating pods; 0 unless the pod is nominated
+	soon   int64    // the same without pods that end soon; 0 unless the pod is nominated
 	most   int64    // the same without pods that may be evicted
 	hosts  []string // nodes with pods of other gangs that have a lower priority
 
+	chooses   bool // this policy has evicted for the gang, and can choose other victims
+	wary      bool // the gang has evicted in vain, so pods that end late are no victims
+	patient   bool // the gang began to evict less than longestWait ago
 	permitted bool // the pod has come as far as Permit
 }
 
@@ -190,6 +194,9 @@ func (p *gang) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		return s
 	} else if pause.Exists() && !nominated(c, pod) { // it would lose the room that it has evicted for
 		return pausing
+	}
+	if !p.loans { // else the other policy chooses again
+		a.recall(c, pod)
 	}
 	c.SetState(a)
 	return nil
@@ -229,9 +236,17 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 	}
 	a.room += fits(pod, node, nil)
 	if pod.NominatedNode() != "" {
-		a.soon += fits(pod, node, berth.NodePod.Terminating)
+		soon := fits(pod, node, func(other berth.NodePod) bool { return other.Terminating() && !a.lingers(c, other) })
+		if soon == 0 && a.chooses && node.Name() == pod.NominatedNode() && fits(pod, node, berth.NodePod.Terminating) > 0 {
+			p.rest(c, a.name)
+			return tooSlow
+		}
+		a.soon += soon
 	}
 	a.most += fits(pod, node, func(other berth.NodePod) bool {
+		if a.wary && a.lingers(c, other) {
+			return false
+		}
 		return other.Priority() < pod.Priority() || p.loans && other.Namespace() != pod.Namespace()
 	})
 	return nil
@@ -297,6 +312,9 @@ func (p *gang) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	a, _ := berth.StateOf[*attempt](c)
 	switch {
 	case a.placed+a.most < a.size:
+		if pod.NominatedNode() != "" { // it loses its node without giving up
+			p.rest(c, a.name)
+		}
 		return neverFit
 	case pod.NominatedNode() != "" && !a.expectsRoom(c):
 		// It would keep its nominated node without end, if the other pods differ from it or are missing. Permit has a timeout.
@@ -319,7 +337,7 @@ func (a *attempt) expectsRoom(c *berth.Cycle) bool {
 		return false
 	}
 	did, s := c.Stored(evicted + a.name)
-	return s != nil || !did.Exists() || did.Bool()
+	return s != nil || !did.Exists() || did.Int() != 0
 }
 
 // PostFilter evicts pods of lower priority, of gangs all pods or none. Without
@@ -405,10 +423,14 @@ const longestRest = 5 * berth.Minute
 // rest keeps a gang that has evicted in vain from evicting, twice as long each time. A gang
 // that can never start would otherwise evict after each pause.
 func (p *gang) rest(c *berth.Cycle, name string) {
-	did, s := c.Stored(evicted + name)
-	if c.Forget(evicted + name); s != nil || !did.Bool() {
+	first := firstEviction(c, name)
+	if first == 0 {
+		c.Forget(evicted + name)
+	}
+	if first <= 0 {
 		return
 	}
+	c.Store(evicted+name, -first, longestWait) // nominated pods may still wait for their victims
 	last, s := c.Stored(rested + name)
 	if s != nil {
 		return

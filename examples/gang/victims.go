@@ -12,16 +12,53 @@ import (
 func (p *gang) nominate(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) *berth.Nomination {
 	best := berth.Nomination{Node: freeNode(c, pod, a)}
 	if best.Node == "" {
-		best = p.choose(c, p.jobsOf(c, pod.Priority(), a))
+		best = p.choose(c, a, p.jobsOf(c, pod.Priority(), a))
 	}
 	if best.Node == "" {
 		return nil
 	}
 	c.Store(gathers+a.name, true, 2*moment)
-	if evicts := len(best.Victims) > 0; evicts || !isSet(c.Cycle, evicted+a.name) {
-		c.Store(evicted+a.name, evicts, berth.Hour)
+	first := max(firstEviction(c.Cycle, a.name), 0)
+	if first == 0 && len(best.Victims) > 0 {
+		first = c.Now()
 	}
+	c.Store(evicted+a.name, first, berth.Hour)
 	return &best
+}
+
+// firstEviction is when this policy first evicted for a gang in this try, or 0. It is negated when the try has failed.
+func firstEviction(c *berth.Cycle, name string) berth.Time {
+	if first, s := c.Stored(evicted + name); s == nil {
+		return berth.Time(first.Int())
+	}
+	return 0
+}
+
+// The scheduler tries a pod again 30 seconds after its victims' grace period, and after longestWait at the latest.
+const (
+	longestWait = 5 * berth.Minute
+	overdue     = 20 * berth.Second          // less than 30, so that this attempt sees it
+	farOff      = longestWait + berth.Minute // a grace period of ten minutes is then well within it
+)
+
+// endsLate says that a terminating pod is overdue, or may still take long.
+func endsLate(c *berth.Cycle, pod berth.NodePod) bool {
+	return pod.Terminating() && (c.Now().Sub(pod.Deletion()) > overdue || pod.Deletion().Sub(c.Now()) > farOff)
+}
+
+// lingers says that the gang doesn't wait for a terminating pod. Most pods end long before a long grace period does.
+func (a *attempt) lingers(c *berth.Cycle, pod berth.NodePod) bool {
+	return endsLate(c, pod) && (!a.patient || pod.Deletion() < c.Now())
+}
+
+// recall reads how the gang's evictions have gone so far.
+func (a *attempt) recall(c *berth.Cycle, pod berth.Pod) {
+	a.wary = isSet(c, rested+a.name)
+	if a.wary || pod.NominatedNode() != "" {
+		first := firstEviction(c, a.name)
+		a.chooses = a.wary || first != 0
+		a.patient = c.Now().Sub(max(first, -first)) < longestWait
+	}
 }
 
 // freeNode is a node that has room for a pod whose gang lacks room, or "". Without it, each
@@ -70,7 +107,7 @@ func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs
 const maxCompared = 100 * berth.MaxVictims
 
 // choose finds the node where the victims and their gangs hurt least.
-func (p *gang) choose(c *berth.PostFilterCycle, others jobs) (best berth.Nomination) {
+func (p *gang) choose(c *berth.PostFilterCycle, a *attempt, others jobs) (best berth.Nomination) {
 	var all []berth.Victim
 	compared := 0
 	for node := range c.Candidates() {
@@ -80,7 +117,7 @@ func (p *gang) choose(c *berth.PostFilterCycle, others jobs) (best berth.Nominat
 			if j := p.jobOf(other); j.name != 0 {
 				gangs[clone(other.UID())] = j
 			}
-			return true
+			return !a.wary || !endsLate(c.Cycle, other)
 		})
 		if s != nil {
 			continue

@@ -162,6 +162,21 @@ func TestGangTakesFreeNodes(t *testing.T) {
 	}
 }
 
+// A victim that outlasts its grace period doesn't keep a gang waiting. The scheduler waits 30 seconds for it.
+func TestGangChoosesAgain(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("again", 3, cores("1"))})
+	g.load("gang", func(spec map[string]any) { spec["config"] = map[string]any{"pauseSeconds": 1} })
+	g.classes("again-low", 10, "again-high", 1000)
+	brief := func(p *corev1.Pod) { p.Spec.TerminationGracePeriodSeconds = new(int64(1)) }
+	g.create(g.pod("stuck", "1", lingers, brief), g.pod("other", "1", class("again-low")))
+	g.until("two pods to be placed", func() bool { return g.placed("") == 2 })
+	g.create(g.gangOf("high", 2, 2, class("again-high"))...)
+	g.until("the gang to be placed", func() bool { return g.placed("example.com/gang=high") == 2 })
+	g.gone("other")
+	g.letGo("stuck")
+	g.gone("stuck") // it was the first choice
+}
+
 // Each pod that waits needs a request for its nominated node. No other request waits for all of those.
 func TestWaitingPodsShareRequests(t *testing.T) {
 	const waiting = 600
