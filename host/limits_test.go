@@ -206,6 +206,7 @@ var prices = []struct {
 	{"a quantity that needs arithmetic beyond 64 bits, such as 100Ti", fuel.Digits},
 	{"a byte of JSON within a built-in object, such as the parameters of a claim", fuel.Raw},
 	{"each power of ten in the exponent of a number there", fuel.Power},
+	{"a byte of CBOR in place of this JSON", fuel.CBOR},
 	{"an object that the scheduler checks for a read", fuel.Look},
 	{"a requirement of a label selector", fuel.Selector},
 	{"checking this requirement for one object", fuel.Compare},

@@ -245,7 +245,7 @@ const trial = "berth.dev/trial,!berth.dev/trial"
 // feed keeps a set up to date until ctx ends.
 func (in *Informers) feed(ctx context.Context, s *set) {
 	if informer := in.schedulers(ctx, s.key.resource); informer != nil {
-		reg, err := informer.AddEventHandler(s.events())
+		reg, err := informer.AddEventHandler(s.events(informer.GetStore()))
 		if err != nil {
 			s.fail(err)
 			return
@@ -278,7 +278,7 @@ func (in *Informers) feed(ctx context.Context, s *set) {
 			go in.find(ctx, s, func() bool { return lasting(err) || r.LastSyncResourceVersion() != at })
 		}
 	})
-	reg, err := informer.AddEventHandler(s.events())
+	reg, err := informer.AddEventHandler(s.events(informer.GetStore()))
 	if err != nil {
 		s.fail(err)
 		return

@@ -8,6 +8,7 @@ import (
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -43,8 +44,36 @@ func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
 // Meta is the object's metadata. It must not be changed.
 func (o *Object) Meta() metav1.Object { return o.meta }
 
+// LabelsOf are an object's labels for a selector. GetLabels would copy all those of a custom resource.
+func LabelsOf(o metav1.Object) labels.Labels {
+	u, ok := o.(*unstructured.Unstructured)
+	if !ok {
+		return labels.Set(o.GetLabels())
+	}
+	meta, _ := u.Object["metadata"].(map[string]any)
+	all, _ := meta["labels"].(map[string]any)
+	return untypedLabels(all)
+}
+
+type untypedLabels map[string]any
+
+func (l untypedLabels) Lookup(key string) (string, bool) {
+	value, ok := l[key].(string)
+	return value, ok
+}
+
+func (l untypedLabels) Has(key string) bool {
+	_, ok := l.Lookup(key)
+	return ok
+}
+
+func (l untypedLabels) Get(key string) string {
+	value, _ := l.Lookup(key)
+	return value
+}
+
 // MaxCompareWork is the fuel that it may take to compare two objects, for about half a millisecond. The
-// changes of all other objects wait meanwhile, and the informer keeps each of them.
+// changes of all other objects wait meanwhile.
 const MaxCompareWork = 6_000_000
 
 // same says whether two objects look the same to a policy. Those that take too long to compare never do.

@@ -84,7 +84,7 @@ func (s *set) put(obj any, gone bool) {
 	if gone {
 		s.room.resize(o.meta, 0)
 	}
-	if gone || !s.selector.Matches(labels.Set(o.meta.GetLabels())) && !IsIncomplete(r) { // which has no labels
+	if gone || !s.selector.Matches(LabelsOf(o.meta)) && !IsIncomplete(r) { // which has no labels
 		o = nil
 	}
 	old := s.get(key.Namespace, key.Name) // only the informer's goroutine puts
@@ -123,11 +123,16 @@ func (s *set) put(obj any, gone bool) {
 	}
 }
 
-// events feed the set.
-func (s *set) events() cache.ResourceEventHandler {
+// events feed the set from the informer of a store. An update is skipped if a newer one
+// follows: the informer keeps all that the set hasn't taken, however many versions of one object they are.
+func (s *set) events(store cache.Store) cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(obj any) { s.put(obj, false) },
-		UpdateFunc: func(_, obj any) { s.put(obj, false) },
+		AddFunc: func(obj any) { s.put(obj, false) },
+		UpdateFunc: func(_, obj any) {
+			if newest, _, _ := store.Get(obj); newest == obj {
+				s.put(obj, false)
+			}
+		},
 		DeleteFunc: func(obj any) { s.put(obj, true) },
 	}
 }

@@ -3,6 +3,7 @@
 package data
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/view"
@@ -81,5 +83,38 @@ func TestTrimTyped(t *testing.T) {
 	s.room = newRoom(1)
 	if kept, _ = s.transform()(whole); !IsIncomplete(kept) || kept.(runtime.Object).GetObjectKind().GroupVersionKind().Kind != "Pod" {
 		t.Errorf("without room: want kind and name, got %.200v", kept)
+	}
+}
+
+// However long one update takes, the set catches up at once with the others of that object.
+func TestOutdatedUpdates(t *testing.T) {
+	s, store := testSet(), cache.NewStore(cache.MetaNamespaceKeyFunc)
+	var heard []*Object
+	s.watchers = map[*Lease]Change{nil: func(_ string, _, o *Object) { heard = append(heard, o) }}
+	first, second, third := quota("tenant", "a", 1, nil), quota("tenant", "a", 2, nil), quota("tenant", "a", 3, nil)
+	_ = store.Add(third)
+	events := s.events(store)
+	events.OnAdd(first, true) // the first list must be complete
+	events.OnUpdate(first, second)
+	events.OnUpdate(second, third)
+	if len(heard) != 2 || heard[0].Value != first || heard[1].Value != third {
+		t.Errorf("want the first and the third version, got %v", heard)
+	}
+}
+
+func TestLabelsOf(t *testing.T) {
+	many := map[string]any{"a": "b", "empty": ""}
+	for i := range 1000 {
+		many[fmt.Sprint(i)] = ""
+	}
+	o := quota("tenant", "a", 1, many)
+	for text, want := range map[string]bool{"a=b": true, "a=c": false, "empty": true, "none": false, "!none": true, "a in (b),empty=": true} {
+		selector, _ := labels.Parse(text)
+		if got := selector.Matches(LabelsOf(o)); got != want {
+			t.Errorf("%s: want %t, got %t", text, want, got)
+		}
+	}
+	if n := testing.AllocsPerRun(10, func() { LabelsOf(o) }); n > 0 {
+		t.Errorf("want nothing copied, got %v allocations", n)
 	}
 }

@@ -56,6 +56,7 @@ const (
 	Wide    = 20    // a byte of a text that isn't ASCII
 	Raw     = 500   // a byte of JSON within an object
 	Power   = 1000  // of ten, in the exponent of a number there
+	CBOR    = 50000 // a byte of CBOR in place of that JSON. Nine bytes can be 5e-324.
 	entry   = 300   // of a map, and for each doubling of their number
 )
 

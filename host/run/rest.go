@@ -5,6 +5,7 @@ package run
 import (
 	"cmp"
 	"context"
+	"math/bits"
 	"slices"
 	"sync"
 	"time"
@@ -17,7 +18,7 @@ import (
 // A policy is idle when no pod that it matches has come for RestAfter, or ever. Idle
 // policies keep their instances, views, answers and code while all of them together
 // take no more than restBytes: a cluster with a few policies never waits for one to
-// start. Beyond that those that were asked longest ago rest: they give all of it back,
+// start. Beyond that the largest rest, and those that were asked longest ago: they give all of it back,
 // and the next pod brings it back.
 const (
 	RestAfter = time.Minute
@@ -129,11 +130,16 @@ func (a *Awake) longest() []*Version {
 }
 
 // RestIdle has idle versions rest until the others are within restBytes. Those that are
-// needed stay.
+// needed stay. One that is twice as large as another rests first, so a small policy doesn't rest for a large one.
 func (a *Awake) RestIdle(needed map[*Version][]types.UID) {
+	idle, spare := a.longest(), map[*Version]uint64{}
+	for _, v := range idle {
+		spare[v] = v.spare()
+	}
+	slices.SortStableFunc(idle, func(x, y *Version) int { return bits.Len64(spare[x]) - bits.Len64(spare[y]) })
 	var sum uint64
-	for _, v := range a.longest() {
-		if sum += v.spare(); sum > restBytes && needed[v] == nil {
+	for _, v := range idle {
+		if sum += spare[v]; sum > restBytes && needed[v] == nil {
 			v.rest()
 		}
 	}

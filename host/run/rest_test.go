@@ -120,6 +120,20 @@ func TestRestIdle(t *testing.T) {
 	}
 }
 
+// A small policy doesn't rest for a large one that was asked after it.
+func TestLargeRestsFirst(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, memo: 8, policies: 2})
+	small, large := x.versions[0], x.versions[1]
+	x.mustSchedule(hosttest.ClusterPod("a", "a"), 1, 1)
+	large.memo.kept.bytes += restBytes
+	x.host.awake.Round()
+	x.host.awake.Round()
+	x.host.awake.RestIdle(nil)
+	if !awakeNow(small) || awakeNow(large) {
+		t.Errorf("want only the small one awake, got %t and %t", awakeNow(small), awakeNow(large))
+	}
+}
+
 // A policy whose compiled code is gone from the disk is loaded anew. That is no fault
 // of its own.
 func TestCodeLost(t *testing.T) {

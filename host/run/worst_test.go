@@ -191,11 +191,15 @@ func newArena(tb testing.TB, objects int) *arena {
 	}}}}
 
 	claims := []*resourceapi.ResourceClaim{claim}
-	for i, number := range []string{"5e-324", "0." + strings.Repeat("0", 323) + "5", "2.4703282292062327208e-90", "1.7976931348623158079e308", strings.Repeat("7", 300) + "e-615"} {
+	add := func(name, parameters string) {
 		slow := claim.DeepCopy()
-		slow.Name, slow.Spec.Devices.Config[0].Opaque.Parameters.Raw = fmt.Sprint("numbers-", i), []byte(`{"a": [`+strings.Repeat(number+",", 3)+`1]}`)
+		slow.Name, slow.Spec.Devices.Config[0].Opaque.Parameters.Raw = name, []byte(parameters)
 		claims = append(claims, slow)
 	}
+	for i, number := range []string{"5e-324", "0." + strings.Repeat("0", 323) + "5", "2.4703282292062327208e-90", "1.7976931348623158079e308", strings.Repeat("7", 300) + "e-615"} {
+		add(fmt.Sprint("numbers-", i), `{"a": [`+strings.Repeat(number+",", 3)+`1]}`)
+	}
+	add("cbor", "\xd9\xd9\xf7\xa1\x61a\x83"+strings.Repeat("\xfb\x00\x00\x00\x00\x00\x00\x00\x01", 3))
 
 	v := testVersion(tb, "worst", "")
 	h, b, _ := testHost(entryOf(v))
@@ -282,7 +286,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	for _, c := range claims {
 		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], "resource.k8s.io/v1/resourceclaims\x00a\x00"+c.Name)
 	}
-	x.keys[abi.ReadObjects] = []string{"v1/pods\x00\x00", "v1/pods\x00ns-1\x00", "v1/pods\x00\x00app=1", odds + "\x00\x00", "v1/nodes\x00\x00", "resource.k8s.io/v1/resourceclaims\x00\x00", "none\x00\x00"}
+	x.keys[abi.ReadObjects] = []string{"v1/pods\x00\x00", "v1/pods\x00ns-1\x00", "v1/pods\x00\x00app=1", odds + "\x00\x00", odds + "\x00\x00app=1", "v1/nodes\x00\x00", "resource.k8s.io/v1/resourceclaims\x00\x00", "none\x00\x00"}
 	x.keys[abi.ReadState] = []string{"k", "none"}
 	x.keys[abi.ReadDataSet] = []string{"few\x00", "many\x00", "many\x00node-1", "few\x00none", "none"}
 	x.keys[abi.ReadAggregate] = []string{"namespace\x00a", "none"}
@@ -334,8 +338,9 @@ func odd() map[string]*unstructured.Unstructured {
 		tooDeep = map[string]any{"a": tooDeep}
 	}
 	wide, long, empty := map[string]any{}, make([]any, 60_000), make([]any, 60_000)
+	labels := map[string]any{}
 	for i := range 30_000 {
-		wide[fmt.Sprint("key-", i)] = int64(i)
+		wide[fmt.Sprint("key-", i)], labels[fmt.Sprint("key-", i)] = int64(i), ""
 	}
 	for i := range long {
 		long[i], empty[i] = "ab", map[string]any{}
@@ -345,6 +350,8 @@ func odd() map[string]*unstructured.Unstructured {
 		out[name] = &unstructured.Unstructured{Object: map[string]any{"metadata": map[string]any{"name": name}, "spec": spec}}
 		out[name].SetGroupVersionKind(schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Odd"})
 	}
+	out["labels"] = out["small"].DeepCopy()
+	out["labels"].Object["metadata"] = map[string]any{"name": "labels", "labels": labels}
 	return out
 }
 

@@ -21,16 +21,25 @@ func (e *Encoder) addLimits(column int, pod *v1.Pod, counted fwk.Resource, slowl
 	}
 }
 
-// podLimits is the limits of a whole pod, under the feature gates that the
-// scheduler counts requests under (PodInfo.CalculateResource).
+// podLimits is the limits of a whole pod.
 func podLimits(pod *v1.Pod) v1.ResourceList {
+	return resourcehelper.PodLimits(Tamed(pod), asScheduler())
+}
+
+// PodRequests is the requests of a whole pod, as the scheduler counts them.
+func PodRequests(pod *v1.Pod) v1.ResourceList {
+	return resourcehelper.PodRequests(Tamed(pod), asScheduler())
+}
+
+// asScheduler has the feature gates that PodInfo.CalculateResource looks at.
+func asScheduler() resourcehelper.PodResourcesOptions {
 	gates := utilfeature.DefaultFeatureGate
-	return resourcehelper.PodLimits(Tamed(pod), resourcehelper.PodResourcesOptions{
+	return resourcehelper.PodResourcesOptions{
 		UseStatusResources: gates.Enabled(features.InPlacePodVerticalScaling),
 		InPlacePodLevelResourcesVerticalScalingEnabled: gates.Enabled(features.InPlacePodLevelResourcesVerticalScaling),
 		SkipPodLevelResources:                          !gates.Enabled(features.PodLevelResources),
 		UseDRANodeAllocatableResourceClaimStatus:       gates.Enabled(features.DRANodeAllocatableResources),
-	})
+	}
 }
 
 // addPlainLimits adds up the containers' limits, and is false for a pod where

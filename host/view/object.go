@@ -390,7 +390,11 @@ func (w *Writer) payForText(v reflect.Value) (err error) {
 			err = w.pay(int64(f.Len()) * fuel.Raw)
 		}
 		if err == nil && f.Type() == reflect.TypeFor[[]byte]() {
-			err = w.pay(fuel.Exponents(f.Bytes()))
+			if raw := f.Bytes(); len(raw) > 0 && raw[0] >= utf8.RuneSelf { // no JSON begins so, and each CBOR object does
+				err = w.pay(int64(len(raw)) * fuel.CBOR)
+			} else {
+				err = w.pay(fuel.Exponents(raw))
+			}
 		}
 	}
 	return err
@@ -403,7 +407,7 @@ func (w *Writer) converted(at int, v reflect.Value, of *value.TypeReflectCacheEn
 	}
 	x, err := of.ToUnstructured(v)
 	if err != nil {
-		return fmt.Errorf("value of %s: %w", v.Type(), err)
+		return abi.ValueError(fmt.Sprintf("want JSON in a %s, got: %v", v.Type(), err))
 	}
 	return w.any(at, x, keep, where, depth)
 }

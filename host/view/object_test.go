@@ -3,6 +3,7 @@
 package view_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -160,13 +161,20 @@ func TestWriterPaysForRepairs(t *testing.T) {
 	}
 }
 
-// Numbers that are slow to parse are paid for before they are parsed.
-func TestWriterPaysForExponents(t *testing.T) {
-	for number, fits := range map[string]bool{"5e-004": true, "5e-324": false} {
-		revision := &appsv1.ControllerRevision{Data: runtime.RawExtension{Raw: []byte(`{"a":[` + strings.Repeat(number+",", 1000) + `0]}`)}}
-		purse := fuel.NewPurse(10_000_000)
-		if _, err := new(view.Writer).Write(revision, abi.MaxValueBytes, &purse); (err == nil) != fits {
-			t.Errorf("%s: want the fuel to be enough: %t, got %v", number, fits, err)
+// What is slow to parse is paid for before it is parsed. What can't be parsed doesn't fit, which isn't the same as absent.
+func TestWriterPaysForParsing(t *testing.T) {
+	const tinyInCBOR = "\xfb\x00\x00\x00\x00\x00\x00\x00\x01"
+	for raw, fits := range map[string]bool{
+		`{"a":[` + strings.Repeat("5e-004,", 1000) + `0]}`:         true,
+		`{"a":[` + strings.Repeat("5e-324,", 1000) + `0]}`:         false,
+		"\xa1\x61a\x81" + tinyInCBOR:                               true,
+		"\xa1\x61a\x99\x03\xe8" + strings.Repeat(tinyInCBOR, 1000): false,
+		`{"a"`: false,
+	} {
+		set, purse := &appsv1.ReplicaSet{}, fuel.NewPurse(10_000_000)
+		set.Spec.Template.ManagedFields = []metav1.ManagedFieldsEntry{{FieldsV1: metav1.NewFieldsV1(raw)}}
+		if _, err := new(view.Writer).Write(set, abi.MaxValueBytes, &purse); fits && err != nil || !fits && !errors.As(err, new(abi.ValueError)) {
+			t.Errorf("%.20q: want it to fit: %t, got %v", raw, fits, err)
 		}
 	}
 }

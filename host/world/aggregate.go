@@ -21,7 +21,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
-	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/view"
@@ -371,7 +370,7 @@ func aggregateValue(name string, pod *v1.Pod) (string, bool) {
 // millicores, every other resource in its unit. Of a pod that asks for very many
 // resources, only those count that its node has, so that nobody fills the sums with names.
 func (a *aggregates) requestsOf(pod *v1.Pod, node string) map[string]int64 {
-	list := resourcehelper.PodRequests(view.Tamed(pod), resourcehelper.PodResourcesOptions{UseStatusResources: true})
+	list := view.PodRequests(pod)
 	maps.DeleteFunc(list, func(_ v1.ResourceName, q apiresource.Quantity) bool { return q.IsZero() })
 	requests := make(map[string]int64, min(len(list), view.MaxPodResources))
 	var offered v1.ResourceList

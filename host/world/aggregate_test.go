@@ -128,6 +128,17 @@ func asks(name string, requests v1.ResourceList) *v1.Pod {
 	return pod
 }
 
+// A pod that shrinks counts with what it still has.
+func TestSumOfResizedPod(t *testing.T) {
+	w, _ := counting(t)
+	pod, has := asks("shrinks", nil), v1.ResourceList{"cpu": resource.MustParse("2")}
+	pod.Spec.Resources = &v1.ResourceRequirements{Requests: v1.ResourceList{"cpu": resource.MustParse("1m")}}
+	pod.Status.Resources, pod.Status.AllocatedResources = &v1.ResourceRequirements{Requests: has}, has
+	if got := w.Aggregates.requestsOf(pod, "n")["cpu"]; got != 2000 {
+		t.Errorf("want 2000 millicores, got %d", got)
+	}
+}
+
 // Who asks for more than there can be doesn't seem to have less than nothing.
 func TestSumOverflow(t *testing.T) {
 	w, r := counting(t)

@@ -91,7 +91,7 @@ func (o *ownResource) shown(obj runtime.Object) *data.Object {
 		return nil
 	}
 	x, err := data.NewObject(obj, o.fields) // fails without metadata, which these have
-	if err != nil || !o.selector.Matches(labels.Set(x.Meta().GetLabels())) {
+	if err != nil || !o.selector.Matches(data.LabelsOf(x.Meta())) {
 		return nil
 	}
 	return x
@@ -272,7 +272,7 @@ func readObjects(r *Reading) readAnswer {
 		delete(l.Had, r.namespace()) // which has no share
 	}
 	if !q.Empty() {
-		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return q.Matches(labels.Set(o.GetLabels())) }
+		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return q.Matches(data.LabelsOf(o)) }
 	}
 	return readAnswer{tree: l}
 }
