@@ -74,7 +74,8 @@ const (
 	gaveUp  = "gave up"  // the gang that gave its nodes back a moment ago
 	paused  = "paused/"  // and the gang: it lets others go first
 	gathers = "gathers/" // and the gang: a pod was nominated just now, so victims may not be terminating yet
-	evicted = "evicted/" // and the gang: see firstEviction; 0 if this policy has nominated its pods to free nodes only
+	evicted = "evicted/" // and the gang: whether it has evicted in this try, if this policy has nominated its pods
+	patient = "patient/" // and the gang: it began to evict less than longestWait ago
 	rests   = "rests/"   // and the gang: nobody evicts for it
 	rested  = "rested/"  // and the gang: how long its last rest was
 	since   = "since/"   // and the gang: when its first pod came
@@ -166,9 +167,7 @@ type attempt struct {
 	most   int64    // the same without pods that may be evicted
 	hosts  []string // nodes with pods of other gangs that have a lower priority
 
-	chooses   bool // this policy has evicted for the gang, and can choose other victims
-	wary      bool // the gang has evicted in vain, so pods that end late are no victims
-	patient   bool // the gang began to evict less than longestWait ago
+	history
 	permitted bool // the pod has come as far as Permit
 }
 
@@ -196,7 +195,7 @@ func (p *gang) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		return pausing
 	}
 	if !p.loans { // else the other policy chooses again
-		a.recall(c, pod)
+		a.history = recall(c, pod, name)
 	}
 	c.SetState(a)
 	return nil
@@ -237,7 +236,7 @@ func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *be
 	a.room += fits(pod, node, nil)
 	if pod.NominatedNode() != "" {
 		soon := fits(pod, node, func(other berth.NodePod) bool { return other.Terminating() && !a.lingers(c, other) })
-		if soon == 0 && a.chooses && node.Name() == pod.NominatedNode() && fits(pod, node, berth.NodePod.Terminating) > 0 {
+		if a.chooses && node.Name() == pod.NominatedNode() && soon == 0 && fits(pod, node, berth.NodePod.Terminating) > 0 { // it needs a pod that lingers
 			p.rest(c, a.name)
 			return tooSlow
 		}
@@ -337,7 +336,7 @@ func (a *attempt) expectsRoom(c *berth.Cycle) bool {
 		return false
 	}
 	did, s := c.Stored(evicted + a.name)
-	return s != nil || !did.Exists() || did.Int() != 0
+	return s != nil || !did.Exists() || did.Bool()
 }
 
 // PostFilter evicts pods of lower priority, of gangs all pods or none. Without
@@ -423,14 +422,10 @@ const longestRest = 5 * berth.Minute
 // rest keeps a gang that has evicted in vain from evicting, twice as long each time. A gang
 // that can never start would otherwise evict after each pause.
 func (p *gang) rest(c *berth.Cycle, name string) {
-	first := firstEviction(c, name)
-	if first == 0 {
-		c.Forget(evicted + name)
-	}
-	if first <= 0 {
+	did := hasEvicted(c, name)
+	if c.Forget(evicted + name); !did {
 		return
 	}
-	c.Store(evicted+name, -first, longestWait) // nominated pods may still wait for their victims
 	last, s := c.Stored(rested + name)
 	if s != nil {
 		return

@@ -18,20 +18,20 @@ func (p *gang) nominate(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) *be
 		return nil
 	}
 	c.Store(gathers+a.name, true, 2*moment)
-	first := max(firstEviction(c.Cycle, a.name), 0)
-	if first == 0 && len(best.Victims) > 0 {
-		first = c.Now()
+	evicts := len(best.Victims) > 0
+	if evicts && !hasEvicted(c.Cycle, a.name) {
+		c.Store(patient+a.name, true, longestWait)
 	}
-	c.Store(evicted+a.name, first, berth.Hour)
+	if evicts || !isSet(c.Cycle, evicted+a.name) {
+		c.Store(evicted+a.name, evicts, berth.Hour)
+	}
 	return &best
 }
 
-// firstEviction is when this policy first evicted for a gang in this try, or 0. It is negated when the try has failed.
-func firstEviction(c *berth.Cycle, name string) berth.Time {
-	if first, s := c.Stored(evicted + name); s == nil {
-		return berth.Time(first.Int())
-	}
-	return 0
+// hasEvicted says whether this policy has evicted for a gang in this try.
+func hasEvicted(c *berth.Cycle, name string) bool {
+	did, s := c.Stored(evicted + name)
+	return s == nil && did.Bool()
 }
 
 // The scheduler tries a pod again 30 seconds after its victims' grace period, and after longestWait at the latest.
@@ -46,19 +46,25 @@ func endsLate(c *berth.Cycle, pod berth.NodePod) bool {
 	return pod.Terminating() && (c.Now().Sub(pod.Deletion()) > overdue || pod.Deletion().Sub(c.Now()) > farOff)
 }
 
-// lingers says that the gang doesn't wait for a terminating pod. Most pods end long before a long grace period does.
-func (a *attempt) lingers(c *berth.Cycle, pod berth.NodePod) bool {
-	return endsLate(c, pod) && (!a.patient || pod.Deletion() < c.Now())
+// history is how a gang's evictions have gone so far.
+type history struct {
+	chooses bool // this policy has evicted for it, and can choose other victims
+	wary    bool // it has evicted in vain, so pods that end late are no victims
+	patient bool // it began to evict less than longestWait ago
 }
 
-// recall reads how the gang's evictions have gone so far.
-func (a *attempt) recall(c *berth.Cycle, pod berth.Pod) {
-	a.wary = isSet(c, rested+a.name)
-	if a.wary || pod.NominatedNode() != "" {
-		first := firstEviction(c, a.name)
-		a.chooses = a.wary || first != 0
-		a.patient = c.Now().Sub(max(first, -first)) < longestWait
+// recall reads the history of a pod's gang, as far as the pod needs it.
+func recall(c *berth.Cycle, pod berth.Pod, name string) (h history) {
+	h.wary = isSet(c, rested+name)
+	if h.wary || pod.NominatedNode() != "" {
+		h.chooses, h.patient = h.wary || hasEvicted(c, name), isSet(c, patient+name)
 	}
+	return h
+}
+
+// lingers says that the gang doesn't wait for a terminating pod. Most pods end long before a long grace period does.
+func (h history) lingers(c *berth.Cycle, pod berth.NodePod) bool {
+	return endsLate(c, pod) && (!h.patient || pod.Deletion() < c.Now())
 }
 
 // freeNode is a node that has room for a pod whose gang lacks room, or "". Without it, each

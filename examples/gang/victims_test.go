@@ -142,6 +142,11 @@ func TestLauncherTimesOut(t *testing.T) {
 	if got := h.Cycle(pod).PreFilter(full, node("freed", 1)).Verdict.String(); got != wantNoRoom {
 		t.Errorf("want %q, got %q", wantNoRoom, got)
 	}
+	h.SetNow(now.Add(2 * time.Minute))
+	evict(h, member("b"), full, node("free", 1))
+	if got := h.Cycle(member("a").NominatedNode("full")).PreFilter(full, node("free", 1)).Verdict.String(); got != wantNoRoom {
+		t.Errorf("after another pod has taken a free node: want %q, got %q", wantNoRoom, got)
+	}
 }
 
 // A failed try doesn't count for the next one. A gang that takes only free nodes then waits for no terminating pod.

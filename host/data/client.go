@@ -4,7 +4,6 @@ package data
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"strings"
 
@@ -68,7 +67,7 @@ func isBuiltIn(gvr schema.GroupVersionResource) bool {
 	return false
 }
 
-// untypedCodecs decode built-in kinds to what a dynamic client returns.
+// untypedCodecs decode built-in kinds to what a dynamic client returns, for berth record. Informers don't convert them.
 type untypedCodecs struct{ runtime.NegotiatedSerializer }
 
 func (untypedCodecs) DecoderToVersion(d runtime.Decoder, _ runtime.GroupVersioner) runtime.Decoder {
@@ -117,85 +116,10 @@ func untype(obj runtime.Object, kind schema.GroupVersionKind, into *unstructured
 	m.SetManagedFields(nil)
 	obj.GetObjectKind().SetGroupVersionKind(kind)
 	if !unprintable.In(obj) {
-		if text, err := json.Marshal(obj); err == nil && fuel.Exponents(text) <= view.MaxTreeWork && into.UnmarshalJSON(new(nesting).cut(text)) == nil {
+		if text, err := json.Marshal(obj); err == nil && fuel.Exponents(text) <= view.MaxTreeWork && into.UnmarshalJSON(new(cutter).cut(nil, text)) == nil {
 			return nil
 		}
 	}
 	*into = *byName(kind, m)
 	return nil
-}
-
-// maxDepth is far beyond what a policy is shown, and far below the 10,000 levels that Go's JSON decoder takes.
-const maxDepth = 256
-
-// nesting is the place in a stream of JSON.
-type nesting struct {
-	depth           int
-	quoted, escaped bool
-	last            uint64 // the last bytes outside of strings
-}
-
-// cut empties the maps and lists below maxDepth in the next bytes of the stream. It also makes
-// the numbers below 1e-299 zero. They are the only ones that the API server prints and that are slow to parse.
-func (n *nesting) cut(text []byte) []byte {
-	out := make([]byte, 0, len(text))
-	for _, c := range text {
-		before := n.depth
-		switch {
-		case n.escaped:
-			n.escaped = false
-		case n.quoted:
-			n.quoted, n.escaped = c != '"', c == '\\'
-		case c == '"':
-			n.quoted = true
-		case c == '{' || c == '[':
-			n.depth++
-		case c == '}' || c == ']':
-			n.depth--
-		}
-		if min(before, n.depth) > maxDepth {
-			continue
-		}
-		out = append(out, c)
-		if !n.quoted && n.endsTiny(c) {
-			out = append(out, '0') // ten times the exponent
-		}
-	}
-	return out
-}
-
-// endsTiny says whether a byte ends an exponent from e-300 to e-399.
-func (n *nesting) endsTiny(c byte) bool {
-	n.last = n.last<<8 | uint64(c)
-	return n.last>>16&0xffffff == 'e'<<16|'-'<<8|'3' && byte(n.last>>8)-'0' < 10 && c-'0' < 10
-}
-
-// shallowTransport cuts the JSON of responses.
-type shallowTransport struct{ next http.RoundTripper }
-
-func (t shallowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := t.next.RoundTrip(r)
-	if err == nil && strings.HasPrefix(response.Header.Get("Content-Type"), runtime.ContentTypeJSON) {
-		response.Body = &shallowBody{ReadCloser: response.Body}
-	}
-	return response, err
-}
-
-type shallowBody struct {
-	io.ReadCloser
-	nesting
-	rest []byte // cut, but not read yet
-	err  error  // that follows it
-}
-
-func (b *shallowBody) Read(p []byte) (n int, err error) {
-	if len(b.rest) == 0 {
-		n, b.err = b.ReadCloser.Read(p)
-		b.rest = b.cut(p[:n])
-	}
-	n = copy(p, b.rest)
-	if b.rest = b.rest[n:]; len(b.rest) == 0 {
-		err = b.err
-	}
-	return n, err
 }

@@ -35,13 +35,17 @@ func TestCut(t *testing.T) {
 			t.Errorf("want %s, got %s, %v", want, got, err)
 		}
 	}
+	tiny := 1.0
+	if err := json.Unmarshal(new(cutter).cut(nil, []byte("9.9e-300")), &tiny); err != nil || tiny != 0 {
+		t.Errorf("want 0, got %v, %v", tiny, err)
+	}
 }
 
 // JSON stays JSON, wherever it is cut.
 func FuzzCut(f *testing.F) {
 	f.Add(`{"a":["\\",{"}":"\""}]}`, uint8(1))
 	f.Fuzz(func(t *testing.T, text string, room uint8) {
-		if out := (&nesting{depth: maxDepth - int(room%4)}).cut([]byte(text)); json.Valid([]byte(text)) && !json.Valid(out) {
+		if out := (&cutter{depth: maxDepth - int(room%4)}).cut(nil, []byte(text)); json.Valid([]byte(text)) && !json.Valid(out) {
 			t.Errorf("want JSON for %s, got %s", text, out)
 		}
 	})

@@ -344,7 +344,7 @@ func TestHappeningEncode(t *testing.T) {
 		env = append(env, v1.EnvVar{Name: "a"})
 	}
 	plain := pod(func(*v1.Pod) {})
-	slow := &resourceapi.ResourceClaim{}
+	slow := &resourceapi.ResourceClaim{ObjectMeta: plain.ObjectMeta}
 	slow.Spec.Devices.Config = []resourceapi.DeviceClaimConfiguration{{DeviceConfiguration: resourceapi.DeviceConfiguration{Opaque: &resourceapi.OpaqueDeviceConfiguration{
 		Parameters: runtime.RawExtension{Raw: []byte(`{"a":[` + strings.Repeat("5e-324,", 1000) + `0]}`)},
 	}}}}
@@ -392,6 +392,9 @@ func TestHappeningEncode(t *testing.T) {
 			}
 			if l, n := text("new", "metadata", "labels", "x"), text("new", "spec", "nodeName"); l != c.label || n != c.node {
 				t.Errorf("want label %q and node %q, got %q and %q", c.label, c.node, l, n)
+			}
+			if c.left != nil && text("new", "metadata", "name") != plain.Name {
+				t.Error("want the name of an incomplete object")
 			}
 			var left []string
 			list, _ := got.Get("incomplete")

@@ -18,8 +18,8 @@ import (
 // A policy is idle when no pod that it matches has come for RestAfter, or ever. Idle
 // policies keep their instances, views, answers and code while all of them together
 // take no more than restBytes: a cluster with a few policies never waits for one to
-// start. Beyond that the largest rest, and those that were asked longest ago: they give all of it back,
-// and the next pod brings it back.
+// start. Beyond that the largest rest first, and among similar ones those that were asked
+// longest ago. They give all of it back, and the next pod brings it back.
 const (
 	RestAfter = time.Minute
 	restBytes = 64 << 20
