@@ -201,6 +201,7 @@ var prices = []struct {
 	{"a byte of the key that is read", fuel.KeyByte},
 	{"a value that is read, in addition to its bytes", fuel.Value},
 	{"a byte of text in an object that isn't ASCII", fuel.Wide},
+	{"a byte of binary data in an object", fuel.Binary},
 	{"a field of a Kubernetes object, even if it is empty", fuel.Field},
 	{"a time or a quantity", fuel.Convert},
 	{"a quantity that needs arithmetic beyond 64 bits, such as 100Ti", fuel.Digits},

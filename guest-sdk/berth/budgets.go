@@ -62,6 +62,9 @@ func (c *PostFilterCycle) Budgets() (*Budgets, *Status) {
 	}
 	b := &Budgets{namespaces: map[string]*namespaceBudgets{}, unknown: []*budget{{}}}
 	fuel, paid := 0, 0
+	if objects.Len() > 0 {
+		c.nextStep() // the read may have taken most of this one's fuel
+	}
 	for o := range objects.All() {
 		name := o.Get("metadata", "namespace").Text()
 		if b.namespaces[name] == nil {

@@ -54,6 +54,7 @@ const (
 	Convert = 2500  // a time or a quantity
 	Digits  = 25000 // a quantity that needs arithmetic beyond 64 bits
 	Wide    = 20    // a byte of a text that isn't ASCII
+	Binary  = 8     // a byte that is written as base64
 	Raw     = 500   // a byte of JSON within an object
 	Power   = 1000  // of ten, in the exponent of a number there
 	CBOR    = 50000 // a byte of CBOR in place of that JSON. Nine bytes can be 5e-324.

@@ -161,6 +161,29 @@ func repeatLists(t *testing.T, namespace string, steps int) (all, large int64) {
 	return all, large
 }
 
+// In lists of all namespaces, one namespace has no more fuel than it has in reads of its own objects.
+func TestListsOfOneOther(t *testing.T) {
+	x := newArena(t, 40)
+	v := x.cp.Version
+	v.Policy.Limits.Fuel.Base, v.Policy.Limits.Fuel.PerNode = 5_000_000, 0
+	labels := map[string]string{}
+	for i := range 5000 {
+		labels[fmt.Sprint("label-", i)] = ""
+	}
+	x.onOneNode([]*v1.Pod{hosttest.PodOn("n1", "tenant", "large", labels), hosttest.PodOn("n1", "honest", "small", nil)})
+	err := x.inPermit(make([]byte, own+ownBytes), func(_ *goGuest, read readFunc) error {
+		for _, key := range []string{"v1/pods\x00\x00", "v1/pods\x00\x00", "v1/pods\x00\x00", "v1/pods\x00honest\x00"} {
+			if n, err := read(abi.ReadObjects, key); err != nil || n <= 0 {
+				return fmt.Errorf("%q: want a list, got %d, %v", key, n, err)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 // However many namespaces share the work, their objects leave a call fuel for its own.
 func TestReadsOfManyOthers(t *testing.T) {
 	const most, namespaces = 5_000_000, 30

@@ -3,6 +3,7 @@
 package view
 
 import (
+	"math"
 	"sort"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +33,9 @@ type List struct {
 	// It is nil if there is no such limit.
 	Had      map[string]int64
 	MostEach int64
+	// Paid is Had for fuel. Units says how much more a namespace may take that has taken so much.
+	Paid  map[string]int64
+	Units func(paid int64) int64
 
 	Incomplete int // parts, once it is written
 }
@@ -51,6 +55,8 @@ type part struct {
 	chosen    bool // they are known to match
 	room      int  // bytes that it may take at most
 	took      int
+	units     int64 // of fuel that it may take at most
+	paid      int64
 	cells     [][abi.CellSize]byte
 }
 
@@ -75,12 +81,12 @@ func (w *Writer) objects(l *List) error {
 		if err := w.pay(max(fuel.Look, l.Look)); err != nil {
 			return err
 		}
-		p := &part{next: next, end: next + 1, chosen: chooses, room: w.most}
+		p := &part{next: next, end: next + 1, chosen: chooses, room: w.most, units: math.MaxInt64}
 		if !single {
 			p.end = l.until(next)
 		}
 		if l.Had != nil {
-			p.room = int(l.MostEach - l.Had[l.namespace(next)])
+			p.room, p.units = int(l.MostEach-l.Had[l.namespace(next)]), l.Units(l.Paid[l.namespace(next)])
 		}
 		if !chooses || l.Matches(l.Meta(next)) {
 			parts = append(parts, p)
@@ -102,8 +108,9 @@ func (w *Writer) objects(l *List) error {
 			w.w.SetCell(at, cell)
 			at += abi.CellSize
 		}
-		if l.Had != nil && p.took > 0 {
+		if l.Had != nil && p.paid > 0 {
 			l.Had[l.namespace(p.end-1)] += int64(p.took)
+			l.Paid[l.namespace(p.end-1)] += p.paid + int64(p.took)*fuel.Byte
 		}
 		if p.next == p.end {
 			continue
@@ -132,10 +139,11 @@ func (w *Writer) share(l *List, open []*part, keep int64) []*part {
 		written = false
 		var rest []*part
 		for _, p := range open {
-			own, before, size := fuel.NewPurse(units), p.next, w.w.Len()
+			own, before, size := fuel.NewPurse(min(units, p.units-p.paid)), p.next, w.w.Len()
 			w.purse = &own
 			n := w.fill(l, p, min(room, p.room-p.took))
 			cells, p.took = cells+n, p.took+w.w.Len()-size+n*abi.CellSize
+			p.paid += own.Spent()
 			purse.Pay(own.Spent())
 			written = written || p.next > before
 			if p.next < p.end {

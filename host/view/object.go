@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/structured-merge-diff/v6/value"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -316,6 +317,11 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 	if v.Type() == quantityType {
 		return w.quantity(at, v.Interface().(resource.Quantity), depth)
 	}
+	if x, ok := reflect.TypeAssert[intstr.IntOrString](v); ok && x.Type == intstr.String {
+		return w.text(at, x.StrVal, depth)
+	} else if ok {
+		return w.any(at, int64(x.IntVal), nil, inner, depth)
+	}
 	if of == nil {
 		of = value.TypeReflectEntryOf(v.Type())
 	}
@@ -382,22 +388,19 @@ func (w *Writer) quantity(at int, q resource.Quantity, depth int) error {
 	return w.any(at, abi.Quantity{Text: q.String(), Value: whole(&q), Milli: milli(&q)}, nil, inner, depth)
 }
 
-// payForText pays for what is parsed for a struct with a JSON form of its own. A percentage may have a million bytes.
-func (w *Writer) payForText(v reflect.Value) (err error) {
-	for i := 0; i < v.NumField() && err == nil; i++ {
-		f := v.Field(i)
-		if f.Kind() == reflect.String || f.Kind() == reflect.Slice {
-			err = w.pay(int64(f.Len()) * fuel.Raw)
-		}
-		if err == nil && f.Type() == reflect.TypeFor[[]byte]() {
-			if raw := f.Bytes(); len(raw) > 0 && raw[0] >= utf8.RuneSelf { // no JSON begins so, and each CBOR object does
-				err = w.pay(int64(len(raw)) * fuel.CBOR)
-			} else {
-				err = w.pay(fuel.Exponents(raw))
-			}
-		}
+// payForText pays for the bytes that are parsed for a struct with a JSON form of its own.
+func (w *Writer) payForText(v reflect.Value) error {
+	if v.NumField() == 0 || v.Field(0).Type() != reflect.TypeFor[[]byte]() {
+		return nil
 	}
-	return err
+	raw := v.Field(0).Bytes()
+	if len(raw) > 0 && raw[0] >= utf8.RuneSelf { // no JSON begins so, and each CBOR object does
+		return w.pay(int64(len(raw)) * fuel.CBOR)
+	}
+	if err := w.pay(int64(len(raw)) * fuel.Raw); err != nil {
+		return err
+	}
+	return w.pay(fuel.Exponents(raw))
 }
 
 // converted writes what has a JSON form of its own: times, for example.
@@ -419,6 +422,9 @@ func (w *Writer) list(at int, v reflect.Value, keep Keep, depth int) error {
 	n := v.Len()
 	if v.Type().Elem().Kind() == reflect.Uint8 {
 		if err := w.begin(base64.StdEncoding.EncodedLen(n), depth); err != nil {
+			return err
+		}
+		if err := w.pay(int64(n) * fuel.Binary); err != nil {
 			return err
 		}
 		w.w.String(at, base64.StdEncoding.EncodeToString(v.Bytes()))

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"time"
@@ -174,11 +175,19 @@ func (r *Reading) leaveAny(before fuel.Purse) {
 	r.purse.Pay(took)
 }
 
-// within cuts the purse, so that the read and what was taken before are at most so many times
+// share is the fuel that a read may take, so that it and what was taken before are at most so many times
 // the fuel that stays.
+func (r *Reading) share(times, taken int64) int64 {
+	if r.Inst == nil {
+		return math.MaxInt64
+	}
+	return (times*r.Inst.LeftFuel() - taken) / (times + 1)
+}
+
+// within cuts the purse to a share.
 func (r *Reading) within(times, taken int64) bool {
 	spent := r.purse.Spent()
-	share := (times*r.Inst.LeftFuel()-taken)/(times+1) - spent
+	share := r.share(times, taken) - spent
 	if share >= r.purse.Left() {
 		return true
 	}

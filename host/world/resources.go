@@ -267,9 +267,11 @@ func readObjects(r *Reading) readAnswer {
 		if !r.enterAny() {
 			return tooLarge
 		}
-		l.Had = r.kept().owners()
+		l.Had, l.Paid = r.kept().owners(), r.fuel.owners()
 		_, l.MostEach = r.room()
+		l.Units = func(paid int64) int64 { return r.share(oneOtherTakes, paid) }
 		delete(l.Had, r.namespace()) // which has no share
+		delete(l.Paid, r.namespace())
 	}
 	if !q.Empty() {
 		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return q.Matches(data.LabelsOf(o)) }
