@@ -49,7 +49,7 @@ const (
 
 	// Estimates of fuel, as those of the search for victims.
 	budgetFuel = 15_000    // to read a budget
-	textFuel   = 5000      // and each key or value of its selector
+	textFuel   = 12_000    // and each key or value of its selector
 	readFuel   = 1_000_000 // for these in one step, and one more budget
 	matchFuel  = 4_000_000 // to match all pods of a node: each has a share, and what those before left
 )

@@ -172,7 +172,7 @@ func TestListsOfOneOther(t *testing.T) {
 	}
 	x.onOneNode([]*v1.Pod{hosttest.PodOn("n1", "tenant", "large", labels), hosttest.PodOn("n1", "honest", "small", nil)})
 	err := x.inPermit(make([]byte, own+ownBytes), func(_ *goGuest, read readFunc) error {
-		for _, key := range []string{"v1/pods\x00\x00", "v1/pods\x00\x00", "v1/pods\x00\x00", "v1/pods\x00honest\x00"} {
+		for _, key := range append(slices.Repeat([]string{"v1/pods\x00\x00"}, 6), "v1/pods\x00honest\x00") {
 			if n, err := read(abi.ReadObjects, key); err != nil || n <= 0 {
 				return fmt.Errorf("%q: want a list, got %d, %v", key, n, err)
 			}

@@ -3,9 +3,13 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/berth-scheduler/berth/test/lab"
@@ -27,6 +31,31 @@ spec: {minAvailable: 1, selector: {matchLabels: {name: database}}}
 	g.says("batch", "strict-budgets: preemption: disruption budgets protect the pods in the way")
 	g.delete("database")
 	g.bound("batch")
+}
+
+// The longest selectors of another namespace don't use up the default fuel of a policy that reads all budgets.
+func TestLongBudgetsOfOthers(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("long-budgets", 1, cores("1"))})
+	g.classes("long-budgets", 1000)
+	g.placeInOtherNamespace(g.pod("small", "0"))
+	key := strings.Repeat(strings.Repeat("a", 60)+".", 4) + "com/" + strings.Repeat("k", 60)
+	for i, terms := range []int{196, 256} {
+		budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("b", i)}}
+		budget.Spec.Selector = &metav1.LabelSelector{MatchExpressions: slices.Repeat([]metav1.LabelSelectorRequirement{{Key: key, Operator: "DoesNotExist"}}, terms)}
+		_, err := cluster.Client.PolicyV1().PodDisruptionBudgets(g.name+"-other").Create(g.ctx, budget, metav1.CreateOptions{})
+		g.check(err)
+	}
+	t.Cleanup(func() {
+		g.check(cluster.Client.PolicyV1().PodDisruptionBudgets(g.name+"-other").DeleteCollection(context.Background(), metav1.DeleteOptions{}, metav1.ListOptions{}))
+	})
+	g.load("strict-budgets", func(spec map[string]any) { delete(spec, "limits") })
+	g.create(g.pod("victim", "1"))
+	g.bound("victim")
+	g.create(g.pod("urgent", "1", class("long-budgets")))
+	g.bound("urgent")
+	if n := g.metric("berth_faults_total"); n > 0 {
+		t.Errorf("want no faults, got %v", n)
+	}
 }
 
 // A pod of a higher priority takes over the room that another pod has made.
