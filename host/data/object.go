@@ -83,7 +83,7 @@ func (o *Object) same(other *Object) bool {
 	if err != nil {
 		return false
 	}
-	b, err := new(view.Writer).Write(other.Object, len(a), &purse)
+	b, err := new(view.Writer).Write(other.Object, abi.MaxValueBytes, &purse)
 	return err == nil && bytes.Equal(a, b)
 }
 

@@ -60,6 +60,14 @@ func TestCompareBounded(t *testing.T) {
 	}
 }
 
+// An object that lacks declared fields is the same as itself. A view.Writer wants room for them all the same.
+func TestSameWithAbsentFields(t *testing.T) {
+	fields, _ := ParseFields(strings.Fields("status.a status.b status.c"))
+	if o, err := NewObject(quota("tenant", "a", 1, nil), fields); err != nil || !o.same(o) {
+		t.Errorf("want no change, got one, %v", err)
+	}
+}
+
 // A policy sees of a trimmed Go type what it would see of the whole one, and the rest takes no memory.
 func TestTrimTyped(t *testing.T) {
 	large := strings.Repeat("x", 1<<20)
