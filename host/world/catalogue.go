@@ -27,8 +27,8 @@ type catalogue struct {
 type shelf struct {
 	generation int64 // -1 in a pod group's simulation, where it says nothing
 	objects    []runtime.Object
-	shown      []*data.Object
-	round      int // in which the node was last there
+	shown      []*data.Object // for each of them; nil if it isn't selected
+	round      int            // in which the node was last there
 }
 
 // listed are the resource's objects in the snapshot of a read's cycle.
@@ -65,22 +65,40 @@ func (c *catalogue) follow(o *ownResource, nodes []fwk.NodeInfo, simulated bool)
 		if objects = o.on(objects[:0], ni); slices.Equal(objects, s.objects) {
 			continue
 		}
-		gone = append(gone, s.shown...)
-		s.objects, s.shown = slices.Clone(objects), nil
-		for _, obj := range objects {
-			if x := o.shown(obj); x != nil {
-				s.shown = append(s.shown, x)
-			}
-		}
-		added = append(added, s.shown...)
+		gone, added = s.restock(o, objects, gone, added)
 	}
 	if len(c.nodes) > len(nodes) {
 		for name, s := range c.nodes {
 			if s.round != c.round {
-				gone = append(gone, s.shown...)
+				gone, _ = s.restock(o, nil, gone, nil)
 				delete(c.nodes, name)
 			}
 		}
 	}
 	c.sorted = c.sorted.Changed(gone, added)
+}
+
+// restock puts other objects on the shelf, and appends what that changes. Those that stay aren't converted or sorted
+// again: one tenant can have thousands of pods on a node, and update one before each attempt.
+func (s *shelf) restock(o *ownResource, objects []runtime.Object, gone, added []*data.Object) (_, _ []*data.Object) {
+	before := make(map[runtime.Object]*data.Object, len(s.objects))
+	for i, obj := range s.objects {
+		before[obj] = s.shown[i]
+	}
+	s.objects, s.shown = slices.Clone(objects), make([]*data.Object, len(objects))
+	for i, obj := range objects {
+		x, stays := before[obj]
+		if delete(before, obj); !stays {
+			if x = o.shown(obj); x != nil {
+				added = append(added, x)
+			}
+		}
+		s.shown[i] = x
+	}
+	for _, x := range before {
+		if x != nil {
+			gone = append(gone, x)
+		}
+	}
+	return gone, added
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -57,5 +58,20 @@ func TestCatalogue(t *testing.T) {
 		if slices.Sort(want); !slices.Equal(want, got) {
 			t.Fatalf("step %d: want %v, got %v", step, want, got)
 		}
+	}
+}
+
+// A change of one pod converts no other pod of its node.
+func TestCatalogueKeepsEntries(t *testing.T) {
+	own := &ownResource{schedulerResource: schedulerResources["v1/pods"], selector: labels.Everything()}
+	nodes := hosttest.Nodes("a")
+	var c catalogue
+	add := func(name string) *data.Object {
+		nodes[0].(*framework.NodeInfo).AddPod(hosttest.PodOn("a", "tenant", name, nil))
+		c.follow(own, nodes, false)
+		return c.sorted.Find("tenant", "first")
+	}
+	if before, after := add("first"), add("second"); before == nil || before != after {
+		t.Errorf("want the same entry, got %p and %p", before, after)
 	}
 }
