@@ -10,7 +10,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
-	"k8s.io/component-helpers/resource"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
@@ -57,7 +56,7 @@ func hasDevices(h fwk.Handle, pod *v1.Pod) bool {
 	if len(pod.Spec.ResourceClaims) > 0 || dra == nil {
 		return dra != nil
 	}
-	for name, amount := range resource.PodRequests(view.Tamed(pod), resource.PodResourcesOptions{}) {
+	for name, amount := range view.PodRequests(pod) {
 		if !amount.IsZero() && util.IsDRAExtendedResourceName(name) && dra.DeviceClassResolver().GetDeviceClass(name) != nil {
 			return true
 		}

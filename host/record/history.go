@@ -17,7 +17,6 @@ import (
 	"k8s.io/client-go/informers"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
-	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/berth-scheduler/berth/host/unprintable"
 	"github.com/berth-scheduler/berth/host/view"
@@ -175,7 +174,7 @@ func podObject(pod *v1.Pod) Object {
 
 // outline is a pod that takes as much of its node, from the same time on.
 func outline(pod *v1.Pod) *v1.Pod {
-	requests := resourcehelper.PodRequests(view.Tamed(pod), resourcehelper.PodResourcesOptions{})
+	requests := view.PodRequests(pod)
 	if len(requests) > view.MaxPodResources {
 		requests = v1.ResourceList{v1.ResourceCPU: *requests.Cpu(), v1.ResourceMemory: *requests.Memory()}
 	}

@@ -14,6 +14,8 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 	corev1helper "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
+
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Change is something that would let a pod run. It was tried.
@@ -159,7 +161,7 @@ func (s *Simulator) smaller(ctx context.Context, pod *v1.Pod) (list []edit, _ er
 		for _, ni := range nodes {
 			free := ni.Node().Status.Allocatable[name].DeepCopy()
 			for _, p := range ni.GetPods() {
-				free.Sub(resourcehelper.PodRequests(p.GetPod(), resourcehelper.PodResourcesOptions{})[name])
+				free.Sub(view.PodRequests(p.GetPod())[name])
 			}
 			if free.Sign() > 0 && free.Cmp(want) < 0 {
 				sizes = append(sizes, free)

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic/fake"
@@ -92,6 +93,24 @@ func TestPending(t *testing.T) {
 	}
 	if diff := cmp.Diff(wantChanges, changes, cmpopts.IgnoreUnexported(Change{})); diff != "" {
 		t.Errorf("changes: -want +got\n%s", diff)
+	}
+}
+
+// A pod that is being made smaller still takes what it has.
+func TestChangesDuringResize(t *testing.T) {
+	shrinking := pod("other", "1").Node("n").Obj()
+	had := v1.ResourceList{v1.ResourceCPU: resource.MustParse("3")}
+	shrinking.Status.ContainerStatuses = []v1.ContainerStatus{
+		{Name: shrinking.Spec.Containers[0].Name, AllocatedResources: had, Resources: &v1.ResourceRequirements{Requests: had}},
+	}
+	s, waiting := of(t, stock, node("n", "4").Obj(), shrinking), pod("waiting", "2").Obj()
+	d, err := s.Decide(t.Context(), waiting)
+	if err != nil {
+		t.Fatal(err)
+	}
+	changes, err := s.Changes(t.Context(), waiting, d)
+	if err != nil || len(changes) != 1 || changes[0].What[0] != "with 1 of cpu requested instead of 2" {
+		t.Errorf("want the free CPU proposed, got %v, %v", changes, err)
 	}
 }
 
