@@ -39,6 +39,8 @@ type Fault struct {
 	Long bool
 	// Unprepared says that the policy's pre_filter wasn't called, because another plugin or policy had rejected the pod.
 	Unprepared bool
+	// Overfed says that the policy had read much of another namespace's objects, which may have used up its fuel.
+	Overfed bool
 	// Foreign says that a pod of another namespace is the cause. The attempt is repeated whatever the
 	// failure policy, or a tenant could turn the policy off for others.
 	Foreign bool

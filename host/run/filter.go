@@ -248,7 +248,7 @@ func (t *Talk) askPending(unseen func(pendingNode)) error {
 
 // succeeds makes a call that the policy must not refuse as a whole.
 func (t *Talk) succeeds(call *guest.Call) error {
-	if err := t.call(call); err != nil {
+	if err := t.callAbout(call); err != nil {
 		return err
 	}
 	if t.Result.Code != abi.Success {

@@ -125,12 +125,15 @@ func (v *Version) tenants() string {
 			said = append(said, what+": "+firstFew(namespaces))
 		}
 	}
-	var avoided []string
-	for _, n := range v.avoided.all(now) {
-		avoided = append(avoided, n.namespace)
+	blamed := func(set *expiring[neighbour]) (namespaces []string) {
+		for _, n := range set.all(now) {
+			namespaces = append(namespaces, n.namespace)
+		}
+		return namespaces
 	}
 	say("isolated namespaces", append(v.isolation.all(now), v.Aside.apart.all(now)...))
-	say("fails on placed pods of namespaces", avoided)
+	say("fails on placed pods of namespaces", blamed(&v.avoided))
+	say("runs out of fuel on objects of namespaces", blamed(&v.leftOut))
 	return strings.Join(said, "; ")
 }
 

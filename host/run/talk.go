@@ -3,6 +3,7 @@
 package run
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -134,6 +135,8 @@ func (x Part) byNode(p abi.Point, anywhere bool, known func() bool, chunk func(t
 		switch err := chunk(t); {
 		case err == nil:
 			return nil
+		case errors.Is(err, errStarved):
+			cp.alone.Store(true)
 		case len(t.pending) > 1: // one of the others may be to blame
 			if cp.alone.Store(true); t.blameChunk(err) == nil {
 				t.note(err)
@@ -236,13 +239,17 @@ func (t *Talk) call(call *guest.Call) error {
 	}
 	if !t.Desc.Pure { // else it has no clock, and can't read
 		call.Now, call.Total = c.Now.UnixNano(), c.Nodes
-		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed, Kept: t.intake}
+		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed, Kept: t.intake, Unlisted: cp.unlisted}
 		if !Rules[t.point].Outside {
 			next.Scene = c
 		}
 		t.reading.Begin(next)
 	}
-	if err := t.invokeInTime(call); err != nil {
+	err := t.invokeInTime(call)
+	if read := t.reading.Largest(); read.Bytes > 0 && read.Bytes > t.turn.read.Bytes { // never on a worker
+		t.turn.read = read
+	}
+	if err != nil {
 		return err
 	}
 	t.meters.answered(t.point, t.Result.Verdicts, cp.known.row != nil)
@@ -313,7 +320,7 @@ func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, ca
 // each call before it, with the nodes that the call was about.
 func (t *Talk) InPhases(nodes []fwk.NodeInfo, arg []byte, took func(part []fwk.NodeInfo) error) error {
 	ask := func(call *guest.Call, part []fwk.NodeInfo) (done bool, err error) {
-		if err = t.call(call); err == nil && t.Result.Code == abi.Success && took != nil {
+		if err = t.callAbout(call); err == nil && t.Result.Code == abi.Success && took != nil {
 			err = took(part)
 		}
 		if err != nil && len(part) > 1 {

@@ -84,7 +84,8 @@ type Version struct {
 	own, isolated session          // of who has mu; reached by lock only
 	isolation     expiring[string] // namespaces; see isolationTime
 	avoided       expiring[neighbour]
-	singly        expiring[string] // namespaces whose cycles ask about each node alone: see blameChunk
+	leftOut       expiring[neighbour] // of lists: see blameRead
+	singly        expiring[string]    // namespaces whose cycles ask about each node alone: see blameChunk
 	isolatedViews views
 }
 

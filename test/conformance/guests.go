@@ -50,6 +50,7 @@ const (
 	witness        = "witness"
 	hoarder        = "hoarder"
 	nosy           = "nosy"
+	census         = "census"
 	stamper        = "stamper" // the soak's
 )
 
@@ -77,6 +78,7 @@ var builds = map[string]func() ([]byte, error){
 	witness:        buildOnce("witness", ""),
 	hoarder:        buildOnce("hoarder", ""),
 	nosy:           buildOnce("nosy", ""),
+	census:         buildOnce("census", ""),
 	stamper:        buildPackage("test/soak/guests/stamper", ""),
 }
 

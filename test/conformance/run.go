@@ -113,6 +113,8 @@ var cases = []struct {
 	{"A flood of labels, and fair shares", testFairShareFlood},
 	{"Faults of a tenant", testTenantFaults},
 	{"Reads about several nodes", testReadsInChunks},
+	{"Lists for several nodes", testListsInChunks},
+	{"Objects that use up the fuel", testDearObjects},
 	{"PostFilter without PreFilter", testUnprepared},
 	{"Crashes of a tenant", testIsolation},
 	{"Signatures from before a policy", testOldSignatures},

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Command census is a guest for tests: it lists the objects of all namespaces, and works hard on each byte of their
+// texts. It rejects a pod whose name is that of an object, and a node of such a name.
+package main
+
+import "github.com/berth-scheduler/berth/guest-sdk/berth"
+
+const odds = "example.com/v1/odds"
+
+func main() {}
+
+func init() {
+	berth.Register(&berth.Policy{
+		Name: "census", Version: "1", Reads: []berth.Section{berth.PodIdentity}, Resources: []berth.Resource{{Name: odds}},
+	}, &census{})
+}
+
+type census struct {
+	at  string
+	sum uint64
+}
+
+// Config implements berth.ConfigPlugin.
+func (p *census) Config() berth.Properties {
+	return berth.Properties{berth.Property("at", &p.at, berth.String()).Doc("the extension point that reads")}
+}
+
+// PreEnqueue implements berth.PreEnqueuePlugin.
+func (p *census) PreEnqueue(c *berth.Cycle, pod berth.Pod) *berth.Status {
+	return p.read("pre_enqueue", c, pod.Name())
+}
+
+// PreFilterBegin implements berth.PreFilterNodesPlugin.
+func (*census) PreFilterBegin(*berth.Cycle, berth.Pod) *berth.Status { return nil }
+
+// PreFilterNode implements berth.PreFilterNodesPlugin.
+func (p *census) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
+	return p.read("pre_filter", c, node.Name())
+}
+
+// PreFilterEnd implements berth.PreFilterNodesPlugin.
+func (*census) PreFilterEnd(*berth.Cycle, berth.Pod) *berth.Status { return nil }
+
+// Filter implements berth.FilterPlugin.
+func (p *census) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
+	return p.read("filter", c, node.Name())
+}
+
+func (p *census) read(at string, c *berth.Cycle, name string) *berth.Status {
+	if at != p.at {
+		return nil
+	}
+	list, status := c.Objects(odds, "", "")
+	for o := range list.All() {
+		for _, b := range o.Get("spec").Text() {
+			for range 100 {
+				p.sum = 31*p.sum + uint64(b)
+			}
+		}
+		if o.Get("metadata", "name").Text() == name {
+			status = berth.UnschedulableAndUnresolvable("named")
+		}
+	}
+	return status
+}
