@@ -32,23 +32,28 @@ func withCensus(t *testing.T, e Engine, nodes int, at, failure string, objects .
 // testListsInChunks has a list that a policy can read for one node, but not for each of many in one call.
 func testListsInChunks(t *testing.T, e Engine) {
 	const nodes = 100
-	objects := []runtime.Object{odd("honest", "n90", "")}
-	for i := range 100 {
-		objects = append(objects, odd("evil", fmt.Sprint("o", i), ""))
+	large := odd("evil", "large", "")
+	large.SetLabels(numbered("l", 200)) // which cost the host much, and the policy nothing
+	objects := []runtime.Object{large}
+	for i := 0; i < nodes; i += 10 {
+		objects = append(objects, odd("honest", fmt.Sprint("n", i), ""))
 	}
 	for _, failure := range []string{"Fail", "Ignore"} {
 		t.Run("filter/"+failure, func(t *testing.T) {
 			w, _ := withCensus(t, e, nodes, "filter", failure, objects...)
-			if _, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj()); err != nil || feasible != nodes-1 {
-				t.Errorf("want all nodes but one, got %d, %v", feasible, err)
+			if _, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj()); err != nil || feasible != nodes*9/10 {
+				t.Errorf("want each tenth node rejected, got %d, %v", feasible, err)
 			}
 		})
 		t.Run("pre_filter/"+failure, func(t *testing.T) {
-			w, _ := withCensus(t, e, nodes, "pre_filter", failure, objects[1:]...)
+			w, name := withCensus(t, e, nodes, "pre_filter", failure, large)
 			for i := range 3 {
 				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); (err != nil) != (i == 0) {
 					t.Errorf("attempt %d: want only the first to fail, got %v", i, err)
 				}
+			}
+			if n := w.faults(name, "pre_filter", "fuel"); n != 0 {
+				t.Errorf("want no fault, got %v", n)
 			}
 		})
 	}
