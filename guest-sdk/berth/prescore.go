@@ -15,7 +15,7 @@ type PreScorePlugin interface {
 type PreScoreNodesPlugin interface {
 	// PreScoreBegin is called before the first node.
 	PreScoreBegin(c *Cycle, pod Pod) *Status
-	// PreScoreNode is called for each node.
+	// PreScoreNode is called for each node. An error ends PreScore with that error.
 	PreScoreNode(c *Cycle, pod Pod, node Node) *Status
 	// PreScoreEnd is called after the last node.
 	PreScoreEnd(c *Cycle, pod Pod) *Status

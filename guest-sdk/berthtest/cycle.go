@@ -235,7 +235,7 @@ func (c *Cycle) PreScore(nodes ...*NodeBuilder) Verdict {
 		r := c.call(abi.PreScore, abi.Chunk, nodes[from:to], nil)
 		v = r.verdict
 		for _, item := range r.items {
-			if item.Code != Success {
+			if item.Code != Success && item.Code != Skip {
 				v = item
 				return
 			}

@@ -145,13 +145,10 @@ func narrowInPhases(t *Talk, nodes []fwk.NodeInfo) (set sets.Set[string], _ erro
 			set = narrow(set, by)
 		}
 		for i, ni := range part {
-			switch code := t.Result.Verdicts[i].Code; code {
-			case abi.Success:
-				left.Insert(ni.Node().Name)
-			case abi.Skip:
+			if t.Result.Verdicts[i].Code == abi.Skip {
 				out = true
-			default:
-				return guest.Wrong("node %q: want %s or %s in a chunk, got %s", ni.Node().Name, abi.Success, abi.Skip, code)
+			} else {
+				left.Insert(ni.Node().Name)
 			}
 		}
 		return nil

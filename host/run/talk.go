@@ -5,6 +5,7 @@ package run
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -316,11 +317,16 @@ func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, ca
 }
 
 // InPhases asks about nodes in several calls: one to begin, the nodes in chunks, and one
-// to end. It is over with the first answer that isn't success. took looks at the answer of
-// each call before it, with the nodes that the call was about.
+// to end. It is over with the first answer that isn't success, or that is neither success nor skip
+// for a node. took looks at the answer of each call before it, with the nodes that the call was about.
 func (t *Talk) InPhases(nodes []fwk.NodeInfo, arg []byte, took func(part []fwk.NodeInfo) error) error {
+	ends := func(v guest.Verdict) bool { return v.Code != abi.Success && v.Code != abi.Skip }
 	ask := func(call *guest.Call, part []fwk.NodeInfo) (done bool, err error) {
-		if err = t.callAbout(call); err == nil && t.Result.Code == abi.Success && took != nil {
+		err = t.callAbout(call)
+		if i := slices.IndexFunc(t.Result.Verdicts, ends); err == nil && i >= 0 {
+			t.Result.Verdict = t.Result.Verdicts[i]
+		}
+		if err == nil && t.Result.Code == abi.Success && took != nil {
 			err = took(part)
 		}
 		if err != nil && len(part) > 1 {

@@ -59,6 +59,20 @@ func testListsInChunks(t *testing.T, e Engine) {
 	}
 }
 
+// testAnswerInChunk has a policy end a point with its answer about one node, as it does after a refused read. That is no fault.
+func testAnswerInChunk(t *testing.T, e Engine) {
+	for _, at := range []string{"pre_filter", "pre_score"} {
+		t.Run(at, func(t *testing.T) {
+			w, name := withCensus(t, e, 3, at, "Fail", odd("tenant", "n1", ""))
+			for range 2 * quarantineAfter {
+				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); err == nil || !strings.Contains(err.Error(), name+": named") {
+					t.Fatalf("want the policy's reason, got %v", err)
+				}
+			}
+		})
+	}
+}
+
 // testDearObjects has objects that the host can show, but on which a policy uses up its fuel.
 func testDearObjects(t *testing.T, e Engine) {
 	dear := odd("evil", "dear", strings.Repeat("x", 100_000))

@@ -114,6 +114,7 @@ var cases = []struct {
 	{"Faults of a tenant", testTenantFaults},
 	{"Reads about several nodes", testReadsInChunks},
 	{"Lists for several nodes", testListsInChunks},
+	{"An answer about one of all nodes", testAnswerInChunk},
 	{"Objects that use up the fuel", testDearObjects},
 	{"PostFilter without PreFilter", testUnprepared},
 	{"Crashes of a tenant", testIsolation},

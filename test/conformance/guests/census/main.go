@@ -47,6 +47,23 @@ func (p *census) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Sta
 	return p.read("filter", c, node.Name())
 }
 
+// PreScoreBegin implements berth.PreScoreNodesPlugin.
+func (*census) PreScoreBegin(*berth.Cycle, berth.Pod) *berth.Status { return nil }
+
+// PreScoreNode implements berth.PreScoreNodesPlugin.
+func (p *census) PreScoreNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
+	if p.read("pre_score", c, node.Name()) != nil {
+		return berth.Error("named")
+	}
+	return nil
+}
+
+// PreScoreEnd implements berth.PreScoreNodesPlugin.
+func (*census) PreScoreEnd(*berth.Cycle, berth.Pod) *berth.Status { return nil }
+
+// Score implements berth.ScorePlugin.
+func (*census) Score(*berth.Cycle, berth.Pod, berth.Node) (int64, *berth.Status) { return 0, nil }
+
 func (p *census) read(at string, c *berth.Cycle, name string) *berth.Status {
 	if at != p.at {
 		return nil
