@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -26,7 +27,9 @@ func setModule(policyYAML []byte, change func(*policy.Module)) ([]byte, error) {
 		return nil, err
 	}
 	want := p.Module
-	change(&want)
+	if change(&want); reflect.DeepEqual(want, p.Module) {
+		return policyYAML, nil
+	}
 	var doc yaml.Node
 	if err := yaml.Unmarshal(policyYAML, &doc); err != nil {
 		return nil, fmt.Errorf("policy.yaml: %w", err)
@@ -65,7 +68,7 @@ func moduleText(m *policy.Module) string {
 	braces := func(pairs ...string) string { // of names and values, of which "" and 0 say nothing
 		var fields []string
 		for i := 0; i < len(pairs); i += 2 {
-			if value := pairs[i+1]; value != "" && value != "0" {
+			if value := pairs[i+1]; value != "" && value != "0" && value != `""` {
 				fields = append(fields, pairs[i]+": "+value)
 			}
 		}
@@ -75,7 +78,7 @@ func moduleText(m *policy.Module) string {
 	if c := m.ConfigMap; c != nil {
 		configMap = braces("name", c.Name, "key", c.Key, "parts", fmt.Sprint(c.Parts))
 	}
-	return braces("file", m.File, "digest", m.Digest, "configMap", configMap)
+	return braces("file", m.File, "digest", m.Digest, "configMap", configMap, "image", strconv.Quote(m.Image), "signature", strconv.Quote(m.Signature))
 }
 
 // entry finds a key's value in a mapping, and the line of the key.

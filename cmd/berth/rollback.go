@@ -107,7 +107,7 @@ func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptio
 	}
 	var others []kept
 	for _, c := range copies {
-		if c.UID == now.UID && !(c.ModuleDigest == now.ModuleDigest && bytes.Equal(c.PolicyYAML, now.PolicyYAML)) {
+		if c.UID == now.UID && !(sameModule(c, now) && bytes.Equal(c.PolicyYAML, now.PolicyYAML)) {
 			others = append(others, newKept(c))
 		}
 	}
@@ -120,7 +120,7 @@ func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptio
 	}
 	if o.dryRun {
 		same := ""
-		if back.ModuleDigest == now.ModuleDigest {
+		if sameModule(back.Copy, now) {
 			same = ": the same module, with another policy.yaml"
 		}
 		_, err := fmt.Fprintf(io.out, "%s would go back to %s%s\n", object, back, same)
@@ -139,10 +139,16 @@ func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptio
 	return err
 }
 
-// regained are the rights that a rollback gives back. now is nil if its policy.yaml can't be read.
+// sameModule says whether a document has the module of a kept version. An image isn't pulled: its address has a digest.
+func sameModule(c store.Copy, now source.Document) bool {
+	image := c.Policy.Module.Image
+	return c.ModuleDigest == now.ModuleDigest || image != "" && now.Policy != nil && image == now.Policy.Module.Image
+}
+
+// regained are the rights that a rollback gives back. now is nil if its policy.yaml can't be read, and any may have been taken back.
 func regained(back, now *policy.Policy) (rights []string) {
 	if now == nil {
-		return nil
+		now = new(policy.Policy)
 	}
 	for _, p := range back.Permissions {
 		if !now.Allows(p) {
@@ -196,7 +202,7 @@ func (l *liveCluster) policyObject(ctx context.Context, name string) (*policyObj
 		}
 		found = &policyObject{resource, source.FromResource(resource), func(ctx context.Context, c store.Copy) error { return l.putResourceBack(ctx, resource, c) }}
 	}
-	if found.now.Away() { // only to compare: what can't be read is another version
+	if found.now.Away() && found.now.Policy.Module.Image == "" { // only to compare: what can't be read is another version
 		wasm, _ := source.ReadModule(ctx, l.client, namespace, found.now.Policy)
 		found.now = found.now.Fetch(ctx, given(wasm))
 	}
@@ -278,7 +284,9 @@ func (l *liveCluster) putResourceBack(ctx context.Context, resource *unstructure
 	if err != nil {
 		return err
 	}
-	if then.Spec["module"], err = runtime.DefaultUnstructuredConverter.ToUnstructured(&policy.Module{Digest: c.Policy.Module.Digest, ConfigMap: where}); err != nil {
+	m := c.Policy.Module
+	m.File, m.ConfigMap = "", where
+	if then.Spec["module"], err = runtime.DefaultUnstructuredConverter.ToUnstructured(&m); err != nil {
 		return err
 	}
 	return replaceSpec(ctx, l.resources.Resource(policy.Resource).Namespace(resource.GetNamespace()), resource, then.Spec)
@@ -317,8 +325,11 @@ func writeSpec(ctx context.Context, client dynamic.ResourceInterface, resource *
 }
 
 // putModule makes sure that the module of a version is in ConfigMaps, and returns which:
-// those where it was, if they still hold it.
+// those where it was, if they still hold it. An image stays in its registry.
 func (l *liveCluster) putModule(ctx context.Context, owner metav1.Object, c store.Copy) (*policy.ModuleConfigMap, error) {
+	if c.Policy.Module.Image != "" {
+		return nil, nil
+	}
 	if wasm, err := source.ReadModule(ctx, l.client, owner.GetNamespace(), c.Policy); err == nil && source.Digest(wasm) == c.ModuleDigest {
 		return c.Policy.Module.ConfigMap, nil
 	}

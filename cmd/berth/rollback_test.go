@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	applyv1 "k8s.io/client-go/applyconfigurations/core/v1"
 
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 	"github.com/berth-scheduler/berth/host/weave"
@@ -180,5 +181,14 @@ func TestRollbackProblems(t *testing.T) {
 	}
 	if got, said := r.back("disk", rollbackOptions{}); got != exitProblem || !strings.Contains(said, "comes from the scheduler's directory pools") {
 		t.Errorf("directory: want that said, got %d and %q", got, said)
+	}
+}
+
+// A policy.yaml that can't be read may have taken any right back.
+func TestRegainedAfterTypo(t *testing.T) {
+	back := new(policy.Policy)
+	back.Permissions = []policy.Permission{{Action: "evict"}}
+	if got := regained(back, nil); len(got) != 1 || got[0] != "evict" {
+		t.Errorf("want evict named, got %q", got)
 	}
 }

@@ -237,16 +237,12 @@ func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 	if err := s.Inst.SetPod(record); err != nil {
 		return err
 	}
-	now := s.v.World.Clock()
-	s.reading.Begin(world.Reading{World: s.v.World, Client: &s.v.Client, Point: p, Pod: pod, Inst: s.Inst, Unlisted: s.v.unlistedFor(s.namespace, now)})
+	s.reading.Begin(world.Reading{World: s.v.World, Client: &s.v.Client, Point: p, Pod: pod, Inst: s.Inst})
 	call := guest.Call{Point: p, Arg: arg}
 	if !s.v.Desc.Pure {
-		call.Now = now.UnixNano()
+		call.Now = s.v.World.Clock().UnixNano()
 	}
 	if _, err := s.v.invoke(s.Inst, pod, s.namespace, &call, &s.result); err != nil {
-		if f, ok := guest.AsFault(err); ok && p != abi.QueueingHint { // there somebody else's event may be to blame
-			s.v.blameRead(f, s.namespace, s.reading.Largest())
-		}
 		return err
 	}
 	use(&s.result)

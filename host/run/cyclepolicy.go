@@ -51,7 +51,6 @@ type CyclePolicy struct {
 	named     []string // nodes that couldn't be shown
 
 	avoids        neighbours
-	unlisted      []string // namespaces: see blameRead
 	beganIsolated bool
 	inSession     turn // see CyclePolicy.turn
 
@@ -74,7 +73,6 @@ type turn struct {
 	gen      uint64        // generation of the instance that holds the states
 	states   bool          // the guest holds states of this cycle
 	ranked   time.Duration // the time of score_placement
-	read     world.Portion // the largest of any call. The policy may keep it for later ones.
 	faults   int
 	charged  bool // a fault counts for the policy's health
 	keeps    *int // session.kept that it is counted in, which may be a former's by now
@@ -92,7 +90,6 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 		cp.beganIsolated = cp.isolation.has(world.NamespaceOf(c.About()), c.Now)
 	}
 	cp.avoids = slices.DeleteFunc(cp.avoided.all(c.Now), func(n neighbour) bool { return !n.avoidedBy(world.NamespaceOf(c.About())) })
-	cp.unlisted = cp.unlistedFor(world.NamespaceOf(c.About()), c.Now)
 	if cp.singly.has(world.NamespaceOf(c.About()), c.Now) {
 		cp.alone.Store(true)
 	}

@@ -4,15 +4,14 @@ package run
 
 import (
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// expiring is a set whose members leave at a time of their own. It is safe for concurrent use.
+// expiring is a set whose members leave at a time of their own. One goroutine at a time may add,
+// and any may read.
 type expiring[K comparable] struct {
-	adding sync.Mutex
-	until  atomic.Pointer[map[K]time.Time]
+	until atomic.Pointer[map[K]time.Time]
 }
 
 func (x *expiring[K]) has(k K, now time.Time) bool {
@@ -32,8 +31,6 @@ func (x *expiring[K]) all(now time.Time) (list []K) {
 }
 
 func (x *expiring[K]) add(k K, now time.Time, d time.Duration) {
-	x.adding.Lock()
-	defer x.adding.Unlock()
 	until := map[K]time.Time{}
 	if old := x.until.Load(); old != nil {
 		until = maps.Clone(*old)

@@ -93,12 +93,11 @@ func (t *Talk) note(err error) *guest.Fault {
 // failed for the rest of the cycle.
 func (t *Talk) charge(err error) *guest.Fault {
 	f := t.note(err)
-	f.Foreign = f.Foreign || t.blameRead(f, world.NamespaceOf(t.scene.About()), t.turn.read)
 	if !t.turn.charged && !guest.IsUnfit(f) {
 		t.turn.charged = true
 		t.FaultedAt(InCycles, f, t.scene.About())
 	}
-	if t.turn.faults >= MaxFaults || f.Foreign {
+	if t.turn.faults >= MaxFaults {
 		t.Cp.giveUp(f)
 	}
 	return f

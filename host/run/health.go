@@ -274,7 +274,7 @@ func (v *Version) FaultedAt(at abi.Point, f *guest.Fault, pod *v1.Pod) {
 	if at == abi.QueueingHint {
 		return // whoever made the event isn't the pod that waits, and it costs a wake-up
 	}
-	if f.Foreign || f.Unprepared || f.Overfed || f.Long {
+	if f.Foreign || f.Unprepared || f.Long {
 		return // others can cause these. MakingShare bounds the time of long searches for victims
 	}
 	d, times, alone := v.Health.faultOf(at, world.NamespaceOf(pod), f.Large, v.World.Clock())

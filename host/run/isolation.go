@@ -125,15 +125,12 @@ func (v *Version) tenants() string {
 			said = append(said, what+": "+firstFew(namespaces))
 		}
 	}
-	blamed := func(set *expiring[neighbour]) (namespaces []string) {
-		for _, n := range set.all(now) {
-			namespaces = append(namespaces, n.namespace)
-		}
-		return namespaces
+	var avoided []string
+	for _, n := range v.avoided.all(now) {
+		avoided = append(avoided, n.namespace)
 	}
 	say("isolated namespaces", append(v.isolation.all(now), v.Aside.apart.all(now)...))
-	say("fails on placed pods of namespaces", blamed(&v.avoided))
-	say("runs out of fuel on objects of namespaces", blamed(&v.leftOut))
+	say("fails on placed pods of namespaces", avoided)
 	return strings.Join(said, "; ")
 }
 

@@ -97,7 +97,7 @@ func (cp *CyclePolicy) shuns() bool {
 // blameNeighbour looks for the cause of a fault among the pods on the nodes that the policy was
 // shown, and says whether it is there. Later cycles of the pod's namespace avoid it.
 func (t *Talk) blameNeighbour() bool {
-	q := inquest{Version: t.Version, scene: t.scene, point: t.point, strings: t.shown.table(), unlisted: t.Cp.unlisted}
+	q := inquest{Version: t.Version, scene: t.scene, point: t.point, strings: t.shown.table()}
 	if q.point == abi.NormalizeScore { // which finds a score out of range
 		q.point = abi.Score
 	}
@@ -131,17 +131,33 @@ func (s *session) avoid(n neighbour) {
 	}
 }
 
+// blameChunk is the fault of a call about several nodes that ran out of fuel after it read objects of other namespaces,
+// else nil. Their owners can arrange that, although each node alone passes, so nobody is charged. Later cycles of the
+// pod's namespace ask about single nodes, and a fault there has a cause that can be found. That lasts
+// as long as an isolation, so nobody gets more crashes of the shared instance by it.
+func (t *Talk) blameChunk(err error) *guest.Fault {
+	if f, ok := guest.AsFault(err); !ok || f.Cause != guest.Fuel || !t.reading.ReadOthers() {
+		return nil
+	}
+	pod := t.scene.About()
+	namespace := world.NamespaceOf(pod)
+	f, _ := t.fault(t.point, pod, err)
+	f.Foreign, t.culprit = true, namespace+" or others"
+	t.FaultedAt(InCycles, f, pod)
+	t.singly.add(namespace, t.World.Clock(), isolationTime)
+	return f
+}
+
 // inquest asks a new instance about a cycle's pod and single nodes. Nothing that it answers takes effect.
 type inquest struct {
 	*Version
-	scene    *world.Scene
-	point    abi.Point
-	strings  *intern.Table // of the fault: with a new one, pods would have labels that they lacked then
-	unlisted []string
-	inst     *guest.Instance
-	shown    views
-	reading  world.Reading
-	until    time.Time
+	scene   *world.Scene
+	point   abi.Point
+	strings *intern.Table // of the fault: with a new one, pods would have labels that they lacked then
+	inst    *guest.Instance
+	shown   views
+	reading world.Reading
+	until   time.Time
 }
 
 // find is a namespace with whose pods the policy fails on a node, although it works without them. Only
@@ -228,7 +244,7 @@ func (q *inquest) fails(ni fwk.NodeInfo) bool {
 		if call.Cycle, call.State, call.Owner = q.scene.ID, state, q.scene.Pod.Namespace; !q.Desc.Pure {
 			call.Now, call.Total = q.scene.Now.UnixNano(), q.scene.Nodes
 		}
-		q.reading.Begin(world.Reading{World: q.World, Client: &q.Client, Point: call.Point, Pod: q.scene.Pod, Inst: q.inst, Scene: q.scene, Unlisted: q.unlisted})
+		q.reading.Begin(world.Reading{World: q.World, Client: &q.Client, Point: call.Point, Pod: q.scene.Pod, Inst: q.inst, Scene: q.scene})
 		asks := world.Asking{Client: &q.Client, Point: call.Point}
 		if q.inst.Call(&call, &r) != nil || asks.Check(&r) != nil || len(r.Scores) > 0 && !normalizable(q.Desc.Normalize, r.Scores[0]) {
 			return true

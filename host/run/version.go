@@ -84,8 +84,7 @@ type Version struct {
 	own, isolated session          // of who has mu; reached by lock only
 	isolation     expiring[string] // namespaces; see isolationTime
 	avoided       expiring[neighbour]
-	leftOut       expiring[neighbour] // of lists: see blameRead
-	singly        expiring[string]    // namespaces whose cycles ask about each node alone: see blameChunk
+	singly        expiring[string] // namespaces whose cycles ask about each node alone: see blameChunk
 	isolatedViews views
 }
 

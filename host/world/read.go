@@ -31,7 +31,6 @@ type Reading struct {
 	Inst     *guest.Instance          // that calls; nil has fuel without end
 	Proposed []fwk.ProposedAssignment // of the placement that is being scored
 	Kept     *Intake                  // bytes of all steps of a conversation, whose guest keeps what it reads; nil outside of one
-	Unlisted []string                 // namespaces that lists of all namespaces show as incomplete
 	what     abi.Read
 	key      []string
 	purse    fuel.Purse   // what the read may take
@@ -40,7 +39,6 @@ type Reading struct {
 	foreign     bool   // others than the pod's namespace decide what the read costs
 	owner       string // the one of them whose objects are read, if there is one
 	fuel, bytes Intake // of the call
-	refused     bool   // a read of the call was too large
 
 	searched fwk.NodeInfo // the last node of the call on which a pod was read
 	placed   PodFinder
@@ -132,7 +130,7 @@ func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int
 		r.purse = fuel.NewPurse(r.Inst.LeftFuel() / 2)
 	}
 	record, code = r.answer(what, key)
-	if r.refused = r.refused || code == abi.ReadTooLarge; r.foreign {
+	if r.foreign {
 		r.fuel.add(r.owner, r.purse.Spent()+int64(len(record))*fuel.Byte)
 		r.kept().add(r.owner, int64(len(record)))
 	}
@@ -143,25 +141,6 @@ func (r *Reading) kept() *Intake { return cmp.Or(r.Kept, &r.bytes) }
 
 // ReadOthers says whether the call has paid for objects of other namespaces.
 func (r *Reading) ReadOthers() bool { return r.fuel.all > 0 }
-
-// Refused says whether a read of the call was too large.
-func (r *Reading) Refused() bool { return r.refused }
-
-// Portion is how much was read of a namespace's objects.
-type Portion struct {
-	Namespace string
-	Bytes     int64
-}
-
-// Largest is the largest portion of the call, or of its conversation. The pod's own namespace has one only in lists of all namespaces.
-func (r *Reading) Largest() (most Portion) {
-	for namespace, n := range r.kept().by {
-		if n > most.Bytes || n == most.Bytes && namespace < most.Namespace {
-			most = Portion{namespace, n}
-		}
-	}
-	return most
-}
 
 // The objects of other namespaces than the pod's may take so many times as much of a call's fuel
 // as they leave: else a dozen halves would end the call.

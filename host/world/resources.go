@@ -267,7 +267,7 @@ func readObjects(r *Reading) readAnswer {
 		if !r.enterAny() {
 			return tooLarge
 		}
-		l.Had, l.Paid, l.Unlisted = r.kept().owners(), r.fuel.owners(), r.Unlisted
+		l.Had, l.Paid = r.kept().owners(), r.fuel.owners()
 		_, l.MostEach = r.room()
 		l.Units = func(paid int64) int64 { return r.share(oneOtherTakes, paid) }
 		delete(l.Had, r.namespace()) // which has no share
