@@ -89,11 +89,16 @@ func (r *room) make(t roomTalk) roomEnd {
 			r.cs.Cycles.Refused(r.cs.Cycle, cp)
 			reasons = append(reasons, verdict.Reasons...)
 		case !cp.ForgivesError(r.point, verdict):
-			return roomEnd{status: run.Status(verdict)}
+			r.host.desk.WakeSpaced(againAfter, r.cs.About())
+			return roomEnd{status: r.cs.Refuse(cp, run.Status(verdict))}
 		}
 	}
 	return roomEnd{status: fwk.NewStatus(fwk.Unschedulable, reasons...), passed: true}
 }
+
+// againAfter is when a pod is tried again after a policy's error, which may pass: the scheduler's longest default back-off.
+// The scheduler itself would have the pod wait for events of the plugins that rejected it.
+const againAfter = 10 * time.Second
 
 // search asks one policy. If victims couldn't be evicted before, it first looks for others.
 func (r *room) search(t roomTalk, i int, refusing [][]string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {

@@ -15,8 +15,8 @@ type PlacementGeneratePlugin interface {
 	// group to the next policy, and to the scheduler's own plugin; Unschedulable,
 	// here and later, turns it down.
 	GeneratePlacementsBegin(c *Cycle, group Group) *Status
-	// GeneratePlacementsNode is called for each node. Any status but Success ends
-	// the attempt.
+	// GeneratePlacementsNode is called for each node. It may answer as
+	// GeneratePlacementsBegin does, for the whole group.
 	GeneratePlacementsNode(c *Cycle, group Group, node Node) *Status
 	// GeneratePlacementsEnd returns the sets, each with a name of its own.
 	GeneratePlacementsEnd(c *Cycle, group Group) ([]Placement, *Status)
@@ -32,8 +32,8 @@ type Placement struct {
 type PlacementScorePlugin interface {
 	// ScorePlacementBegin is called before the placement's first node.
 	ScorePlacementBegin(c *Cycle, group Group, trial PlacementTrial) *Status
-	// ScorePlacementNode is called for each node of the placement. Any status but
-	// Success ends the attempt.
+	// ScorePlacementNode is called for each node of the placement. It
+	// answers with Success or Error.
 	ScorePlacementNode(c *Cycle, group Group, trial PlacementTrial, node Node) *Status
 	// ScorePlacementEnd returns the score: any number if NormalizePlacementScore
 	// maps it, else 0 to 100.

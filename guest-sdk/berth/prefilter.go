@@ -25,7 +25,7 @@ type PreFilterNodesPlugin interface {
 	// PreFilterNode is called for each node. Skip leaves the node out of those
 	// to consider; any other status but Success ends the pod's cycle.
 	PreFilterNode(c *Cycle, pod Pod, node Node) *Status
-	// PreFilterEnd is called after the last node.
+	// PreFilterEnd is called after the last node. Skip also takes back the nodes that were left out.
 	PreFilterEnd(c *Cycle, pod Pod) *Status
 }
 

@@ -163,6 +163,27 @@ func TestReadRefused(t *testing.T) {
 	}
 }
 
+// undoing reads in Unreserve.
+type undoing reading
+
+func (undoing) Reserve(*berth.Cycle, berth.Pod, berth.Node) *berth.Status { return nil }
+
+func (f undoing) Unreserve(c *berth.Cycle, _ berth.Pod, _ berth.Node) { _, _ = f(c) }
+
+// The snapshot may be another cycle's by then.
+func TestReadAfterCycle(t *testing.T) {
+	for _, read := range []undoing{
+		func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.WholeNode("n") },
+		func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Objects("v1/pods", "", "") },
+	} {
+		h := berthtest.New(t, &berth.Policy{Name: "p", Version: "1", Resources: []berth.Resource{{Name: "v1/pods"}}}, read, nil)
+		got := panics(t, func() { h.Cycle(berthtest.Pod("ns", "p")).Unreserve(berthtest.Node("n")) })
+		if !strings.Contains(got, "unreserve: the host refuses to read") {
+			t.Errorf("want the read refused, got %q", got)
+		}
+	}
+}
+
 func TestReadNotReady(t *testing.T) {
 	h := berthtest.New(t, &readingPolicy, reading(func(c *berth.Cycle) (berth.Object, *berth.Status) { return c.Objects(quotas, "", "") }), nil)
 	h.SetNotReady(quotas, true)

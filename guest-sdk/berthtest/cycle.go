@@ -189,7 +189,7 @@ func (c *Cycle) PreFilter(nodes ...*NodeBuilder) PreFilterResult {
 	if out.Code == Success {
 		out.Verdict = c.call(abi.PreFilter, abi.End, nil, nil).verdict
 	}
-	if out.All {
+	if out.All = out.All || out.Code == Skip; out.All {
 		out.Nodes = nil
 	}
 	return out

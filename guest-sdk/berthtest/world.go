@@ -174,12 +174,19 @@ func (h *Host) Stored(key string) any {
 	return k.value
 }
 
+// afterCycle are the points that can come after the scheduling cycle has ended.
+var afterCycle = []abi.Point{abi.Unreserve, abi.PreBindPreFlight, abi.PreBind, abi.Bind, abi.PostBind}
+
 // answer answers the import read as the host does: refused is what isn't
 // declared, and the snapshot outside a cycle.
 func (h *Host) answer(q request, what abi.Read, key string) ([]byte, int64) {
 	part := append(strings.Split(key, "\x00"), "", "", "")
 	d, w := h.description, &h.world
-	if int(what) >= len(reads) || reads[what].Cycle && q.cycle == 0 {
+	if len(key) > abi.MaxReadKeyBytes {
+		return nil, abi.ReadTooLarge
+	}
+	outside := q.cycle == 0 || slices.Contains(afterCycle, q.point)
+	if int(what) >= len(reads) || reads[what].Cycle && outside {
 		return nil, abi.ReadRefused
 	}
 	var tree any
@@ -202,7 +209,8 @@ func (h *Host) answer(q request, what abi.Read, key string) ([]byte, int64) {
 			}
 		}
 	case abi.ReadObject, abi.ReadObjects:
-		refused = !slices.ContainsFunc(d.Resources, func(r abi.Resource) bool { return r.Name == part[0] })
+		refused = !slices.ContainsFunc(d.Resources, func(r abi.Resource) bool { return r.Name == part[0] }) ||
+			outside && (part[0] == "v1/pods" || part[0] == "v1/nodes")
 		if what == abi.ReadObjects {
 			tree = w.list(part[0], part[1], part[2])
 		} else if o, ok := w.objects[part[0]][[2]string{part[1], part[2]}]; ok {

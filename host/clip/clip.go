@@ -4,8 +4,8 @@
 package clip
 
 import (
+	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -31,7 +31,7 @@ func Dotted(text string, most int) string {
 // Printable has "?" for each character that a terminal might obey, and for each byte that isn't UTF-8.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r == utf8.RuneError || !unicode.IsPrint(r) {
+		if r == utf8.RuneError || !strconv.IsPrint(r) {
 			return '?'
 		}
 		return r

@@ -336,7 +336,7 @@ func (in *Instance) readScores(c *Call) error {
 	return nil
 }
 
-// readItems copies out the answer about each node.
+// readItems copies out the answer about each node. In a chunk, the first that is neither success nor skip is the call's.
 func (in *Instance) readItems(c *Call, out *Result, b []byte, size int) (err error) {
 	n, le := len(c.Nodes), binary.LittleEndian
 	code, reasons, ptr := abi.VerdictCode, abi.VerdictReasonsLen, abi.VerdictReasonsPtr
@@ -354,6 +354,9 @@ func (in *Instance) readItems(c *Call, out *Result, b []byte, size int) (err err
 		if said := le.Uint32(item[code:]); abi.Code(said) != abi.Success {
 			if out.Verdicts[i], err = in.verdict(&abi.Points[c.Point], said, le.Uint32(item[reasons:]), le.Uint32(item[ptr:])); err != nil {
 				return in.bad(c, fmt.Sprintf("item %d", i), err)
+			}
+			if c.Phase == abi.Chunk && out.Code == abi.Success && abi.Code(said) != abi.Skip {
+				out.Verdict = out.Verdicts[i]
 			}
 		}
 	}
@@ -413,11 +416,9 @@ func (in *Instance) readList(out *Result, ptr, n uint32) error {
 	// All are parts of one string: 100,000 would else take as many allocations.
 	total := 0
 	for i := range int(n) {
-		l := binary.LittleEndian.Uint32(refs[i*8+4:])
-		if l == 0 || l > abi.MaxNameBytes {
-			return fmt.Errorf("name %d: want 1 to %d bytes, got %d", i, abi.MaxNameBytes, l)
+		if l := binary.LittleEndian.Uint32(refs[i*8+4:]); l <= abi.MaxNameBytes {
+			total += int(l)
 		}
-		total += int(l)
 	}
 	if err := in.pay(abi.PreFilter, int64(total)*fuel.NameByte); err != nil {
 		return err
@@ -429,6 +430,9 @@ func (in *Instance) readList(out *Result, ptr, n uint32) error {
 		name, ok := in.mem.Read(p, l)
 		if !ok {
 			return fmt.Errorf("name %d: want %d bytes inside memory, got address %d", i, l, p)
+		}
+		if l == 0 || l > abi.MaxNameBytes { // no node has such a name, which may come from a tenant's annotation
+			continue
 		}
 		from := all.Len()
 		all.Write(name)

@@ -132,7 +132,7 @@ func hostIntern(in *Instance, stack []uint64) error {
 //
 //	what        a number of abi.ReadTable
 //	key         first byte of the key, its parts joined by NULs
-//	key_len     bytes, at most abi.MaxReadKeyBytes
+//	key_len     bytes; more than abi.MaxReadKeyBytes are answered as too large
 //	buffer      where the record goes, 8-aligned
 //	buffer_len  bytes there
 //
@@ -143,9 +143,13 @@ func hostRead(in *Instance, stack []uint64) error {
 	if err := in.charge(fuel.Call + int64(min(n, abi.MaxReadKeyBytes))*fuel.KeyByte); err != nil {
 		return err
 	}
-	key, err := in.bytes(ptr, n, abi.MaxReadKeyBytes)
+	key, err := in.bytes(ptr, n, n)
 	if err != nil {
 		return fmt.Errorf("read: key: %w", err)
+	}
+	if answer := int64(abi.ReadTooLarge); n > abi.MaxReadKeyBytes { // it may come from a tenant's annotation
+		stack[0] = uint64(answer)
+		return nil
 	}
 	if in.lastRead.what != what || string(key) != in.lastRead.key || in.lastRead.record == nil {
 		in.lastRead = reading{what: what, key: string(key)}

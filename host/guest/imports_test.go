@@ -251,6 +251,9 @@ func TestRead(t *testing.T) {
 	if got := read(abi.ReadState, "k", 8); got != abi.ReadNotReady {
 		t.Errorf("state: want %d, got %d", abi.ReadNotReady, got)
 	}
+	if got := read(abi.ReadObject, strings.Repeat("k", abi.MaxReadKeyBytes+1), 8); got != abi.ReadTooLarge {
+		t.Errorf("a long key: want %d, got %d", abi.ReadTooLarge, got)
+	}
 	if diff := cmp.Diff([]string{fmt.Sprint(abi.ReadObject, " a\x00b"), fmt.Sprint(abi.ReadState, " k")}, asked); diff != "" {
 		t.Errorf("asked: want (-), got (+):\n%s", diff)
 	}

@@ -5,14 +5,14 @@ package guest
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/fuel"
 )
 
@@ -102,10 +102,10 @@ func (in *Instance) readReasons(point abi.Point, n, ptr uint32) ([]string, error
 	start := 0
 	for i := range set {
 		text := rc.key[start:ends[i]]
-		if err := checkText(text); err != nil {
-			return nil, fmt.Errorf("reason: %w", err)
+		if !utf8.Valid(text) {
+			return nil, errors.New("reason: want UTF-8 text, got other bytes")
 		}
-		set[i] = rc.prefix + cmp.Or(OwnWords(string(text)), noReason)
+		set[i] = rc.prefix + cmp.Or(Said(string(text)), noReason)
 		start = ends[i] + 1
 	}
 	if len(rc.sets) < maxCachedReasons {
@@ -117,27 +117,9 @@ func (in *Instance) readReasons(point abi.Point, n, ptr uint32) ([]string, error
 	return set, nil
 }
 
-// CheckText refuses text of a guest that must not reach an event or a terminal,
-// or is longer than a reason.
-func CheckText(s string) error {
-	if len(s) > abi.MaxReasonBytes {
-		return fmt.Errorf("want at most %d bytes, got %d", abi.MaxReasonBytes, len(s))
-	}
-	return checkText([]byte(s))
-}
-
-// checkText refuses what must not reach an event or a terminal.
-func checkText(b []byte) error {
-	if !utf8.Valid(b) {
-		return fmt.Errorf("want UTF-8 text, got other bytes")
-	}
-	for i, r := range string(b) {
-		if (r < ' ' || r >= unicode.MaxASCII) && !strconv.IsPrint(r) {
-			return fmt.Errorf("want printable text, got %U at byte %d", r, i)
-		}
-	}
-	return nil
-}
+// Said is a policy's text as it may reach an event or a terminal. It is mended and not refused, because it may
+// quote what a tenant wrote.
+func Said(text string) string { return OwnWords(clip.Printable(clip.Head(text, abi.MaxReasonBytes))) }
 
 // OwnWords is a text of a policy in which nobody else seems to speak. Events and
 // explanations have what several say in one line, so these parts of a text change:

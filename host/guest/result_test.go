@@ -80,8 +80,6 @@ func TestBadResults(t *testing.T) {
 		"list long":              {preFilter, list(abi.ResultListLen, abi.MaxListLen+1), "got 100001"},
 		"list outside":           {begin, list(abi.ResultListLen, 1, abi.ResultListPtr, outside), "want 1 names inside"},
 		"name outside":           {preFilter, withName(outside, 3), "name 0: want 3 bytes inside"},
-		"name empty":             {preFilter, withName(64, 0), "got 0"},
-		"name long":              {preFilter, withName(64, abi.MaxNameBytes+1), "got 254"},
 		"score's code left out":  {score, success(score1+abi.ScoreCode, uint32(abi.Unset), item0+abi.ScoreCode, 0), "item 1: code"},
 		"score's code":           {score, success(item0+abi.ScoreCode, uint32(abi.Wait)), "item 0: code"},
 		"whole with code":        {score, success(abi.ResultCode, uint32(abi.Unschedulable)), "code: want one of"},
@@ -257,6 +255,20 @@ func withName(ptr, n uint32) func(*fakeGuest, []byte) {
 	}
 }
 
+// A name that no node can have is ignored, as is any other name of no node.
+func TestImpossibleNames(t *testing.T) {
+	for _, n := range []uint32{0, abi.MaxNameBytes + 1} {
+		in := fake(t, &fakeGuest{answer: func(g *fakeGuest, frame []byte) uint32 {
+			withName(64, n)(g, g.result(frame))
+			return abi.Answered
+		}}, Options{})
+		var out Result
+		if err := in.Call(&Call{Point: abi.PreFilter}, &out); err != nil || !out.ListSet || len(out.List) > 0 {
+			t.Errorf("%d bytes: want an empty list, got %q, %v", n, out.List, err)
+		}
+	}
+}
+
 func TestReasonText(t *testing.T) {
 	for name, c := range map[string]struct {
 		text string
@@ -266,12 +278,12 @@ func TestReasonText(t *testing.T) {
 		"UTF-8":       {"zu groß – 過", "p: zu groß – 過"},
 		"empty":       {"", "p: no reason given"},
 		"longest":     {strings.Repeat("x", abi.MaxReasonBytes), "p: " + strings.Repeat("x", abi.MaxReasonBytes)},
-		"two lines":   {"a\nb", ""},
-		"zero":        {"a\x00b", ""},
-		"direction":   {"a\u202eb", ""},
-		"line":        {"a\u2028b", ""},
-		"escape":      {"\x1b[31mred", ""},
-		"C1":          {"a\u009b31m", ""},
+		"two lines":   {"a\nb", "p: a?b"},
+		"zero":        {"a\x00b", "p: a?b"},
+		"direction":   {"a\u202eb", "p: a?b"},
+		"line":        {"a\u2028b", "p: a?b"},
+		"escape":      {"\x1b[31mred", "p: ?[31mred"},
+		"C1":          {"a\u009b31m", "p: a?31m"},
 		"broken":      {"a\xff", ""},
 		"half a rune": {"a\xe2\x82", ""},
 	} {

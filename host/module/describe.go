@@ -6,9 +6,9 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/weave"
 )
@@ -44,7 +44,7 @@ func CheckDescription(section, live []byte) error {
 func checkDescription(d *abi.Description, i *weave.Interface) Problems {
 	var ps Problems
 	for _, text := range []string{d.Name, d.Version} { // the status and Events have them
-		if err := guest.CheckText(text); err != nil {
+		if err := checkText(text); err != nil {
 			ps.add("describe: name and version: %v", err)
 		}
 	}
@@ -53,7 +53,7 @@ func checkDescription(d *abi.Description, i *weave.Interface) Problems {
 		declared = append(declared, r.Name)
 	}
 	for _, text := range declared { // errors repeat them
-		if err := guest.CheckText(text); err != nil {
+		if err := checkText(text); err != nil {
 			ps.add("describe: %s: %v", repeated(text), err)
 		}
 	}
@@ -71,4 +71,17 @@ func checkDescription(d *abi.Description, i *weave.Interface) Problems {
 		ps.add("describe: %v", err)
 	}
 	return ps
+}
+
+// checkText refuses what must not reach an event or a terminal, or is longer than a reason.
+func checkText(text string) error {
+	if len(text) > abi.MaxReasonBytes {
+		return fmt.Errorf("want at most %d bytes, got %d", abi.MaxReasonBytes, len(text))
+	}
+	for i, r := range text { // which is UTF-8, as all texts of a value
+		if !strconv.IsPrint(r) {
+			return fmt.Errorf("want printable text, got %U at byte %d", r, i)
+		}
+	}
+	return nil
 }

@@ -30,7 +30,7 @@ type CyclePolicy struct {
 	group    *groupPart     // the same version in the cycle of the pod's group; nil if there is none
 	prepared bool           // it was its turn in PreFilter
 	skip     bool           // PreFilter said Skip: no Filter, AddPod, RemovePod
-	rejected *guest.Verdict // PreFilter said Unschedulable without a state
+	rejected *guest.Verdict // PreFilter said Unschedulable without a whole state
 
 	hadRow weak.Pointer[row] // see forget
 	later  answers.Verdicts  // where the memo has none for the cycle

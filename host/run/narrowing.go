@@ -111,7 +111,7 @@ func (cs *CycleState) preFilter(i int, nodes []fwk.NodeInfo) (_ *fwk.Status, set
 		case verdict.Code == abi.Skip, t.Cp.ForgivesError(abi.PreFilter, verdict):
 			cp.skip = true
 			return nil, nil
-		case verdict.Code != abi.Error && *t.state == 0:
+		case verdict.Code != abi.Error && (*t.state == 0 || len(t.Result.Verdicts) > 0): // after a node's answer the state is half made
 			cp.rejected = &verdict
 		}
 		return Status(verdict), nil

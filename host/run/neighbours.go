@@ -131,23 +131,6 @@ func (s *session) avoid(n neighbour) {
 	}
 }
 
-// blameChunk is the fault of a call about several nodes that ran out of fuel after it read objects of other namespaces,
-// else nil. Their owners can arrange that, although each node alone passes, so nobody is charged. Later cycles of the
-// pod's namespace ask about single nodes, and a fault there has a cause that can be found. That lasts
-// as long as an isolation, so nobody gets more crashes of the shared instance by it.
-func (t *Talk) blameChunk(err error) *guest.Fault {
-	if f, ok := guest.AsFault(err); !ok || f.Cause != guest.Fuel || !t.reading.ReadOthers() {
-		return nil
-	}
-	pod := t.scene.About()
-	namespace := world.NamespaceOf(pod)
-	f, _ := t.fault(t.point, pod, err)
-	f.Foreign, t.culprit = true, namespace+" or others"
-	t.FaultedAt(InCycles, f, pod)
-	t.singly.add(namespace, t.World.Clock(), isolationTime)
-	return f
-}
-
 // inquest asks a new instance about a cycle's pod and single nodes. Nothing that it answers takes effect.
 type inquest struct {
 	*Version

@@ -183,6 +183,9 @@ func (cs *CycleState) normalizePlacements(i int, scores []fwk.PlacementScore, ra
 		if err := t.normalizePlacements(raw); err != nil {
 			return t.fail(err)
 		}
+		if f := t.declined(); f != nil {
+			return f
+		}
 	}
 	for j := range raw {
 		if err := guest.ScoreInRange(raw[j]); err != nil {
@@ -204,7 +207,7 @@ func (t *Talk) normalizePlacements(raw []int64) error {
 	if err != nil {
 		return err
 	}
-	if err := t.succeeds(&guest.Call{Arg: arg}); err != nil {
+	if err := t.call(&guest.Call{Arg: arg}); err != nil || t.Result.Code != abi.Success {
 		return err
 	}
 	got, _ := t.Result.Reply.Get("scores")

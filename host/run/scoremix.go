@@ -5,10 +5,12 @@ package run
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/bits"
 	"slices"
+	"strings"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -191,10 +193,19 @@ func (x Part) normalize(raw []int64) *guest.Fault {
 	if f := t.enter(); f != nil {
 		return f
 	}
-	if err := t.succeeds(&guest.Call{Scores: raw}); err != nil {
+	if err := t.call(&guest.Call{Scores: raw}); err != nil {
 		return t.fail(err)
 	}
-	return nil
+	return t.declined()
+}
+
+// declined is the error with which the policy has answered in place of normalized scores, else nil. As at other
+// points it isn't charged: a read may have been refused.
+func (t *Talk) declined() *guest.Fault {
+	if t.Result.Code == abi.Success {
+		return nil
+	}
+	return &guest.Fault{Cause: guest.Declined, Point: t.point, Err: errors.New(strings.TrimPrefix(t.Result.Reasons[0], t.Name+": "))}
 }
 
 // curve maps raw scores to 0..100 by a straight line. Its numbers are fractions: see fractionBits.

@@ -5,7 +5,6 @@ package run
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -240,17 +239,13 @@ func (t *Talk) call(call *guest.Call) error {
 	}
 	if !t.Desc.Pure { // else it has no clock, and can't read
 		call.Now, call.Total = c.Now.UnixNano(), c.Nodes
-		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed, Kept: t.intake, Unlisted: cp.unlisted}
+		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed, Kept: t.intake}
 		if !Rules[t.point].Outside {
 			next.Scene = c
 		}
 		t.reading.Begin(next)
 	}
-	err := t.invokeInTime(call)
-	if read := t.reading.Largest(); read.Bytes > 0 && read.Bytes > t.turn.read.Bytes { // never on a worker
-		t.turn.read = read
-	}
-	if err != nil {
+	if err := t.invokeInTime(call); err != nil {
 		return err
 	}
 	t.meters.answered(t.point, t.Result.Verdicts, cp.known.row != nil)
@@ -317,16 +312,11 @@ func (v *Version) invoke(inst *guest.Instance, pod *v1.Pod, namespace string, ca
 }
 
 // InPhases asks about nodes in several calls: one to begin, the nodes in chunks, and one
-// to end. It is over with the first answer that isn't success, or that is neither success nor skip
-// for a node. took looks at the answer of each call before it, with the nodes that the call was about.
+// to end. It is over with the first answer that isn't success. took looks at the answer of
+// each call before it, with the nodes that the call was about.
 func (t *Talk) InPhases(nodes []fwk.NodeInfo, arg []byte, took func(part []fwk.NodeInfo) error) error {
-	ends := func(v guest.Verdict) bool { return v.Code != abi.Success && v.Code != abi.Skip }
 	ask := func(call *guest.Call, part []fwk.NodeInfo) (done bool, err error) {
-		err = t.callAbout(call)
-		if i := slices.IndexFunc(t.Result.Verdicts, ends); err == nil && i >= 0 {
-			t.Result.Verdict = t.Result.Verdicts[i]
-		}
-		if err == nil && t.Result.Code == abi.Success && took != nil {
+		if err = t.callAbout(call); err == nil && t.Result.Code == abi.Success && took != nil {
 			err = took(part)
 		}
 		if err != nil && len(part) > 1 {

@@ -31,7 +31,7 @@ var actions = map[string]action{
 	abi.IntentEvent:    {checkEvent, writeEvent},
 	abi.IntentMetric:   {checkMetric, countMetric},
 	abi.IntentAllow:    {checkHeld, allow},
-	abi.IntentReject:   {checkReject, reject},
+	abi.IntentReject:   {checkHeld, reject},
 	abi.IntentPatch:    {check: func(_ *Asking, v abi.Value) error { return (&Patch{}).Add(v) }},
 	abi.IntentBind:     {check: func(_ *Asking, v abi.Value) error { _, err := Annotations(v); return err }},
 }

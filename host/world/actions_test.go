@@ -44,8 +44,7 @@ func TestCheckers(t *testing.T) {
 		{abi.IntentEvent, map[string]any{"type": "Normal", "reason": "moved"}, `CamelCase of at most 128 bytes, got "moved"`},
 		{abi.IntentEvent, map[string]any{"type": "Normal", "reason": "Two words"}, `got "Two words"`},
 		{abi.IntentEvent, map[string]any{"type": "Normal", "reason": "X" + long}, "reason: want a word"},
-		{abi.IntentEvent, map[string]any{"type": "Normal", "reason": "X", "message": "two\nlines"}, "message: want printable text"},
-		{abi.IntentEvent, map[string]any{"type": "Normal", "reason": "X", "message": long}, "message: want at most 1024 bytes"},
+		{abi.IntentEvent, map[string]any{"type": "Normal", "reason": "X", "message": "two\nlines" + long}, ""},
 		{abi.IntentMetric, map[string]any{"name": "pods_seen", "add": 1.5}, ""},
 		{abi.IntentMetric, map[string]any{"name": "pods_seen", "set": -1}, ""},
 		{abi.IntentMetric, map[string]any{"name": "podsSeen", "add": 1}, `name: want snake_case of at most 63 bytes, got "podsSeen"`},
@@ -60,7 +59,7 @@ func TestCheckers(t *testing.T) {
 		{abi.IntentActivate, map[string]any{"pods": []string{"ns/a", "b", long[:maxPodName]}}, ""},
 		{abi.IntentActivate, map[string]any{"pods": []string{"ns/a", long}}, "pods: want namespace/name of at most 317 bytes, got 1025"},
 		{abi.IntentReject, map[string]any{"pod": "u"}, ""},
-		{abi.IntentReject, map[string]any{"pod": "u", "reason": "a\tb"}, "reason: want printable text"},
+		{abi.IntentReject, map[string]any{"pod": "u", "reason": "a\tb"}, ""},
 		{abi.IntentBind, map[string]any{"annotations": map[string]any{"a": "b"}}, ""},
 		{abi.IntentBind, map[string]any{"annotations": map[string]any{"a": nil}}, `annotations: key "a": want a string, got null`},
 		{abi.IntentPatch, map[string]any{"labels": map[string]any{"a": nil, "b": "c"}}, ""},
@@ -84,7 +83,7 @@ func TestCarryOut(t *testing.T) {
 	w, scheduler := testWorld(handle)
 	c := testClient(t, "carries", "")
 	c.Desc.Intents = []string{abi.IntentEvent}
-	good := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "Normal", "reason": "Good", "message": "100%s, 2 other: no"})}
+	good := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "Normal", "reason": "Good", "message": "100%s, 2 other: no\n\x1b"})}
 	broken := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "?", "reason": "Bad"})}
 	undeclared := guest.Intent{Kind: abi.IntentAllow, Value: hosttest.Value(t, map[string]any{"pod": "u"})}
 	for _, test := range []struct {
@@ -96,7 +95,7 @@ func TestCarryOut(t *testing.T) {
 		err     string
 		want    []string
 	}{
-		{"good", abi.Success, []guest.Intent{good}, true, hosttest.Pod("p"), "", []string{"p Normal Good Policy/carries carries: 100%s; 2 other - no"}},
+		{"good", abi.Success, []guest.Intent{good}, true, hosttest.Pod("p"), "", []string{"p Normal Good Policy/carries carries: 100%s; 2 other - no??"}},
 		{"one is bad", abi.Success, []guest.Intent{good, broken}, true, hosttest.Pod("p"), "action event: type: want Normal", nil},
 		{"one isn't declared", abi.Success, []guest.Intent{good, undeclared}, true, hosttest.Pod("p"), "action allow: want it declared", nil},
 		{"an error", abi.Error, []guest.Intent{good}, true, hosttest.Pod("p"), "", nil},

@@ -5,7 +5,6 @@ package world
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -38,7 +37,9 @@ func readWaiting(r *Reading) readAnswer {
 	if !r.enterAny() {
 		return tooLarge
 	}
-	list := r.World.scheduler.Held(r.Client.Name, r.part(0), int(min(MaxWaiting, r.purse.Left()/(fuel.Look+waitingUnits))))
+	most := int(min(MaxWaiting, r.purse.Left()/(fuel.Look+waitingUnits)))
+	list := r.World.scheduler.Held(r.Client.Name, r.part(0), most)
+	r.cut = r.cut || len(list) == most && most < MaxWaiting
 	if err := r.pay(len(list), fuel.Look); err != nil {
 		return r.broken(err)
 	}
@@ -68,22 +69,11 @@ func checkHeld(_ *Asking, v abi.Value) error {
 	return nil
 }
 
-func checkReject(a *Asking, v abi.Value) error {
-	if err := checkHeld(a, v); err != nil {
-		return err
-	}
-	why, _ := v.Get("reason")
-	if err := guest.CheckText(why.Text()); err != nil {
-		return fmt.Errorf("reason: %w", err)
-	}
-	return nil
-}
-
 func allow(a *Asking, v abi.Value) { a.endWait(v, true, "") }
 
 func reject(a *Asking, v abi.Value) {
 	why, _ := v.Get("reason")
-	a.endWait(v, false, a.Client.Name+": "+cmp.Or(guest.OwnWords(why.Text()), "rejected while it waited"))
+	a.endWait(v, false, a.Client.Name+": "+cmp.Or(guest.Said(why.Text()), "rejected while it waited"))
 }
 
 // endWait ends the policy's hold on a pod, or all of a name. What a version that doesn't

@@ -37,15 +37,12 @@ func actionOf(policy string) string {
 var eventReason = regexp.MustCompile(`^[A-Z][A-Za-z0-9]{0,127}$`)
 
 func checkEvent(_ *Asking, v abi.Value) error {
-	kind, reason, message := eventParts(v)
+	kind, reason, _ := eventParts(v)
 	if kind != v1.EventTypeNormal && kind != v1.EventTypeWarning {
 		return fmt.Errorf("type: want %s or %s, got %q", v1.EventTypeNormal, v1.EventTypeWarning, kind)
 	}
 	if !eventReason.MatchString(reason) {
 		return fmt.Errorf("reason: want a word in CamelCase of at most 128 bytes, got %.128q", reason)
-	}
-	if err := guest.CheckText(message); err != nil {
-		return fmt.Errorf("message: %w", err)
 	}
 	return nil
 }
@@ -71,7 +68,7 @@ func writeEvent(a *Asking, v abi.Value) {
 		return
 	}
 	kind, reason, message := eventParts(v)
-	a.World.Handle.EventRecorder().Eventf(a.Pod, nil, kind, reason, actionOf(name), "%s", CutNote(name+": "+guest.OwnWords(message)))
+	a.World.Handle.EventRecorder().Eventf(a.Pod, nil, kind, reason, actionOf(name), "%s", CutNote(name+": "+guest.Said(message)))
 	metrics.PolicyEvents.WithLabelValues(name, "written").Inc()
 }
 

@@ -39,6 +39,7 @@ type Reading struct {
 	foreign     bool   // others than the pod's namespace decide what the read costs
 	owner       string // the one of them whose objects are read, if there is one
 	fuel, bytes Intake // of the call
+	cut         bool   // a read of the call was too large, or a list incomplete
 
 	searched fwk.NodeInfo // the last node of the call on which a pod was read
 	placed   PodFinder
@@ -130,6 +131,7 @@ func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int
 		r.purse = fuel.NewPurse(r.Inst.LeftFuel() / 2)
 	}
 	record, code = r.answer(what, key)
+	r.cut = r.cut || code == abi.ReadTooLarge
 	if r.foreign {
 		r.fuel.add(r.owner, r.purse.Spent()+int64(len(record))*fuel.Byte)
 		r.kept().add(r.owner, int64(len(record)))
@@ -141,6 +143,9 @@ func (r *Reading) kept() *Intake { return cmp.Or(r.Kept, &r.bytes) }
 
 // ReadOthers says whether the call has paid for objects of other namespaces.
 func (r *Reading) ReadOthers() bool { return r.fuel.all > 0 }
+
+// CutShort says whether a read of the call has got less than it asked for.
+func (r *Reading) CutShort() bool { return r.cut }
 
 // The objects of other namespaces than the pod's may take so many times as much of a call's fuel
 // as they leave: else a dozen halves would end the call.
@@ -226,6 +231,7 @@ func (r *Reading) answer(what abi.Read, key string) (record []byte, code int64) 
 			a = r.broken(err)
 		}
 		if l, ok := a.tree.(*view.List); ok && l.Incomplete > 0 {
+			r.cut = true
 			r.purse.Pay(fuel.Refusal)
 			r.Client.Over(metrics.LimitRead)
 			r.log(abi.LogWarning, fmt.Sprintf("read objects %.60s: incomplete: %d namespaces or objects exceed their share", r.part(0), l.Incomplete))

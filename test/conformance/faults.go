@@ -5,6 +5,7 @@ package conformance
 import (
 	"strings"
 	"testing"
+	"unicode"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
@@ -178,7 +179,6 @@ func testGoGuest(t *testing.T, e Engine) {
 		{"loop", "fuel", []string{"units"}},
 		{"recurse", "fuel", []string{"units"}}, // a Go stack is copied as it grows
 		{"bad text", "bad_result", []string{"UTF-8"}},
-		{"control", "bad_result", []string{"printable"}},
 	}
 	var policies []Policy
 	ns := func(how string) string { return "go-" + strings.ReplaceAll(how, " ", "-") }
@@ -188,7 +188,7 @@ func testGoGuest(t *testing.T, e Engine) {
 	for _, r := range rows {
 		policies = append(policies, policy(r.how))
 	}
-	w.Load(append(policies, policy("huge reason"))...)
+	w.Load(append(policies, policy("huge reason"), policy("control"))...)
 	for _, r := range rows {
 		t.Run(r.how, func(t *testing.T) {
 			name := w.Named(ns(r.how))
@@ -207,6 +207,12 @@ func testGoGuest(t *testing.T, e Engine) {
 			}
 		})
 	}
+	t.Run("control", func(t *testing.T) {
+		got := w.Evaluate(pod("p").Namespace(ns("control")).Label("bad", "").Obj()).Nodes["n1"]
+		if !strings.HasPrefix(got, "Unschedulable: ") || !strings.Contains(got, "?") || strings.ContainsFunc(got, unicode.IsControl) {
+			t.Errorf("want a reason without control characters, got %q", got)
+		}
+	})
 	t.Run("huge reason", func(t *testing.T) {
 		got := w.Evaluate(pod("p").Namespace(ns("huge reason")).Label("bad", "").Obj()).Nodes["n1"]
 		want := "Unschedulable: " + w.Named(ns("huge reason")) + ": too much too much"

@@ -14,18 +14,17 @@ import (
 	"github.com/berth-scheduler/berth/host"
 )
 
-// withCensus has so many nodes, and a policy that lists these objects at a point.
-func withCensus(t *testing.T, e Engine, nodes int, at, failure string, objects ...runtime.Object) (_ *World, policy string) {
+// withCensus has so many nodes, and a policy that lists these objects.
+func withCensus(t *testing.T, e Engine, nodes int, config, fields string, objects ...runtime.Object) (_ *World, policy string) {
 	declared := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{odds: "OddList"}, objects...)
 	w := e.NewWorld(t, Setting{Options: host.Options{Dynamic: declared}})
 	for i := range nodes {
 		w.AddNodes(node(fmt.Sprint("n", i), "a", 8))
 	}
 	policy = w.Load(Policy{
-		Name: "census", Module: goGuest(t, census), Config: "{at: " + at + "}",
-		Fields: "permissions: [{resource: example.com/v1/odds}]\nfailurePolicy: " + failure,
+		Name: "census", Module: goGuest(t, census), Config: config,
+		Fields: "permissions: [{resource: example.com/v1/odds}]\n" + fields,
 	})
-	w.Eventually("the start gate opens", w.gateOpen)
 	return w, policy
 }
 
@@ -38,15 +37,26 @@ func testListsInChunks(t *testing.T, e Engine) {
 	for i := 0; i < nodes; i += 10 {
 		objects = append(objects, odd("honest", fmt.Sprint("n", i), ""))
 	}
+	t.Run("the policy's own work", func(t *testing.T) {
+		w, name := withCensus(t, e, nodes, "{at: filter}", "", odd("evil", "dear", strings.Repeat("x", 1000)))
+		for range 3 {
+			if _, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj()); err != nil || feasible != nodes {
+				t.Errorf("want all nodes, got %d, %v", feasible, err)
+			}
+		}
+		if n := w.faults(name, "filter", "fuel"); n != 1 {
+			t.Errorf("want one fault, got %v", n)
+		}
+	})
 	for _, failure := range []string{"Fail", "Ignore"} {
 		t.Run("filter/"+failure, func(t *testing.T) {
-			w, _ := withCensus(t, e, nodes, "filter", failure, objects...)
+			w, _ := withCensus(t, e, nodes, "{at: filter, careful: true}", "failurePolicy: "+failure, objects...)
 			if _, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj()); err != nil || feasible != nodes*9/10 {
 				t.Errorf("want each tenth node rejected, got %d, %v", feasible, err)
 			}
 		})
 		t.Run("pre_filter/"+failure, func(t *testing.T) {
-			w, name := withCensus(t, e, nodes, "pre_filter", failure, large)
+			w, name := withCensus(t, e, nodes, "{at: pre_filter}", "failurePolicy: "+failure, large)
 			for i := range 3 {
 				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); (err != nil) != (i == 0) {
 					t.Errorf("attempt %d: want only the first to fail, got %v", i, err)
@@ -59,13 +69,13 @@ func testListsInChunks(t *testing.T, e Engine) {
 	}
 }
 
-// testAnswerInChunk has a policy end a point with its answer about one node, as it does after a refused read. That is no fault.
-func testAnswerInChunk(t *testing.T, e Engine) {
-	for _, at := range []string{"pre_filter", "pre_score"} {
+// testErrorsAreAnswers has a policy end a point that is about all nodes, as it does after a refused read. That is no fault.
+func testErrorsAreAnswers(t *testing.T, e Engine) {
+	for _, at := range []string{"pre_filter", "pre_score", "normalize_score"} {
 		t.Run(at, func(t *testing.T) {
-			w, name := withCensus(t, e, 3, at, "Fail", odd("tenant", "n1", ""))
+			w, _ := withCensus(t, e, 3, "{at: "+at+"}", "", odd("tenant", "n1", ""))
 			for range 2 * quarantineAfter {
-				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); err == nil || !strings.Contains(err.Error(), name+": named") {
+				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); err == nil || !strings.Contains(err.Error(), ": named") {
 					t.Fatalf("want the policy's reason, got %v", err)
 				}
 			}
@@ -73,45 +83,23 @@ func testAnswerInChunk(t *testing.T, e Engine) {
 	}
 }
 
-// testDearObjects has objects that the host can show, but on which a policy uses up its fuel.
-func testDearObjects(t *testing.T, e Engine) {
-	dear := odd("evil", "dear", strings.Repeat("x", 100_000))
-	objects := []runtime.Object{dear, odd("honest", "n1", ""), odd("honest", "named", "")}
-	attempts := func(w *World, namespace string) (last *Attempt) {
-		for range 2 * quarantineAfter {
-			last = w.Evaluate(pod("p").Namespace(namespace).Obj())
-		}
-		return last
+// testRejectedInChunk has a policy reject a pod before it has seen all nodes. Preemption mustn't go on with half of a state.
+func testRejectedInChunk(t *testing.T, e Engine) {
+	w, _ := withCensus(t, e, 1, "{at: pre_filter, careful: true}", "limits: {read: 8Ki}", odd("evil", "long", strings.Repeat("x", 10_000)))
+	w.AddPods(pod("low").Node("n0").Priority(1).Obj())
+	a := w.Filter(pod("p").Priority(10).Obj(), 0)
+	a.Preempt()
+	if n := w.calls(w.Named("census"), "filter"); !strings.HasSuffix(a.PreFilter, ": incomplete") || n > 0 {
+		t.Errorf("want the pod rejected, and filter not asked, got %q and %v calls", a.PreFilter, n)
 	}
-	t.Run("Fail", func(t *testing.T) {
-		w, _ := withCensus(t, e, 1, "filter", "Fail", objects...)
-		if a := attempts(w, "victim"); a.PreFilter != "" || !strings.Contains(a.Nodes["n0"], "fuel") {
-			t.Errorf("another namespace: want nothing hidden, and no quarantine, got %+v", a.Outcome())
+}
+
+// testDearObjects has objects that the host can show, but on which a policy uses up its fuel. The operator can bound them.
+func testDearObjects(t *testing.T, e Engine) {
+	for fields, want := range map[string]string{"": "fuel", "limits: {read: 8Ki}": "named"} {
+		w, _ := withCensus(t, e, 1, "{at: filter}", fields, odd("evil", "dear", strings.Repeat("x", 100_000)), odd("honest", "n0", ""))
+		if got := w.Evaluate(pod("p").Namespace("victim").Obj()).Nodes["n0"]; !strings.Contains(got, want) {
+			t.Errorf("%q: want %q, got %q", fields, want, got)
 		}
-		if a := attempts(w, "evil"); !strings.Contains(a.PreFilter, "quarantined") {
-			t.Errorf("their own namespace: want a quarantine, got %+v", a.Outcome())
-		}
-	})
-	t.Run("Ignore", func(t *testing.T) {
-		w, name := withCensus(t, e, 3, "filter", "Ignore", objects...)
-		if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); err == nil {
-			t.Error("want the first attempt ended, not the policy ignored")
-		}
-		if a := attempts(w, "victim"); a.Nodes["n0"] != "" || !strings.HasSuffix(a.Nodes["n1"], "named") {
-			t.Errorf("want the policy to decide by the other objects, got %+v", a.Outcome())
-		}
-		if n := w.faults(name, "filter", "fuel"); n != 1 {
-			t.Errorf("want one fault, got %v", n)
-		}
-		w.Eventually("the status names the namespace", func() bool {
-			return strings.Contains(w.Status(name), "runs out of fuel on objects of namespaces: evil")
-		})
-	})
-	t.Run("pre_enqueue", func(t *testing.T) {
-		w, _ := withCensus(t, e, 1, "pre_enqueue", "Ignore", objects...)
-		w.queued(pod("first").Namespace("victim").Obj())
-		if got := w.queued(pod("named").Namespace("victim").Obj()); !strings.HasSuffix(got, "named") {
-			t.Errorf("want the policy to decide by the other objects, got %q", got)
-		}
-	})
+	}
 }

@@ -414,6 +414,14 @@ func testPostFilterFaults(t *testing.T, e Engine) {
 	}
 }
 
+// testPostFilterAgain has a policy answer with an error, as after a refused read. No event comes for the pod.
+func testPostFilterAgain(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: objects(node("n1", "a", 1))})
+	name := w.Load(room(t, "a", "{how: error}", ""))
+	w.Create(pod("p").Req(cpus(2)).Obj())
+	w.Eventually("the policy is asked again", func() bool { return w.calls(name, "post_filter") >= 2 })
+}
+
 // testUnprepared has a policy crash in post_filter. That is no reason for a quarantine if another policy kept it from its pre_filter.
 func testUnprepared(t *testing.T, e Engine) {
 	for first, faults := range map[string]float64{"unschedulable": quarantineAfter, "unresolvable": 2 * quarantineAfter} {

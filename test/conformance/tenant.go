@@ -394,7 +394,7 @@ func testTenantFaults(t *testing.T, e Engine) {
 }
 
 // testReadsInChunks has a tenant's pods take so much fuel to read that a call about many nodes fails, but none about one.
-// That costs another namespace one attempt.
+// That costs another namespace at most one attempt.
 func testReadsInChunks(t *testing.T, e Engine) {
 	many := slices.Repeat([]v1.EnvVar{{Name: "a", Value: "b"}}, 300)
 	long := func(n int) []v1.EnvVar { return []v1.EnvVar{{Name: "a", Value: strings.Repeat("x", n)}} }
@@ -416,15 +416,15 @@ func readInChunks(t *testing.T, e Engine, every int, envs ...[]v1.EnvVar) {
 			w.AddPods(p)
 		}
 	}
-	for _, at := range []string{"filter", "pre_filter"} {
+	for want, at := range []string{"filter", "pre_filter"} { // no fault in filter: its calls grow, and a read is refused first
 		name, failed := w.Load(Policy{Name: "nosy", Module: goGuest(t, nosy), Fields: "failurePolicy: Fail\nconfig: {at: " + at + "}"}), 0
 		for i := range 10 {
 			if _, _, err := w.Schedule(pod(fmt.Sprint(at, i)).Namespace("victim").Obj()); err != nil {
 				failed++
 			}
 		}
-		if faults := w.faults(name, at, "fuel"); failed != 1 || faults != 1 {
-			t.Errorf("%s: want one fault and one failed attempt, got %v and %d", at, faults, failed)
+		if faults := w.faults(name, at, "fuel"); failed != want || int(faults) != want {
+			t.Errorf("%s: want %d faults and failed attempts, got %v and %d", at, want, faults, failed)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command census is a guest for tests: it lists the objects of all namespaces, and works hard on each byte of their
-// texts. It rejects a pod whose name is that of an object, and a node of such a name.
+// texts. It rejects a node whose name is that of an object.
 package main
 
 import "github.com/berth-scheduler/berth/guest-sdk/berth"
@@ -12,27 +12,36 @@ func main() {}
 
 func init() {
 	berth.Register(&berth.Policy{
-		Name: "census", Version: "1", Reads: []berth.Section{berth.PodIdentity}, Resources: []berth.Resource{{Name: odds}},
+		Name: "census", Version: "1", Resources: []berth.Resource{{Name: odds}},
 	}, &census{})
 }
 
 type census struct {
-	at  string
-	sum uint64
+	at      string
+	careful bool
+	sum     uint64
 }
 
 // Config implements berth.ConfigPlugin.
 func (p *census) Config() berth.Properties {
-	return berth.Properties{berth.Property("at", &p.at, berth.String()).Doc("the extension point that reads")}
-}
-
-// PreEnqueue implements berth.PreEnqueuePlugin.
-func (p *census) PreEnqueue(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	return p.read("pre_enqueue", c, pod.Name())
+	return berth.Properties{
+		berth.Property("at", &p.at, berth.String()).Doc("the extension point that reads"),
+		berth.Property("careful", &p.careful, berth.Bool()).Doc("reject the node if the list is incomplete"),
+	}
 }
 
 // PreFilterBegin implements berth.PreFilterNodesPlugin.
-func (*census) PreFilterBegin(*berth.Cycle, berth.Pod) *berth.Status { return nil }
+func (p *census) PreFilterBegin(c *berth.Cycle, _ berth.Pod) *berth.Status {
+	if p.at == "pre_filter" {
+		c.SetState(state{})
+	}
+	return nil
+}
+
+type state struct{}
+
+// Clone implements berth.State.
+func (s state) Clone() berth.State { return s }
 
 // PreFilterNode implements berth.PreFilterNodesPlugin.
 func (p *census) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
@@ -52,10 +61,7 @@ func (*census) PreScoreBegin(*berth.Cycle, berth.Pod) *berth.Status { return nil
 
 // PreScoreNode implements berth.PreScoreNodesPlugin.
 func (p *census) PreScoreNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	if p.read("pre_score", c, node.Name()) != nil {
-		return berth.Error("named")
-	}
-	return nil
+	return asError(p.read("pre_score", c, node.Name()))
 }
 
 // PreScoreEnd implements berth.PreScoreNodesPlugin.
@@ -63,6 +69,18 @@ func (*census) PreScoreEnd(*berth.Cycle, berth.Pod) *berth.Status { return nil }
 
 // Score implements berth.ScorePlugin.
 func (*census) Score(*berth.Cycle, berth.Pod, berth.Node) (int64, *berth.Status) { return 0, nil }
+
+// NormalizeScore implements berth.NormalizeScorePlugin.
+func (p *census) NormalizeScore(c *berth.Cycle, _ berth.Pod, _ []int64) *berth.Status {
+	return asError(p.read("normalize_score", c, "n1"))
+}
+
+func asError(s *berth.Status) *berth.Status {
+	if s == nil {
+		return nil
+	}
+	return berth.Error(s.Reason())
+}
 
 func (p *census) read(at string, c *berth.Cycle, name string) *berth.Status {
 	if at != p.at {
@@ -74,6 +92,9 @@ func (p *census) read(at string, c *berth.Cycle, name string) *berth.Status {
 			for range 100 {
 				p.sum = 31*p.sum + uint64(b)
 			}
+		}
+		if o.Incomplete() && p.careful {
+			return berth.Unschedulable("incomplete")
 		}
 		if o.Get("metadata", "name").Text() == name {
 			status = berth.UnschedulableAndUnresolvable("named")
