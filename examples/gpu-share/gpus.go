@@ -192,11 +192,13 @@ func (p *gpuShare) choose(want, cpu int64) (chosen set, waste int64) {
 		}
 		return chosen, p.wasteWithout(chosen, p.each(want), cpu)
 	}
+	idle := p.free.sum() - want
+	p.tally(cpu)
 	for i, free := range p.free {
 		if free < want || slices.Contains(p.free[:i], free) {
 			continue
 		}
-		if w := p.wasteWithout(1<<i, want, cpu); chosen == 0 || w < waste || w == waste && free < p.free[bits.TrailingZeros64(uint64(chosen))] {
+		if w := p.useless(free, free-want, idle); chosen == 0 || w < waste || w == waste && free < p.free[bits.TrailingZeros64(uint64(chosen))] {
 			chosen, waste = 1<<i, w
 		}
 	}
@@ -220,34 +222,49 @@ const (
 // waste is how bad it is to leave so much CPU and the free GPUs. For BestFit it is all that is left,
 // 100 points being a large node. For LeastFragmentation it is how much of the free GPUs a pod of
 // the workload can't use, on average.
-func (p *gpuShare) waste(cpu int64) (sum int64) {
+func (p *gpuShare) waste(cpu int64) int64 {
 	idle := p.free.sum()
 	if p.packing == bestFit {
 		return int64(50 * fine * (float64(cpu)/largeCPU + float64(idle)/float64(largeGPUs*p.perGPU)))
 	}
-	for i := range p.workload {
-		s := &p.workload[i]
-		sum += s.pods * p.useless(s, cpu, idle)
-	}
-	return sum / p.pods
+	p.tally(cpu)
+	return p.useless(0, 0, idle)
 }
 
-// useless is how much of the free GPUs such a pod can't use: all of it if it doesn't fit the node,
-// or needs no GPU.
-func (p *gpuShare) useless(s *shape, cpu, idle int64) (less int64) {
-	if s.gpu == 0 || cpu < s.milliCPU {
-		return idle
-	}
-	each, fitting := p.each(s.gpu), int64(0)
-	for _, free := range p.free {
-		if free < each {
-			less += free
-		} else {
-			fitting++
+// tally notes for each shape how the free GPUs suit it. It is done once for all choices: users
+// can make each GPU a choice of its own.
+func (p *gpuShare) tally(cpu int64) {
+	for i := range p.workload {
+		s := &p.workload[i]
+		each, spare, small := p.each(s.gpu), -p.count(s.gpu), int64(0)
+		if each > 0 && cpu >= s.milliCPU {
+			for _, free := range p.free {
+				if free < each {
+					small += free
+				} else {
+					spare++
+				}
+			}
 		}
+		s.each, s.spare, s.small = each, spare, small
 	}
-	if fitting < p.count(s.gpu) {
-		return idle
+}
+
+// useless is how much of the idle GPUs a pod of the workload can't use on average, if one GPU has
+// changed since the tally. That is all of it if the pod doesn't fit the node, or needs no GPU.
+func (p *gpuShare) useless(before, after, idle int64) (sum int64) {
+	for i := range p.workload {
+		s := &p.workload[i]
+		spare, small := s.spare, s.small
+		if before < s.each {
+			small += after - before
+		} else if after < s.each {
+			spare, small = spare-1, small+after
+		}
+		if spare < 0 {
+			small = idle
+		}
+		sum += s.pods * small
 	}
-	return less
+	return sum / p.pods
 }

@@ -81,6 +81,11 @@ type shape struct {
 	pods int64
 
 	milliCPU int64
+
+	// of the last tally
+	each  int64 // how much of a GPU such a pod needs
+	spare int64 // how many more GPUs have room than it needs; below 0 it doesn't fit
+	small int64 // how much is free of the other GPUs
 }
 
 func shapeProperties(s *shape) berth.Properties {

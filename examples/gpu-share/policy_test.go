@@ -4,7 +4,9 @@ package main
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -157,6 +159,50 @@ func TestGPUs(t *testing.T) {
 				t.Errorf("want %q, got %q", test.want, got)
 			}
 		})
+	}
+}
+
+// plainWaste is the waste of LeastFragmentation by its definition.
+func plainWaste(p *gpuShare, free gpus, cpu int64) (sum int64) {
+	for _, s := range p.workload {
+		fits := s.gpu > 0 && cpu >= s.milliCPU && free.fitting(p.each(s.gpu)) >= p.count(s.gpu)
+		for _, f := range free {
+			if !fits || f < p.each(s.gpu) {
+				sum += s.pods * f
+			}
+		}
+	}
+	return sum / p.pods
+}
+
+// One tally for all choices gives the same waste and the same GPU as the definition.
+func TestWasteAsDefined(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 20_000 {
+		p := &gpuShare{perGPU: 10, packing: fragmentation}
+		for i := range 1 + r.IntN(5) {
+			p.workload = append(p.workload, shape{milliCPU: r.Int64N(4), gpu: r.Int64N(11) * (1 + r.Int64N(3)), pods: 1 + r.Int64N(3)})
+			p.pods += p.workload[i].pods
+		}
+		for range r.IntN(6) {
+			p.free = append(p.free, min(r.Int64N(18)-2, p.perGPU)) // overbooked ones too
+		}
+		want, cpu := 1+r.Int64N(9), r.Int64N(5)
+		if plain, got := plainWaste(p, p.free, cpu), p.waste(cpu); got != plain {
+			t.Fatalf("%+v, cpu %d: want waste %d, got %d", p, cpu, plain, got)
+		}
+		var best set
+		var least, tightest int64
+		for i, free := range p.free {
+			left := slices.Clone(p.free)
+			left[i] -= want
+			if w := plainWaste(p, left, cpu); free >= want && (best == 0 || w < least || w == least && free < tightest) {
+				best, least, tightest = 1<<i, w, free
+			}
+		}
+		if chosen, waste := p.choose(want, cpu); chosen != best || waste != least {
+			t.Fatalf("%+v, share %d, cpu %d: want GPU %s and waste %d, got %s and %d", p, want, cpu, best, least, chosen, waste)
+		}
 	}
 }
 

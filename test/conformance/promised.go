@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -56,6 +57,35 @@ func testPromisedGPUs(t *testing.T, e Engine) {
 	open("opens-again")
 	if w.Pending(late, w.Named("gpus"), "doesn't permit it any more"); len(w.live(late).Annotations) > 0 {
 		t.Errorf("want no patch without the permission, got %v", w.live(late).Annotations)
+	}
+}
+
+// testUnevenGPUs has a tiny pod of another size on each GPU, so that each is a choice of its own.
+// The default fuel is enough for a workload as long as the example's README suggests.
+func testUnevenGPUs(t *testing.T, e Engine) {
+	const milli, index = "example.com/gpu-milli", "example.com/gpu-index"
+	workload := ""
+	for i := range 35 {
+		workload += fmt.Sprintf(`{cpu: "%d", gpu: %d}, `, 1+i%8, 100+25*i)
+	}
+	for _, gpus := range []int{8, 16} {
+		t.Run(fmt.Sprint(gpus), func(t *testing.T) {
+			w := e.NewWorld(t, Setting{})
+			for n := range 64 {
+				x := node(fmt.Sprint("n", n), "a", 128)
+				x.Status.Allocatable[milli] = resource.MustParse(fmt.Sprint(1000 * gpus))
+				w.AddNodes(x)
+				for i := range gpus {
+					w.AddPods(pod(fmt.Sprint(x.Name, "-", i)).Node(x.Name).Annotation(index, fmt.Sprint(i)).Req(map[v1.ResourceName]string{milli: fmt.Sprint(1 + i)}).Obj())
+				}
+			}
+			name := w.Load(Policy{Name: "gpus", Module: goGuest(t, gpuShare), Fields: "permissions: [{action: patch}]",
+				Config: "{packing: LeastFragmentation, workload: [" + workload + "]}"})
+			a := w.Evaluate(pod("p").Req(map[v1.ResourceName]string{milli: "500"}).Obj())
+			if faults := w.faults(name, "score", "fuel"); faults != 0 || len(a.Scores) != 64 {
+				t.Errorf("want 64 scores and enough fuel, got %d, %v faults and %q", len(a.Scores), faults, a.Score)
+			}
+		})
 	}
 }
 

@@ -63,6 +63,7 @@ var cases = []struct {
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},
 	{"GPUs of waiting pods", testPromisedGPUs},
+	{"GPUs that all differ", testUnevenGPUs},
 	{"Disputed patch", testDisputedPatch},
 	{"Counts of pods", testCounts},
 	{"Counts of pods in a gang", testCountedGang},
