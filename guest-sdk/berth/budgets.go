@@ -33,8 +33,9 @@ type budget struct {
 type namespaceBudgets struct {
 	all, unfiled []*budget
 	files        []budgetFile
-	hidden       bool // there are others, or these have taken too long
-	spent        int  // fuel to match them
+	hidden       bool    // there are others, or these have taken too long
+	spent        int     // fuel to match them
+	pods         []int32 // places of the pods that match has yet to look at
 }
 
 type budgetFile struct {
@@ -51,7 +52,7 @@ const (
 	budgetFuel = 15_000    // to read a budget
 	textFuel   = 12_000    // and each key or value of its selector
 	readFuel   = 1_000_000 // for these in one step, and one more budget
-	matchFuel  = 4_000_000 // to match all pods of a node: each has a share, and what those before left
+	matchFuel  = 4_000_000 // to match all pods of a node
 )
 
 // Budgets reads the cluster's disruption budgets. It may ask: nodes are gone afterwards.
@@ -136,14 +137,43 @@ func (n *namespaceBudgets) byValue(key string) map[string][]*budget {
 	return m
 }
 
+// match finds the budgets of each of a node's pods, and returns the fuel that it has used.
+// Each namespace with budgets has an equal share of matchFuel, and each pod an equal share of its
+// namespace's. What one leaves goes to the next, so namespaces with few pods go first.
+func (b *Budgets) match(pods []NodePod) (protects [][]*budget, used int) {
+	var namespaces []*namespaceBudgets
+	for i, p := range pods {
+		if n := b.namespaces[p.Namespace().String()]; n != nil && !p.Terminating() {
+			if n.pods = append(n.pods, int32(i)); len(n.pods) == 1 {
+				namespaces = append(namespaces, n)
+			}
+		}
+	}
+	protects = make([][]*budget, len(pods))
+	for most, waiting := 1, len(namespaces); waiting > 0; most *= 2 {
+		for _, n := range namespaces {
+			if len(n.pods) == 0 || len(n.pods) > most {
+				continue
+			}
+			share, left := (matchFuel-used)/waiting/len(n.pods), 0
+			for _, i := range n.pods {
+				b.matcher.fuel = left + share
+				protects[i] = b.of(n, pods[i])
+				rest := max(b.matcher.fuel, 0)
+				used, left = used+left+share-rest, rest
+			}
+			n.pods, waiting = n.pods[:0], waiting-1
+		}
+	}
+	return protects, used
+}
+
 // of are the budgets from which the eviction of a pod takes, as far as the matcher's fuel goes.
 // What isn't known of budgets, or of the pod's labels, may be what protects it.
-func (b *Budgets) of(pod NodePod) (list []*budget) {
-	n, m := b.namespaces[pod.Namespace().String()], &b.matcher
+func (b *Budgets) of(n *namespaceBudgets, pod NodePod) (list []*budget) {
+	m := &b.matcher
 	fuel := m.fuel
 	switch {
-	case n == nil || pod.Terminating():
-		return nil
 	case n.hidden:
 		return b.unknown
 	case pod.Incomplete():
@@ -201,19 +231,16 @@ func (b *Budgets) violates(budgets []*budget) (violated bool) {
 // scheduler's own preemption has it: pods for whose eviction a budget has nothing left are
 // put back first. violations is how many of the victims a budget protects all the same.
 func (c *PostFilterCycle) SelectVictimsWithin(budgets *Budgets, node Node, eligible func(NodePod) bool) (victims []Victim, violations int, s *Status) {
-	var protects [][]*budget // of each of pods
-	share, left := matchFuel/max(node.Pods().Len(), 1), 0
+	shown := make([]NodePod, 0, min(node.Pods().Len(), MaxEligible)) // each of pods
 	name, pods := eligibleOn(node, func(p NodePod) bool {
-		left += share
 		if p.Priority() >= c.pod.Priority() || eligible != nil && !eligible(p) {
 			return false
 		}
-		budgets.matcher.fuel = left
-		protects = append(protects, budgets.of(p))
-		used := left - max(budgets.matcher.fuel, 0)
-		c.spent, left = c.spent+used, left-used
+		shown = append(shown, p)
 		return true
 	})
+	protects, used := budgets.match(shown)
+	c.spent += used
 	var first, others []int32
 	budgets.round++
 	for _, i := range byImportance(pods) {

@@ -130,6 +130,55 @@ func TestSlowBudgets(t *testing.T) {
 	}
 }
 
+// Many pods of one namespace don't take the fuel to match those of another, with or without budgets of their own.
+// Nor do many namespaces with one pod each.
+func TestBudgetShares(t *testing.T) {
+	type m = map[string]any
+	policy := evictorPolicy
+	policy.Resources = []berth.Resource{berth.BudgetResource}
+	for name, c := range map[string]struct{ own, namespaces, pods, budgets int }{
+		"no budgets":      {own: 1, namespaces: 1, pods: 280},
+		"a budget":        {own: 1, namespaces: 1, pods: 280, budgets: 1},
+		"slow budgets":    {own: 1, namespaces: 1, pods: 280, budgets: 100},
+		"many namespaces": {own: 80, namespaces: 30, pods: 1, budgets: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			protected := -1
+			h := berthtest.New(t, &policy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (_ *berth.Nomination, s *berth.Status) {
+				budgets, _ := c.Budgets()
+				node, _ := c.Node("a")
+				if _, protected, s = c.SelectVictimsWithin(budgets, node, nil); s != nil {
+					t.Errorf("want victims, got %s", s.Reason())
+				}
+				return nil, berth.Unschedulable("no")
+			}}, nil)
+			budgets := func(namespace string, n int) {
+				for i := range n {
+					h.SetObject(berth.BudgetResource.Name, namespace, strconv.Itoa(i), m{"metadata": m{"namespace": namespace},
+						"spec": m{"selector": m{}}, "status": m{"disruptionsAllowed": 1000}})
+				}
+			}
+			node := berthtest.Node("a").Allocatable("cpu", int64(c.own))
+			budgets("ns", 15)
+			for i := range c.own {
+				node.Pod(berthtest.Pod("ns", strconv.Itoa(i)).Request("cpu", 1))
+			}
+			for n := range c.namespaces {
+				budgets(fmt.Sprint("other", n), c.budgets)
+				for i := range c.pods {
+					node.Pod(berthtest.Pod(fmt.Sprint("other", n), strconv.Itoa(i)))
+				}
+			}
+			pod := berthtest.Pod("ns", "new").Priority(10).Request("cpu", int64(c.own))
+			cycle := h.Cycle(pod)
+			defer cycle.End()
+			if cycle.PostFilter(berthtest.Fits(pod), node); protected != 0 {
+				t.Errorf("want no protected victims, got %d", protected)
+			}
+		})
+	}
+}
+
 // Nodes on which very many pods would have to go don't end the search. A budget may protect them all.
 func TestManyVictims(t *testing.T) {
 	seen := 0
