@@ -187,6 +187,7 @@ const reportTime = 5 * 60 * berth.Second
 
 // unreported is what the node's pods take of a resource and the report doesn't count yet.
 // Which zone the node will take it from isn't known, so it is missing in each.
+// A report has only sums, so a pod that is misjudged here shifts the result for as long as it runs.
 func unreported(zones []zone, n need, node berth.Node, now berth.Time) int64 {
 	var sum, young int64
 	for pod := range node.Pods().All() {
