@@ -161,6 +161,25 @@ func repeatLists(t *testing.T, namespace string, steps int) (all, large int64) {
 	return all, large
 }
 
+// An incomplete list counts as cut short, as a refused read does: the policy may take it for whole.
+func TestCutShort(t *testing.T) {
+	x := newArena(t, 40)
+	long := hosttest.PodOn("n1", "tenant", "long", nil)
+	long.Annotations = map[string]string{"text": strings.Repeat("x", 2<<20)}
+	x.onOneNode([]*v1.Pod{long, hosttest.PodOn("n1", "honest", "small", nil)})
+	for key, want := range map[string]bool{"v1/pods\x00\x00": true, "v1/pods\x00honest\x00": false} {
+		var n int64
+		talk := x.reader(make([]byte, own+ownBytes), func(_ *goGuest, read readFunc) (err error) {
+			n, err = read(abi.ReadObjects, key)
+			return err
+		}).talk(abi.Permit)
+		if err := talk.call(&guest.Call{}); err != nil || n <= 0 || talk.reading.CutShort() != want {
+			t.Errorf("%q: want a list, and cut short %t, got %d, %t, %v", key, want, n, talk.reading.CutShort(), err)
+		}
+		talk.end()
+	}
+}
+
 // In lists of all namespaces, one namespace has no more fuel than it has in reads of its own objects.
 func TestListsOfOneOther(t *testing.T) {
 	x := newArena(t, 40)

@@ -87,10 +87,11 @@ func testErrorsAreAnswers(t *testing.T, e Engine) {
 func testRejectedInChunk(t *testing.T, e Engine) {
 	w, _ := withCensus(t, e, 1, "{at: pre_filter, careful: true}", "limits: {read: 8Ki}", odd("evil", "long", strings.Repeat("x", 10_000)))
 	w.AddPods(pod("low").Node("n0").Priority(1).Obj())
-	a := w.Filter(pod("p").Priority(10).Obj(), 0)
-	a.Preempt()
-	if n := w.calls(w.Named("census"), "filter"); !strings.HasSuffix(a.PreFilter, ": incomplete") || n > 0 {
-		t.Errorf("want the pod rejected, and filter not asked, got %q and %v calls", a.PreFilter, n)
+	urgent := pod("p").Priority(10).Obj()
+	w.Publish(urgent)
+	a := w.Filter(urgent, 0)
+	if _, s := a.Preempt(); !strings.HasSuffix(a.PreFilter, ": incomplete") || !strings.Contains(s.Message(), ": incomplete") {
+		t.Errorf("want the pod rejected, also in preemption, got %q and %q", a.PreFilter, describe(s))
 	}
 }
 
