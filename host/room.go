@@ -75,6 +75,9 @@ func (r *room) make(t roomTalk) roomEnd {
 		case r.ctx.Err() != nil:
 			return roomEnd{status: fwk.AsStatus(r.ctx.Err())}
 		case f != nil:
+			if f.Foreign {
+				r.host.desk.WakeSpaced(againAfter, r.cs.About())
+			}
 			if s := cp.OnFault(r.point, f); s != nil {
 				return roomEnd{status: s}
 			}
@@ -96,7 +99,7 @@ func (r *room) make(t roomTalk) roomEnd {
 	return roomEnd{status: fwk.NewStatus(fwk.Unschedulable, reasons...), passed: true}
 }
 
-// againAfter is when a pod is tried again after a policy's error, which may pass: the scheduler's longest default back-off.
+// againAfter is when a pod is tried again after a policy's error or another namespace's fault: the scheduler's longest default back-off.
 // The scheduler itself would have the pod wait for events of the plugins that rejected it.
 const againAfter = 10 * time.Second
 

@@ -70,6 +70,7 @@ func (c *Cycle) Activate(pods ...string) {
 }
 
 // Allow ends this policy's hold on a pod that waits in Permit, by UID.
+// Use AllowAll for many: the default fuel of a call pays for only about 100 of these.
 func (c *Cycle) Allow(uid string) {
 	c.ask(ActionAllow, 2, func(o *object) {
 		o.text("kind", abi.IntentAllow)
@@ -117,7 +118,7 @@ const (
 func (c *Cycle) RecordEvent(kind, reason, message string) {
 	c.ask(ActionEvent, 4, func(o *object) {
 		o.text("kind", abi.IntentEvent)
-		o.text("message", message)
+		o.text("message", cut(message, abi.MaxReasonBytes))
 		o.text("reason", reason)
 		o.text("type", kind)
 	})

@@ -182,8 +182,8 @@ var afterCycle = []abi.Point{abi.Unreserve, abi.PreBindPreFlight, abi.PreBind, a
 func (h *Host) answer(q request, what abi.Read, key string) ([]byte, int64) {
 	part := append(strings.Split(key, "\x00"), "", "", "")
 	d, w := h.description, &h.world
-	if len(key) > abi.MaxReadKeyBytes {
-		return nil, abi.ReadTooLarge
+	if len(key) > abi.MaxReadKeyBytes && what == abi.ReadObjects {
+		return nil, abi.ReadRefused
 	}
 	outside := q.cycle == 0 || slices.Contains(afterCycle, q.point)
 	if int(what) >= len(reads) || reads[what].Cycle && outside {

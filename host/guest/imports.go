@@ -132,7 +132,7 @@ func hostIntern(in *Instance, stack []uint64) error {
 //
 //	what        a number of abi.ReadTable
 //	key         first byte of the key, its parts joined by NULs
-//	key_len     bytes; more than abi.MaxReadKeyBytes are answered as too large
+//	key_len     bytes; more than abi.MaxReadKeyBytes name nothing, and trap in a list
 //	buffer      where the record goes, 8-aligned
 //	buffer_len  bytes there
 //
@@ -143,11 +143,15 @@ func hostRead(in *Instance, stack []uint64) error {
 	if err := in.charge(fuel.Call + int64(min(n, abi.MaxReadKeyBytes))*fuel.KeyByte); err != nil {
 		return err
 	}
-	key, err := in.bytes(ptr, n, n)
+	most := n
+	if what == abi.ReadObjects { // a long selector may select something
+		most = abi.MaxReadKeyBytes
+	}
+	key, err := in.bytes(ptr, n, most)
 	if err != nil {
 		return fmt.Errorf("read: key: %w", err)
 	}
-	if answer := int64(abi.ReadTooLarge); n > abi.MaxReadKeyBytes { // it may come from a tenant's annotation
+	if answer := int64(abi.ReadAbsent); n > abi.MaxReadKeyBytes { // nothing has such a name, which may come from a tenant's annotation
 		stack[0] = uint64(answer)
 		return nil
 	}

@@ -251,8 +251,11 @@ func TestRead(t *testing.T) {
 	if got := read(abi.ReadState, "k", 8); got != abi.ReadNotReady {
 		t.Errorf("state: want %d, got %d", abi.ReadNotReady, got)
 	}
-	if got := read(abi.ReadObject, strings.Repeat("k", abi.MaxReadKeyBytes+1), 8); got != abi.ReadTooLarge {
-		t.Errorf("a long key: want %d, got %d", abi.ReadTooLarge, got)
+	if got := read(abi.ReadObject, strings.Repeat("k", abi.MaxReadKeyBytes+1), 8); got != abi.ReadAbsent {
+		t.Errorf("a long key: want %d, got %d", abi.ReadAbsent, got)
+	}
+	if hostRead(in, []uint64{uint64(abi.ReadObjects), 64, abi.MaxReadKeyBytes + 1, 128, 8}) == nil {
+		t.Error("a long selector: want a trap, got none")
 	}
 	if diff := cmp.Diff([]string{fmt.Sprint(abi.ReadObject, " a\x00b"), fmt.Sprint(abi.ReadState, " k")}, asked); diff != "" {
 		t.Errorf("asked: want (-), got (+):\n%s", diff)

@@ -28,9 +28,9 @@ type CyclePolicy struct {
 	filters  bool           // the version has Filter
 	known    opened         // what it answered, until Reserve
 	group    *groupPart     // the same version in the cycle of the pod's group; nil if there is none
-	prepared bool           // it was its turn in PreFilter
+	prepared bool           // it was its turn in PreFilter, and it didn't reject the pod at a node
 	skip     bool           // PreFilter said Skip: no Filter, AddPod, RemovePod
-	rejected *guest.Verdict // PreFilter said Unschedulable without a whole state
+	rejected *guest.Verdict // PreFilter said Unschedulable without a state
 
 	hadRow weak.Pointer[row] // see forget
 	later  answers.Verdicts  // where the memo has none for the cycle

@@ -105,13 +105,16 @@ func (cs *CycleState) preFilter(i int, nodes []fwk.NodeInfo) (_ *fwk.Status, set
 			return nil, err
 		}
 		verdict := t.Result.Verdict
+		if len(t.Result.Verdicts) > 0 && verdict.Code == abi.Unschedulable { // at a node: preemption mustn't go on with half of a state
+			*t.state, cp.prepared = 0, false
+		}
 		switch {
 		case verdict.Code == abi.Success:
 			return nil, nil
 		case verdict.Code == abi.Skip, t.Cp.ForgivesError(abi.PreFilter, verdict):
 			cp.skip = true
 			return nil, nil
-		case verdict.Code != abi.Error && (*t.state == 0 || len(t.Result.Verdicts) > 0): // after a node's answer the state is half made
+		case verdict.Code != abi.Error && *t.state == 0:
 			cp.rejected = &verdict
 		}
 		return Status(verdict), nil

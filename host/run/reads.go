@@ -4,6 +4,9 @@ package run
 
 import (
 	"errors"
+	"slices"
+
+	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/world"
@@ -20,6 +23,15 @@ func (t *Talk) callAbout(call *guest.Call) error {
 		return guest.Unfit(errStarved)
 	}
 	return err
+}
+
+// Starved says whether an attempt has ended with errStarved, so that the next one gets further.
+func Starved(state fwk.CycleState) bool {
+	cs := StateOf(state)
+	return cs != nil && slices.ContainsFunc(cs.Policies, func(cp *CyclePolicy) bool {
+		f := cp.failed.Load()
+		return f != nil && errors.Is(f, errStarved)
+	})
 }
 
 // blameChunk is the fault of a call about several nodes that starved, or ran out of fuel after it read objects of other

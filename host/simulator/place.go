@@ -19,6 +19,8 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // Place decides about a pod and puts it on its node, where later decisions see it. It returns
@@ -44,6 +46,8 @@ func (s *Simulator) Place(ctx context.Context, pod *v1.Pod) (*v1.Pod, error) {
 	result, err := s.scheduler.SchedulePod(ctx, &steady{&remembering{Framework: f, known: &s.known}, s.seed}, state, &framework.QueuedPodInfo{PodInfo: info})
 	var unfit *framework.FitError
 	switch {
+	case run.Starved(state): // the scheduler would try again
+		return s.Place(ctx, pod)
 	case errors.As(err, &unfit), errors.Is(err, scheduler.ErrNoNodesAvailable):
 		return nil, nil
 	case err != nil:

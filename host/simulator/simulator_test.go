@@ -114,6 +114,20 @@ func TestChangesDuringResize(t *testing.T) {
 	}
 }
 
+// The scheduler repeats an attempt in which a call about several nodes was cut short. A decision is that of the second.
+func TestStarvedAttempt(t *testing.T) {
+	large := pod("large", "1").Namespace("tenant").Node("b").Obj()
+	large.Spec.Containers[0].Env = []v1.EnvVar{{Name: "a", Value: strings.Repeat("x", 1_200_000)}}
+	s := of(t, withSpec(t, "github.com/berth-scheduler/berth/test/conformance/guests/nosy", "", "spec: {config: {at: pre_filter}}\n"),
+		node("a", "4").Obj(), node("b", "4").Obj(), large)
+	if d, err := s.Decide(t.Context(), pod("p", "1").Obj()); err != nil || d.Node == "" || len(d.Policies) != 1 {
+		t.Errorf("want a node by the policy, got %+v, %v", d, err)
+	}
+	if placed, err := s.Place(t.Context(), pod("q", "1").Namespace("other").Obj()); placed == nil {
+		t.Errorf("want the pod placed, got %v", err)
+	}
+}
+
 // On random clusters two simulators say the same, scores add up to the choice, and for nearly all
 // pending pods there is a change with which the pod runs.
 func TestRandomClusters(t *testing.T) {

@@ -27,7 +27,7 @@ type action struct {
 // scheduler's snapshot and are checked at their points.
 var actions = map[string]action{
 	abi.IntentState:    {checkState, keepState},
-	abi.IntentActivate: {checkActivate, activate},
+	abi.IntentActivate: {do: activate},
 	abi.IntentEvent:    {checkEvent, writeEvent},
 	abi.IntentMetric:   {checkMetric, countMetric},
 	abi.IntentAllow:    {checkHeld, allow},

@@ -56,8 +56,6 @@ func TestCheckers(t *testing.T) {
 		{abi.IntentState, map[string]any{"key": "k", "value": 1}, ""},
 		{abi.IntentState, map[string]any{"key": "k", "value": 1, "ttl_ns": math.MaxInt64}, ""},
 		{abi.IntentState, map[string]any{"key": "k", "value": 1, "ttl_ns": -1}, "ttl_ns: want 0 or more, got -1"},
-		{abi.IntentActivate, map[string]any{"pods": []string{"ns/a", "b", long[:maxPodName]}}, ""},
-		{abi.IntentActivate, map[string]any{"pods": []string{"ns/a", long}}, "pods: want namespace/name of at most 317 bytes, got 1025"},
 		{abi.IntentReject, map[string]any{"pod": "u"}, ""},
 		{abi.IntentReject, map[string]any{"pod": "u", "reason": "a\tb"}, ""},
 		{abi.IntentBind, map[string]any{"annotations": map[string]any{"a": "b"}}, ""},
@@ -255,5 +253,15 @@ func TestPromised(t *testing.T) {
 		if (patch == nil) != (c.kept == 0) || patch != nil && len(patch.Annotations) != c.kept {
 			t.Errorf("%s: want %d annotations, got %v", name, c.kept, patch)
 		}
+	}
+}
+
+// A name that no pod can have may come from a tenant's annotation. It is dropped.
+func TestActivateLongName(t *testing.T) {
+	w, scheduler := testWorld(nil)
+	longest := strings.Repeat("x", maxPodName)
+	activate(&Asking{World: w, Client: testClient(t, "wakes", "")}, hosttest.Value(t, map[string]any{"pods": []string{longest + "x", longest}}))
+	if diff := cmp.Diff([]string{longest}, scheduler.woken); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
 	}
 }

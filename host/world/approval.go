@@ -38,7 +38,7 @@ func readWaiting(r *Reading) readAnswer {
 		return tooLarge
 	}
 	most := int(min(MaxWaiting, r.purse.Left()/(fuel.Look+waitingUnits)))
-	list := r.World.scheduler.Held(r.Client.Name, r.part(0), most)
+	list := r.World.scheduler.Held(r.Client.Name, r.whole(), most)
 	r.cut = r.cut || len(list) == most && most < MaxWaiting
 	if err := r.pay(len(list), fuel.Look); err != nil {
 		return r.broken(err)
@@ -56,7 +56,7 @@ func readWaiting(r *Reading) readAnswer {
 }
 
 func readHeld(r *Reading) readAnswer {
-	return readAnswer{tree: r.World.scheduler.CountHeld(r.Client.Name, r.part(0))}
+	return readAnswer{tree: r.World.scheduler.CountHeld(r.Client.Name, r.whole())}
 }
 
 // checkHeld wants one pod named, or all of a name.

@@ -303,6 +303,9 @@ func (r *Reading) part(i int) string {
 	return ""
 }
 
+// whole is a key that has no parts. A policy may have made it of a tenant's text, with any bytes.
+func (r *Reading) whole() string { return strings.Join(r.key, "\x00") }
+
 // errWork is what is answered as too large because of the work that it takes.
 var errWork = abi.ValueError("want less to look through than takes half of the call's fuel, got more")
 

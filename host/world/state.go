@@ -273,7 +273,7 @@ func keepState(a *Asking, v abi.Value) {
 
 // readState is what an intent state kept.
 func readState(r *Reading) readAnswer {
-	record := r.World.State.get(r.Client.Name, r.part(0), r.now())
+	record := r.World.State.get(r.Client.Name, r.whole(), r.now())
 	if record == nil || r.Client.orphaned.Load() {
 		return absent
 	}

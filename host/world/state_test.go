@@ -201,6 +201,10 @@ func TestKeepState(t *testing.T) {
 	if diff := cmp.Diff(any(kept), read()); diff != "" {
 		t.Errorf("kept (-want +got):\n%s", diff)
 	}
+	keep(map[string]any{"key": "k\x00more", "value": "odd"})
+	if tree, _ := (&Reading{World: w, Client: c}).treeOf(t, abi.ReadState, "k\x00more"); tree != "odd" {
+		t.Errorf("a key with any bytes: want its value, got %v", tree)
+	}
 	// Another version of the policy has it.
 	next := testClient(t, "p", "")
 	if tree, _ := (&Reading{World: w, Client: next}).treeOf(t, abi.ReadState, "k"); tree == nil {

@@ -15,13 +15,14 @@ import (
 
 // quiet is a scheduler to which nothing happens.
 type quiet struct {
+	woken   []string
 	follows bool // another process leads
 }
 
 func (q *quiet) Leads() bool                         { return !q.follows }
 func (q *quiet) Decides(*Client) bool                { return true }
 func (q *quiet) Changed(string, any, any)            {}
-func (q *quiet) Wake(string, string, []string)       {}
+func (q *quiet) Wake(_, _ string, pods []string)     { q.woken = pods }
 func (q *quiet) Held(string, string, int) []HeldPod  { return nil }
 func (q *quiet) CountHeld(string, string) int        { return 0 }
 func (q *quiet) End(string, types.UID, bool, string) {}
