@@ -3,7 +3,8 @@
 package abi
 
 // Limits that both sides know. The host refuses what exceeds them with the
-// limit's name, what it wanted and what it got.
+// limit's name, what it wanted and what it got. A name that is too long
+// names nothing.
 const (
 	MaxReasons       = 8         // reasons of one verdict
 	MaxReasonBytes   = 1024      // bytes of one reason

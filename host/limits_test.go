@@ -96,7 +96,7 @@ var callLimits = []limit{
 	{"length of a reason, bytes", abi.MaxReasonBytes, "", badResult, "got 1025", inResults},
 	{"different reasons that a policy gives a pod in one attempt", policy.MaxReasons, "spec.limits.reasons", noFault + `{limit="reasons"}`, "other reasons", "host/run/filter_test.go TestReasonsBounded"},
 	{"nodes in an answer of `pre_filter`", abi.MaxListLen, "", badResult, "got 100001", inResults},
-	{"length of a node's name, bytes", abi.MaxNameBytes, "", badResult, "got 254", inResults},
+	{"length of a node's name in that answer, bytes. Longer names are ignored.", abi.MaxNameBytes, "", "", "MaxNameBytes", "host/guest/result_test.go TestImpossibleNames"},
 	{"size of an answer, bytes", abi.MaxPayloadBytes, "", badResult, "payload: want at most 1048576 bytes", inResults},
 	{"requested actions of one call", abi.MaxIntents, "", badResult, "intents: want at most", "host/guest/result_test.go TestPayloads"},
 	{"questions of one `post_filter`", abi.MaxSteps, "", badResult, "ask without end", "test/conformance/postfilter.go testPostFilterFaults"},

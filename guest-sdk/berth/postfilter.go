@@ -16,7 +16,8 @@ type PostFilterPlugin interface {
 	// the scheduler.) It nominates the pod to a node and names the victims, or
 	// returns Unschedulable, and the next plugin tries; after
 	// UnschedulableAndUnresolvable none does. There is no state if another plugin
-	// or policy rejected the pod before PreFilter, so check StateOf's ok.
+	// or policy rejected the pod before PreFilter, or if PreFilterNode did, so check
+	// StateOf's ok.
 	PostFilter(c *PostFilterCycle, pod Pod) (*Nomination, *Status)
 }
 

@@ -230,9 +230,9 @@ func (h *Host) answer(q request, what abi.Read, key string) ([]byte, int64) {
 			tree = a
 		}
 	case abi.ReadWaiting:
-		tree = h.heldAs(part[0])
+		tree = h.heldAs(key)
 	case abi.ReadHeld:
-		tree = len(h.heldAs(part[0]))
+		tree = len(h.heldAs(key))
 	case abi.ReadGroup:
 		tree = orNil(w.groups[[2]string{part[0], part[1]}])
 	case abi.ReadGroupSize:

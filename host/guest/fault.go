@@ -23,7 +23,7 @@ const (
 	Memory    Cause = "memory"     // the guest could not give the memory that a call needs
 	BadResult Cause = "bad_result" // the guest answered something that the ABI does not allow
 	LostState Cause = "lost_state" // the cycle state died with its instance
-	Declined  Cause = "error"      // the guest answered with an error in place of all scores; no fault of the guest's
+	Declined  Cause = "error"      // the guest answered with an error in place of all scores; no fault of the guest's, and never counted
 	TooLarge  Cause = "too_large"  // what the call is about can't be shown; no fault of the guest's
 )
 
@@ -38,7 +38,7 @@ type Fault struct {
 	InGC   bool   // whose work is for the states of all cycles
 	// Long says that no call has failed, but all steps together took too much. The instance lives.
 	Long bool
-	// Unprepared says that the policy's pre_filter wasn't called, because another plugin or policy had rejected the pod.
+	// Unprepared says that the policy's pre_filter wasn't called to its end, because the pod had been rejected.
 	Unprepared bool
 	// Foreign says that a pod of another namespace is the cause. The attempt is repeated whatever the
 	// failure policy, or a tenant could turn the policy off for others.

@@ -74,7 +74,7 @@ func FuzzResult(f *testing.F) {
 		for _, v := range append(out.Verdicts, out.Verdict) {
 			checkVerdict(t, info, v)
 		}
-		if items := len(out.Verdicts); items != 0 && (items != len(call.Nodes) || out.Code != abi.Success) {
+		if items := len(out.Verdicts); items != 0 && (items != len(call.Nodes) || out.Code != abi.Success && call.Phase != abi.Chunk) {
 			t.Errorf("want %d items, got %d", len(call.Nodes), items)
 		}
 		if len(out.Scores) != 0 && len(out.Scores) != len(out.Verdicts) {

@@ -93,7 +93,7 @@ func (in *Instance) readReasons(point abi.Point, n, ptr uint32) ([]string, error
 		}
 		rc.key = append(rc.key, text...)
 		ends[i] = len(rc.key)
-		rc.key = append(rc.key, 0)
+		rc.key = append(rc.key, 0xff) // which no UTF-8 text has
 	}
 	if set, ok := rc.sets[string(rc.key)]; ok {
 		return set, nil

@@ -5,7 +5,6 @@ package conformance
 import (
 	"strings"
 	"testing"
-	"unicode"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
@@ -209,8 +208,8 @@ func testGoGuest(t *testing.T, e Engine) {
 	}
 	t.Run("control", func(t *testing.T) {
 		got := w.Evaluate(pod("p").Namespace(ns("control")).Label("bad", "").Obj()).Nodes["n1"]
-		if !strings.HasPrefix(got, "Unschedulable: ") || !strings.Contains(got, "?") || strings.ContainsFunc(got, unicode.IsControl) {
-			t.Errorf("want a reason without control characters, got %q", got)
+		if want := "Unschedulable: " + w.Named(ns("control")) + ": ?[31mred?[0m"; got != want {
+			t.Errorf("want %q, got %q", want, got)
 		}
 	})
 	t.Run("huge reason", func(t *testing.T) {

@@ -59,8 +59,6 @@ var breaches = []breach{
 	{40, "list outside", "pre_filter", "bad_result", "2147483632"},
 	{41, "list too long", "pre_filter", "bad_result", "100001"},
 	{45, "list_len huge", "pre_filter", "bad_result", "4294967295"},
-	{42, "name empty", "pre_filter", "bad_result", "got 0"},
-	{44, "name too long", "pre_filter", "bad_result", "got 254"},
 	{46, "pending", "pre_filter", "bad_result", "pending"},
 	{47, "name outside", "pre_filter", "bad_result", "2147483632"},
 	{48, "list_set neither 0 nor 1", "pre_filter", "bad_result", "list_set"},

@@ -416,7 +416,8 @@ func readInChunks(t *testing.T, e Engine, every int, envs ...[]v1.EnvVar) {
 			w.AddPods(p)
 		}
 	}
-	for want, at := range []string{"filter", "pre_filter"} { // no fault in filter: its calls grow, and a read is refused first
+	for _, at := range []string{"filter", "pre_filter"} {
+		want := map[string]int{"filter": 0, "pre_filter": 1}[at] // the calls of filter grow, and a read is refused first
 		name, failed := w.Load(Policy{Name: "nosy", Module: goGuest(t, nosy), Fields: "failurePolicy: Fail\nconfig: {at: " + at + "}"}), 0
 		for i := range 10 {
 			if _, _, err := w.Schedule(pod(fmt.Sprint(at, i)).Namespace("victim").Obj()); err != nil {

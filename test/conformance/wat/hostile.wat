@@ -13,13 +13,11 @@
   (global $n (mut i32) (i32.const 0))      ;; the call's nodes
 
   ;; string_refs for reasons and names: good, outside, too long for a reason,
-  ;; no UTF-8, empty, too long for a name
+  ;; no UTF-8
   (data (i32.const 256) "\80\01\00\00\05\00\00\00")
   (data (i32.const 264) "\f0\ff\ff\7f\10\00\00\00")
   (data (i32.const 272) "\00\00\00\00\01\04\00\00")
   (data (i32.const 280) "\88\01\00\00\02\00\00\00")
-  (data (i32.const 288) "\80\01\00\00\00\00\00\00")
-  (data (i32.const 296) "\80\01\00\00\fe\00\00\00")
   (data (i32.const 384) "wrong\00\00\00\ff\fe")
   ;; a payload: {"intents":[{"kind":"metric","name":"a","add":1}]}
   (data (i32.const 512) "\a8\00\00\00\00\00\00\00\06\00\00\00\01\00\00\00\18\00\00\00\00\00\00\00\30\00\00\00\07\00\00\00\05\00\00\00\01\00\00\00\38\00\00\00\00\00\00\00\69\6e\74\65\6e\74\73\00\06\00\00\00\03\00\00\00\48\00\00\00\00\00\00\00\90\00\00\00\03\00\00\00\02\00\00\00\00\00\00\00\01\00\00\00\00\00\00\00\93\00\00\00\04\00\00\00\04\00\00\00\06\00\00\00\97\00\00\00\00\00\00\00\9d\00\00\00\04\00\00\00\04\00\00\00\01\00\00\00\a1\00\00\00\00\00\00\00addkindmetricnamea\00\00\00\00\00\00")
@@ -165,9 +163,7 @@
     (call $begin (local.get $f))
     (if (call $is (i32.const 40)) (then (call $list (i32.const 3) (i32.const 0x7ffffff0))))
     (if (call $is (i32.const 41)) (then (call $list (i32.const 100001) (i32.const 256))))
-    (if (call $is (i32.const 42)) (then (call $list (i32.const 1) (i32.const 288))))
     (if (call $is (i32.const 43)) (then (call $list (i32.const 1) (i32.const 256))))
-    (if (call $is (i32.const 44)) (then (call $list (i32.const 1) (i32.const 296))))
     (if (call $is (i32.const 45)) (then (call $list (i32.const -1) (i32.const 256))))
     (if (call $is (i32.const 46)) (then (call $put (i32.const 0) (i32.const 6))))
     (if (call $is (i32.const 47)) (then (call $list (i32.const 1) (i32.const 264))))
