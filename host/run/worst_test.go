@@ -599,7 +599,7 @@ func (x *arena) payload(d deed, kind string) []byte {
 			case abi.IntentReject:
 				m["pod"], m["reason"] = id, word[:min(len(word), 900)]
 			case abi.IntentEvent:
-				m["type"], m["reason"], m["message"] = "Normal", "Good", strings.Map(printable, word[:min(len(word), 900)])
+				m["type"], m["reason"], m["message"] = "Normal", "Good", word[:min(len(word), 900)]
 			case abi.IntentMetric:
 				m["name"], m["add"] = fmt.Sprint("m", i), 1.0
 			case abi.IntentState:
@@ -646,13 +646,6 @@ func (x *arena) payload(d deed, kind string) []byte {
 			n /= 2
 		}
 	}
-}
-
-func printable(r rune) rune {
-	if r < ' ' || r > 0x7e && r < 0xa0 || r == 0x2028 || r > 0xe0000 {
-		return '.'
-	}
-	return r
 }
 
 // newLoop returns a guest that does nothing but count, for as long as so many units
