@@ -160,6 +160,16 @@ func (f permitFunc) Permit(c *berth.Cycle, _ berth.Pod, _ berth.Node) (*berth.St
 	return nil, 0
 }
 
+// The host's price is for the whole text, which may quote a tenant's object.
+func TestLongEventCut(t *testing.T) {
+	ask := permitFunc(func(c *berth.Cycle) { c.RecordEvent(berth.EventNormal, "Long", strings.Repeat("x", 50_000)) })
+	h := berthtest.New(t, &berth.Policy{Name: "p", Version: "1", Actions: []berth.Action{berth.ActionEvent}}, ask, nil)
+	h.Cycle(berthtest.Pod("ns", "p")).Permit(berthtest.Node("n"))
+	if got := h.Actions("event")[0].Keys["message"].(string); len(got) != 1024 {
+		t.Errorf("want 1,024 bytes, got %d", len(got))
+	}
+}
+
 func TestActionPanics(t *testing.T) {
 	all := []berth.Action{berth.ActionActivate, berth.ActionStore, berth.ActionMetric}
 	for name, c := range map[string]struct {
