@@ -63,8 +63,10 @@ func (f *PodFinder) on(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
 
 // PodOn finds a pod on a node, nil if there is none.
 func PodOn(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
+	last := len(uid) - 1
 	for _, p := range ni.GetPods() {
-		if p.GetPod().UID == uid {
+		// [measured] UIDs are equally long, and comparing all of each is half of the time in BenchmarkWorst.
+		if other := p.GetPod().UID; len(other) == len(uid) && (last < 0 || other[last] == uid[last]) && other == uid {
 			return p
 		}
 	}
