@@ -23,7 +23,6 @@ const (
 	Memory    Cause = "memory"     // the guest could not give the memory that a call needs
 	BadResult Cause = "bad_result" // the guest answered something that the ABI does not allow
 	LostState Cause = "lost_state" // the cycle state died with its instance
-	Declined  Cause = "error"      // the guest answered with an error in place of all scores; no fault of the guest's, and never counted
 	TooLarge  Cause = "too_large"  // what the call is about can't be shown; no fault of the guest's
 )
 

@@ -127,13 +127,13 @@ func (cs *CycleState) mixPlacements(by Scale, scores []fwk.PlacementScore) *Mixe
 		if !cs.gather(i, scores, raw) {
 			continue
 		}
-		if f := cs.normalizePlacements(i, scores, raw); f != nil {
-			if s := cp.OnFault(abi.NormalizePlacementScore, f); s != nil {
-				return &Mixed{Status: s}
-			}
-			continue
+		ok, s := cs.normalizePlacements(i, scores, raw)
+		if s != nil {
+			return &Mixed{Status: s}
 		}
-		asGiven.add(sum, raw, cp.Policy.Weight)
+		if ok {
+			asGiven.add(sum, raw, cp.Policy.Weight)
+		}
 	}
 	return by.mixed(sum, weights, nil)
 }
@@ -165,57 +165,53 @@ func (cs *CycleState) unseenPlacements(i int, scores []fwk.PlacementScore) (unse
 }
 
 // normalizePlacements maps raw to 0..100 in place. A placement with a node that misleads gets the least,
-// as such a node does at Score.
-func (cs *CycleState) normalizePlacements(i int, scores []fwk.PlacementScore, raw []int64) *guest.Fault {
-	custom := cs.Policies[i].Points[abi.NormalizePlacementScore]
-	at := abi.ScorePlacement
-	if custom {
-		at = abi.NormalizePlacementScore
-	}
-	unseen := cs.unseenPlacements(i, scores)
+// as such a node does at Score. If the policy fails, the status is what that means for the group.
+func (cs *CycleState) normalizePlacements(i int, scores []fwk.PlacementScore, raw []int64) (ok bool, status *fwk.Status) {
+	unseen, at := cs.unseenPlacements(i, scores), abi.ScorePlacement
 	standIn(raw, unseen)
-	t := cs.Part(i).talk(at)
-	defer t.end()
-	if custom {
-		if f := t.enter(); f != nil {
-			return f
-		}
-		if err := t.normalizePlacements(raw); err != nil {
-			return t.fail(err)
-		}
-		if f := t.declined(); f != nil {
-			return f
+	if cs.Policies[i].Points[abi.NormalizePlacementScore] {
+		at = abi.NormalizePlacementScore
+		status = cs.Ask(i, at, func(t *Talk) (_ *fwk.Status, err error) {
+			if ok, err = t.normalizePlacements(raw); err != nil {
+				return nil, err
+			}
+			return t.Judge(), nil
+		})
+		if !ok {
+			return false, status
 		}
 	}
 	for j := range raw {
 		if err := guest.ScoreInRange(raw[j]); err != nil {
-			return t.fail(guest.Wrong("placement %q: %w", scores[j].Placement.Name, err))
+			f := cs.Part(i).Blame(at, guest.Wrong("placement %q: %w", scores[j].Placement.Name, err))
+			return false, cs.Policies[i].OnFault(abi.NormalizePlacementScore, f)
 		}
 	}
 	for _, j := range unseen {
 		raw[j] = abi.MinScore
 	}
-	return nil
+	return true, nil
 }
 
-func (t *Talk) normalizePlacements(raw []int64) error {
+// normalizePlacements has the policy do it. It may answer with an error instead.
+func (t *Talk) normalizePlacements(raw []int64) (ok bool, _ error) {
 	list := make([]any, len(raw))
 	for j := range raw {
 		list[j] = raw[j]
 	}
 	arg, err := t.scene.GroupArg(map[string]any{"scores": list})
 	if err != nil {
-		return err
+		return false, err
 	}
 	if err := t.call(&guest.Call{Arg: arg}); err != nil || t.Result.Code != abi.Success {
-		return err
+		return false, err
 	}
 	got, _ := t.Result.Reply.Get("scores")
 	if got.Len() != len(raw) {
-		return guest.Wrong("scores: want %d, got %d", len(raw), got.Len())
+		return false, guest.Wrong("scores: want %d, got %d", len(raw), got.Len())
 	}
 	for j := range raw {
 		raw[j] = got.At(j).Int()
 	}
-	return nil
+	return true, nil
 }

@@ -5,12 +5,10 @@ package run
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"math/bits"
 	"slices"
-	"strings"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -43,11 +41,11 @@ func (now *scoreSet) mix(by Scale, scores fwk.NodeScoreList, why *scoreExplanati
 			continue
 		}
 		why.given(raw)
-		curve, f := ps.normalize(now.scene, raw, got, scores)
-		if f != nil {
-			if s := ps.cp.OnFault(abi.NormalizeScore, f); s != nil {
-				return &Mixed{Status: s}
-			}
+		curve, ok, s := ps.normalize(now.scene, raw, got, scores)
+		if s != nil {
+			return &Mixed{Status: s}
+		}
+		if !ok {
 			continue
 		}
 		curve.add(sum, raw, ps.cp.Policy.Weight)
@@ -144,31 +142,32 @@ func standIn(raw []int64, unseen []int) {
 // said says whether the policy has a say about a node.
 func (ps *policyScores) said(pos int) bool { return !ps.failed.Load() && ps.raw.Has(pos) }
 
-// normalize is the curve that maps raw to 0..100. A policy that does that itself changes raw.
-func (ps *policyScores) normalize(c *world.Scene, raw []int64, got gathered, scores fwk.NodeScoreList) (curve, *guest.Fault) {
+// normalize is the curve that maps raw to 0..100. A policy that does that itself changes raw. If the policy
+// fails there is none, and the status is what that means for the pod.
+func (ps *policyScores) normalize(c *world.Scene, raw []int64, got gathered, scores fwk.NodeScoreList) (_ curve, ok bool, _ *fwk.Status) {
 	highest := got.highest
 	x, how := Part{Cp: ps.cp, scene: c, state: &ps.state}, cmp.Or(ps.cp.Desc.Normalize, abi.NormalizeNone)
 	switch how {
 	case abi.NormalizeMax, abi.NormalizeReversed:
 		if highest > math.MaxInt64 {
 			i := got.find(raw, func(s int64) bool { return s < 0 })
-			return asGiven, x.blameScore(scores[i].Name, fmt.Errorf("raw score: want at least 0 to scale by the highest, got %d", raw[i]))
+			return curve{}, false, x.blameScore(scores[i].Name, fmt.Errorf("raw score: want at least 0 to scale by the highest, got %d", raw[i]))
 		}
 		if how == abi.NormalizeReversed {
-			return byHighest(raw, highest).reversed(), nil
+			return byHighest(raw, highest).reversed(), true, nil
 		}
-		return byHighest(raw, highest), nil
+		return byHighest(raw, highest), true, nil
 	case abi.NormalizeCustom:
-		if f := x.normalize(raw); f != nil {
-			return asGiven, f
+		if ok, s := x.normalize(raw); !ok {
+			return curve{}, false, s
 		}
 		highest = highestOf(raw)
 	}
 	if highest <= abi.MaxScore {
-		return asGiven, nil
+		return asGiven, true, nil
 	}
 	i := got.find(raw, func(s int64) bool { return guest.ScoreInRange(s) != nil })
-	return asGiven, x.blameScore(scores[i].Name, fmt.Errorf("%w (normalize: %s)", guest.ScoreInRange(raw[i]), how))
+	return curve{}, false, x.blameScore(scores[i].Name, fmt.Errorf("%w (normalize: %s)", guest.ScoreInRange(raw[i]), how))
 }
 
 // normalizable says whether normalize takes a raw score.
@@ -176,36 +175,26 @@ func normalizable(how string, score int64) bool {
 	return how == abi.NormalizeCustom || score >= 0 && (score <= abi.MaxScore || how == abi.NormalizeMax || how == abi.NormalizeReversed)
 }
 
-// blameScore is Blame for the score of a node.
-func (x Part) blameScore(node string, err error) *guest.Fault {
+// blameScore is Blame for the score of a node, and what that means for the pod.
+func (x Part) blameScore(node string, err error) *fwk.Status {
 	t, index := x.talk(abi.NormalizeScore), &x.scene.World.Index
 	defer t.end()
 	if slot, ok := index.Slot(node); ok {
 		t.nodes = append(t.nodes, index.In(slot))
 	}
-	return t.fail(guest.Wrong("node %q: %w", node, err))
+	return x.Cp.OnFault(abi.NormalizeScore, t.fail(guest.Wrong("node %q: %w", node, err)))
 }
 
 // normalize has the policy do it.
-func (x Part) normalize(raw []int64) *guest.Fault {
-	t := x.talk(abi.NormalizeScore)
-	defer t.end()
-	if f := t.enter(); f != nil {
-		return f
-	}
-	if err := t.call(&guest.Call{Scores: raw}); err != nil {
-		return t.fail(err)
-	}
-	return t.declined()
-}
-
-// declined is the error with which the policy has answered in place of normalized scores, else nil. As at other
-// points it isn't charged: a read may have been refused.
-func (t *Talk) declined() *guest.Fault {
-	if t.Result.Code == abi.Success {
-		return nil
-	}
-	return &guest.Fault{Cause: guest.Declined, Point: t.point, Err: errors.New(strings.TrimPrefix(t.Result.Reasons[0], t.Name+": "))}
+func (x Part) normalize(raw []int64) (ok bool, status *fwk.Status) {
+	status = x.ask(abi.NormalizeScore, func(t *Talk) (*fwk.Status, error) {
+		if err := t.call(&guest.Call{Scores: raw}); err != nil {
+			return nil, err
+		}
+		ok = t.Result.Code == abi.Success
+		return t.Judge(), nil
+	})
+	return ok, status
 }
 
 // curve maps raw scores to 0..100 by a straight line. Its numbers are fractions: see fractionBits.

@@ -387,7 +387,7 @@ func placementResults(t *testing.T, e Engine) {
 		{"high", "", "normalize_placement_score: bad_result: placement", "normalize_placement_score", "bad_result"},
 		{"negative", "", "want 0 to 100, got -1", "normalize_placement_score", "bad_result"},
 		{"panic in normalize", "", "POLICY: normalize_placement_score: trap: unreachable (panic: told to panic)", "normalize_placement_score", "trap"},
-		{"error in normalize", "", "POLICY: normalize_placement_score: error: told to fail", "", ""},
+		{"error in normalize", "", "POLICY: told to fail", "", ""},
 		// What generate_placements kept is the group's: no placement's own state
 		// takes its place.
 		{"state", "", "map[a:3 b:3 c:3]", "", ""},
