@@ -43,7 +43,7 @@ func ReadTable() []ReadInfo {
 		{ReadNode, "node", "name", true, "the whole node"},
 		{ReadPodOnNode, "pod_on_node", "node, UID", true, "a whole pod that is on a node or assumed there"},
 		{ReadObject, "object", "resource, namespace, name", false, "an object of a declared resource; the resource as in the document, the namespace empty where it has none"},
-		{ReadObjects, "objects", "resource, namespace, label selector", false, "a list of the objects of a declared resource, by namespace and name; an empty namespace is all, an empty selector everything. An entry with nothing but metadata and incomplete, which is true, stands for objects that don't fit: others of its namespace, or the one that it names"},
+		{ReadObjects, "objects", "resource, namespace, label selector", false, "a list of the objects of a declared resource, by namespace and name; an empty namespace is all, an empty selector everything. An entry with nothing but metadata and incomplete, which is true, stands for objects that don't fit or on which the guest has failed: others of its namespace, or the one that it names"},
 		{ReadState, "state", "key", false, "what an intent state kept"},
 		{ReadDataSet, "data_set", "name, key", false, "a map: value, a float, and age_ns, how old it is; with an empty key values, a map of all, and age_ns"},
 		{ReadAggregate, "aggregate", "name, value", false, "a map: pods, how many assigned pods have the value, and requests, the sum of what they ask for by resource"},
@@ -64,5 +64,5 @@ const (
 	ReadAbsent   = -1 // there is no such thing
 	ReadNotReady = -2 // the host hasn't fetched it yet
 	ReadRefused  = -3 // not declared, not granted, or not at this point
-	ReadTooLarge = -4 // broken JSON within the object, more than a value record may hold, or more than half of the fuel that is left or the share of other namespaces pays: ask for less, or declare fields
+	ReadTooLarge = -4 // broken JSON within the object, objects of a namespace on which the guest has failed, more than a value record may hold, or more than half of the fuel that is left or the share of other namespaces pays: ask for less, or declare fields
 )

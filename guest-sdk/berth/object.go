@@ -29,8 +29,8 @@ func (o Object) Get(path ...string) Object {
 }
 
 // Incomplete says of an entry in what Objects gives that it stands for objects that
-// aren't shown, since there is too much of them: others of the namespace in its
-// metadata, or the one that is named there. There is nothing else in it.
+// aren't shown, since there is too much of them or the policy has failed on them: others
+// of the namespace in its metadata, or the one that is named there. There is nothing else in it.
 func (o Object) Incomplete() bool { return o.Get("incomplete").Bool() }
 
 // Exists says whether there is a value, and not null.

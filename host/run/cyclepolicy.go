@@ -4,7 +4,6 @@ package run
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,7 +49,8 @@ type CyclePolicy struct {
 	silenced  bool     // it gave more
 	named     []string // nodes that couldn't be shown
 
-	avoids        neighbours
+	avoids        neighbours // whose pods aren't shown
+	withheld      []string   // namespaces whose declared objects aren't
 	beganIsolated bool
 	inSession     turn // see CyclePolicy.turn
 
@@ -89,7 +89,15 @@ func (cp *CyclePolicy) open(c *world.Scene, likely *row) {
 	} else {
 		cp.beganIsolated = cp.isolation.has(world.NamespaceOf(c.About()), c.Now)
 	}
-	cp.avoids = slices.DeleteFunc(cp.avoided.all(c.Now), func(n neighbour) bool { return !n.avoidedBy(world.NamespaceOf(c.About())) })
+	for _, n := range cp.avoided.all(c.Now) {
+		switch {
+		case !n.avoidedBy(world.NamespaceOf(c.About())):
+		case n.objects:
+			cp.withheld = append(cp.withheld, n.namespace)
+		default:
+			cp.avoids = append(cp.avoids, n)
+		}
+	}
 	if cp.singly.has(world.NamespaceOf(c.About()), c.Now) {
 		cp.alone.Store(true)
 	}

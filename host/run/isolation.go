@@ -125,12 +125,17 @@ func (v *Version) tenants() string {
 			said = append(said, what+": "+firstFew(namespaces))
 		}
 	}
-	var avoided []string
+	var avoided, withheld []string
 	for _, n := range v.avoided.all(now) {
-		avoided = append(avoided, n.namespace)
+		if n.objects {
+			withheld = append(withheld, n.namespace)
+		} else {
+			avoided = append(avoided, n.namespace)
+		}
 	}
 	say("isolated namespaces", append(v.isolation.all(now), v.Aside.apart.all(now)...))
 	say("fails on placed pods of namespaces", avoided)
+	say("fails on objects of namespaces", withheld)
 	return strings.Join(said, "; ")
 }
 

@@ -30,13 +30,15 @@ const (
 )
 
 // neighbour is a namespace whose pods on nodes make a policy fail for the pods of another. The failure
-// policy then decides about these nodes alone, or one placed pod would end everybody's attempts.
+// policy then decides about these nodes alone, or one placed pod would end everybody's attempts. If the cause
+// is objects that the policy reads, these are withheld instead: see withheld.go.
 //
 // It holds for that pair only, as long as possible. Else a tenant could make up a pending pod with which
 // the policy fails on honest pods, and have these avoided by all.
 type neighbour struct {
 	of, namespace string    // of is empty for all others
-	at            abi.Point // of the fault
+	at            abi.Point // of the fault, if pods are the cause
+	objects       bool
 }
 
 // neighbours are those that a cycle's namespace avoids.
@@ -80,6 +82,14 @@ func (list neighbours) on(p abi.Point, ni fwk.NodeInfo) bool {
 	return len(list) > 0 && slices.ContainsFunc(ni.GetPods(), func(pi fwk.PodInfo) bool { return list.hide(p, pi.GetPod()) })
 }
 
+// from is a node without such pods.
+func (list neighbours) from(p abi.Point, ni fwk.NodeInfo) fwk.NodeInfo {
+	if ni == nil || !list.on(p, ni) {
+		return ni
+	}
+	return view.WithPods(ni, func(pod *v1.Pod) bool { return !list.hide(p, pod) })
+}
+
 func scoring(p abi.Point) bool  { return p == abi.PreScore || p == abi.Score }
 func changing(p abi.Point) bool { return p == abi.AddPod || p == abi.RemovePod }
 
@@ -94,30 +104,33 @@ func (cp *CyclePolicy) shuns() bool {
 	return false
 }
 
-// blameNeighbour looks for the cause of a fault among the pods on the nodes that the policy was
-// shown, and says whether it is there. Later cycles of the pod's namespace avoid it.
-func (t *Talk) blameNeighbour() bool {
-	q := inquest{Version: t.Version, scene: t.scene, point: t.point, strings: t.shown.table()}
-	if q.point == abi.NormalizeScore { // which finds a score out of range
-		q.point = abi.Score
-	}
+// blameNeighbour looks for the cause of a fault among the pods on the nodes that the policy was shown, then among
+// the objects that it reads, and says whether it is there. Later cycles of the pod's namespace avoid it.
+func (t *Talk) blameNeighbour(cause guest.Cause) bool {
 	pod, begun := t.scene.Pod, time.Now()
-	if pod == nil || len(t.nodes) == 0 || t.Cp.avoids.foundBy(pod.Namespace) >= maxAvoided || t.restarts.Spent(pod.Namespace) {
+	if pod == nil || t.point == abi.PostFilter || Rules[t.point].Outside { // these can't be played again
 		return false
 	}
-	if q.point == abi.PostFilter || Rules[q.point].Outside { // these can't be played again
+	if neighbours(t.avoided.all(t.scene.Now)).foundBy(pod.Namespace) >= maxAvoided || t.restarts.Spent(pod.Namespace) {
 		return false
 	}
-	if q.point == abi.PreFilter && t.Policy.OnFailure(q.point) != policy.Ignore { // sums without these pods would break its rule
+	q := t.inquest(begun.Add(inquestTime))
+	defer q.close()
+	n, where := neighbour{of: pod.Namespace, at: q.point}, ""
+	if q.point != abi.PreFilter || t.Policy.OnFailure(q.point) == policy.Ignore { // else sums without these pods would break its rule
+		n.namespace, where = q.find(t.nodes)
+	}
+	what := "pods of namespace " + n.namespace + " on node " + where
+	if n.namespace == "" {
+		n = neighbour{of: pod.Namespace, namespace: q.findOwner(t.nodes, cause), objects: true}
+		what = "objects of namespace " + n.namespace
+	}
+	if t.restarts.TookSince(pod.Namespace, begun); n.namespace == "" {
 		return false
 	}
-	namespace, node := q.find(t.nodes, t.Cp.avoids)
-	if t.restarts.TookSince(pod.Namespace, begun); namespace == "" {
-		return false
-	}
-	t.culprit = pod.Namespace + " or " + namespace // either may be honest, so both are tried again if they lost states
-	t.avoid(neighbour{pod.Namespace, namespace, q.point})
-	t.Log(pod.Namespace, abi.LogWarning, "fails on pods of namespace "+namespace+" on node "+node+", for pods of namespace "+pod.Namespace)
+	t.culprit = pod.Namespace + " or " + n.namespace // either may be honest, so both are tried again if they lost states
+	t.avoid(n)
+	t.Log(pod.Namespace, abi.LogWarning, "fails on "+what+", for pods of namespace "+pod.Namespace)
 	return true
 }
 
@@ -125,9 +138,10 @@ func (t *Talk) blameNeighbour() bool {
 func (s *session) avoid(n neighbour) {
 	now := s.World.Clock()
 	s.avoided.add(n, now, avoidTime)
-	alike := slices.DeleteFunc(s.avoided.all(now), func(o neighbour) bool { return o.namespace != n.namespace || o.at != n.at })
+	n.of = ""
+	alike := slices.DeleteFunc(s.avoided.all(now), func(o neighbour) bool { o.of = ""; return o != n })
 	if len(alike) >= quorum && s.own.restarts.HalfUsed(time.Now()) {
-		s.avoided.add(neighbour{"", n.namespace, n.at}, now, avoidTime)
+		s.avoided.add(n, now, avoidTime)
 	}
 }
 
@@ -141,19 +155,36 @@ type inquest struct {
 	shown   views
 	reading world.Reading
 	until   time.Time
+
+	hidden   neighbours // in the cycle
+	withheld []string
+	screen   *world.Screen
+	dearest  uint64 // the fuel of a call in the last play
 }
+
+func (t *Talk) inquest(until time.Time) *inquest {
+	q := &inquest{
+		Version: t.Version, scene: t.scene, point: t.point, strings: t.shown.table(), until: until,
+		hidden: t.Cp.avoids, withheld: t.Cp.withheld, screen: world.NewScreen(),
+	}
+	if q.point == abi.NormalizeScore { // which finds a score out of range
+		q.point = abi.Score
+	}
+	return q
+}
+
+func (q *inquest) hasTime() bool { return time.Now().Before(q.until) }
+
+// ready says whether there is time and an instance for a play.
+func (q *inquest) ready() bool { return q.hasTime() && q.start() == nil && q.inst.GC() == nil }
 
 // find is a namespace with whose pods the policy fails on a node, although it works without them. Only
 // nodes on which it fails are taken apart: large pods on other ones would use up the time.
-func (q *inquest) find(nodes []fwk.NodeInfo, hidden neighbours) (namespace, node string) {
+func (q *inquest) find(nodes []fwk.NodeInfo) (namespace, node string) {
 	defer q.close()
 	own := q.scene.Pod.Namespace
-	q.until = time.Now().Add(inquestTime)
-	ready := func() bool { return time.Now().Before(q.until) && q.start() == nil && q.inst.GC() == nil }
 	for _, ni := range slices.Backward(nodes) {
-		if hidden.on(q.point, ni) {
-			ni = view.WithPods(ni, func(pod *v1.Pod) bool { return !hidden.hide(q.point, pod) })
-		}
+		ni = q.hidden.from(q.point, ni)
 		others := sets.New[string]()
 		for _, pi := range ni.GetPods() {
 			others.Insert(pi.GetPod().Namespace)
@@ -161,7 +192,7 @@ func (q *inquest) find(nodes []fwk.NodeInfo, hidden neighbours) (namespace, node
 		if others.Delete(own); len(others) == 0 {
 			continue
 		}
-		if !ready() {
+		if !q.ready() {
 			return "", ""
 		}
 		if !q.fails(ni) {
@@ -170,18 +201,18 @@ func (q *inquest) find(nodes []fwk.NodeInfo, hidden neighbours) (namespace, node
 		q.close()
 		without := view.WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace == own })
 		without.AddPod(q.scene.Pod) // a policy that fails on any pod is broken by itself
-		if !ready() || q.fails(without) {
+		if !q.ready() || q.fails(without) {
 			return "", ""
 		}
 		for _, other := range sets.List(others) {
-			if !ready() {
+			if !q.ready() {
 				return "", ""
 			}
 			with := view.WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace == own || pod.Namespace == other })
 			if !q.fails(with) {
 				continue
 			}
-			if q.close(); ready() && q.fails(with) { // and not because of what earlier trials left behind
+			if q.close(); q.ready() && q.fails(with) { // and not because of what earlier trials left behind
 				return other, ni.Node().Name
 			}
 		}
@@ -207,32 +238,36 @@ func (q *inquest) start() (err error) {
 	return q.shown.setPod(q.inst, q.scene)
 }
 
-// fails plays a cycle with one node, as far as the point needs it.
+// fails plays a cycle with one node, or with nil none, as far as the point needs it.
 func (q *inquest) fails(ni fwk.NodeInfo) bool {
 	var r guest.Result
 	var state uint32
-	slot, _ := q.World.Index.Slot(ni.Node().Name)
-	ref, _, err := q.shown.scratch(q.inst, slot, ni, false)
-	if err != nil {
-		return false
+	var node []guest.NodeRef
+	if q.dearest = 0; ni != nil {
+		slot, _ := q.World.Index.Slot(ni.Node().Name)
+		ref, _, err := q.shown.scratch(q.inst, slot, ni, false)
+		if err != nil {
+			return false
+		}
+		node = append(node, ref)
 	}
 	ended, over := abi.Describe, false // no point has ended yet
-	for _, call := range q.calls(ni, []guest.NodeRef{ref}) {
-		if call.Point == ended || over && call.Point != abi.Unreserve {
+	for _, call := range q.calls(ni, node) {
+		if call.Point == ended || call.Phase == abi.Chunk && ni == nil || over && call.Point != abi.Unreserve {
 			continue
 		}
-		if !time.Now().Before(q.until) { // there may be a call for each pod of the node
+		if !q.hasTime() { // there may be a call for each pod of the node
 			return false
 		}
 		if call.Cycle, call.State, call.Owner = q.scene.ID, state, q.scene.Pod.Namespace; !q.Desc.Pure {
 			call.Now, call.Total = q.scene.Now.UnixNano(), q.scene.Nodes
 		}
-		q.reading.Begin(world.Reading{World: q.World, Client: &q.Client, Point: call.Point, Pod: q.scene.Pod, Inst: q.inst, Scene: q.scene})
+		q.reading.Begin(world.Reading{World: q.World, Client: &q.Client, Point: call.Point, Pod: q.scene.Pod, Inst: q.inst, Scene: q.scene, Withheld: q.withheld, Screen: q.screen})
 		asks := world.Asking{Client: &q.Client, Point: call.Point}
 		if q.inst.Call(&call, &r) != nil || asks.Check(&r) != nil || len(r.Scores) > 0 && !normalizable(q.Desc.Normalize, r.Scores[0]) {
 			return true
 		}
-		if r.State != 0 {
+		if q.dearest = max(q.dearest, q.inst.LastFuel()); r.State != 0 {
 			state = r.State
 		}
 		if r.Code != abi.Success {

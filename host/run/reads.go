@@ -34,12 +34,12 @@ func Starved(state fwk.CycleState) bool {
 	})
 }
 
-// blameChunk is the fault of a call about several nodes that starved, or ran out of fuel after it read objects of other
-// namespaces, else nil. Their owners can arrange that, although each node alone passes, so nobody is charged. Later cycles
-// of the pod's namespace ask about single nodes, and a fault there has a cause that can be found. That lasts
+// blameChunk is the fault of a call about several nodes that starved or ran out of fuel, else nil. Other namespaces can
+// arrange that with pods or objects, also through the cycle's state, although each node alone passes. So nobody is charged.
+// Later cycles of the pod's namespace ask about single nodes, and a fault there has a cause that can be found. That lasts
 // as long as an isolation, so nobody gets more crashes of the shared instance by it.
 func (t *Talk) blameChunk(err error) *guest.Fault {
-	if f, ok := guest.AsFault(err); !errors.Is(err, errStarved) && (!ok || f.Cause != guest.Fuel || !t.reading.ReadOthers()) {
+	if f, ok := guest.AsFault(err); !errors.Is(err, errStarved) && (!ok || f.Cause != guest.Fuel) {
 		return nil
 	}
 	pod := t.scene.About()

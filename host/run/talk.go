@@ -239,7 +239,7 @@ func (t *Talk) call(call *guest.Call) error {
 	}
 	if !t.Desc.Pure { // else it has no clock, and can't read
 		call.Now, call.Total = c.Now.UnixNano(), c.Nodes
-		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed, Kept: t.intake}
+		next := world.Reading{World: c.World, Client: &t.Client, Point: t.point, Pod: c.Pod, Inst: t.inst, Proposed: t.proposed, Kept: t.intake, Withheld: cp.withheld}
 		if !Rules[t.point].Outside {
 			next.Scene = c
 		}
@@ -465,7 +465,7 @@ func (t *Talk) show(slot uint32, ni fwk.NodeInfo) (ref guest.NodeRef, misleads b
 	t.nodes = append(t.nodes, ni)
 	switch {
 	case avoided:
-		ref, err = t.shown.partial(t.inst, slot, view.WithPods(ni, func(pod *v1.Pod) bool { return !avoids.hide(p, pod) }))
+		ref, err = t.shown.partial(t.inst, slot, avoids.from(p, ni))
 		return ref, true, err
 	case resident:
 		return t.shown.resident(t.inst, slot, ni, c.Group, anyway)

@@ -4,6 +4,7 @@ package view
 
 import (
 	"math"
+	"slices"
 	"sort"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -36,6 +37,8 @@ type List struct {
 	// Paid is Had for fuel. Units says how much more a namespace may take that has taken so much.
 	Paid  map[string]int64
 	Units func(paid int64) int64
+	// Withheld are namespaces that have no room at all.
+	Withheld []string
 
 	Incomplete int // parts, once it is written
 }
@@ -87,6 +90,9 @@ func (w *Writer) objects(l *List) error {
 		}
 		if l.Had != nil {
 			p.room, p.units = int(l.MostEach-l.Had[l.namespace(next)]), l.Units(l.Paid[l.namespace(next)])
+		}
+		if slices.Contains(l.Withheld, l.namespace(next)) {
+			p.room = 0
 		}
 		if !chooses || l.Matches(l.Meta(next)) {
 			parts = append(parts, p)

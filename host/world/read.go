@@ -31,6 +31,8 @@ type Reading struct {
 	Inst     *guest.Instance          // that calls; nil has fuel without end
 	Proposed []fwk.ProposedAssignment // of the placement that is being scored
 	Kept     *Intake                  // bytes of all steps of a conversation, whose guest keeps what it reads; nil outside of one
+	Withheld []string                 // namespaces whose declared objects the policy fails on: they read as too large
+	Screen   *Screen                  // nil unless the call is played again
 	what     abi.Read
 	key      []string
 	purse    fuel.Purse   // what the read may take
@@ -140,9 +142,6 @@ func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int
 }
 
 func (r *Reading) kept() *Intake { return cmp.Or(r.Kept, &r.bytes) }
-
-// ReadOthers says whether the call has paid for objects of other namespaces.
-func (r *Reading) ReadOthers() bool { return r.fuel.all > 0 }
 
 // CutShort says whether a read of the call has got less than it asked for.
 func (r *Reading) CutShort() bool { return r.cut }

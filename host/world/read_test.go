@@ -20,6 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
@@ -533,5 +534,45 @@ func TestEventsEndWithPermission(t *testing.T) {
 func TestNominatedToDeletedNode(t *testing.T) {
 	if _, code := readWorld(t).treeOf(t, abi.ReadNominated, "deleted"); code != abi.ReadAbsent {
 		t.Errorf("want no list, got the answer %d", code)
+	}
+}
+
+// The objects of a withheld namespace read as too large. Those of others are all there.
+func TestWithheld(t *testing.T) {
+	r := readWorld(t, abi.Resource{Name: "v1/pods"})
+	r.Withheld = []string{"a"}
+	if _, code := r.treeOf(t, abi.ReadObject, "v1/pods", "a", "early"); code != abi.ReadTooLarge {
+		t.Errorf("an object: want %d, got %d", abi.ReadTooLarge, code)
+	}
+	if _, code := r.treeOf(t, abi.ReadObjects, "v1/pods", "a"); code != abi.ReadTooLarge {
+		t.Errorf("its list: want %d, got %d", abi.ReadTooLarge, code)
+	}
+	tree, _ := r.treeOf(t, abi.ReadObjects, "v1/pods")
+	if diff := cmp.Diff([]string{"a/<nil>", "b/early", "b/late"}, objectNames(tree)); diff != "" || at(tree.([]any)[0], "incomplete") != true {
+		t.Errorf("want an entry in place of its objects, got %v", tree)
+	}
+}
+
+// Behind a screen, objects stay as they were first read, and those that are left out leave no trace.
+func TestScreen(t *testing.T) {
+	r := readWorld(t, abi.Resource{Name: "v1/pods"})
+	r.Screen = NewScreen()
+	want := func(found bool, names ...string) {
+		t.Helper()
+		tree, _ := r.treeOf(t, abi.ReadObjects, "v1/pods")
+		_, code := r.treeOf(t, abi.ReadObject, "v1/pods", "a", "early")
+		if diff := cmp.Diff(names, objectNames(tree)); diff != "" || (code != abi.ReadAbsent) != found {
+			t.Errorf("want %v, and a/early found %t, got %v and %d", names, found, objectNames(tree), code)
+		}
+	}
+	want(true, "a/early", "b/early", "b/late")
+	r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot([]*v1.Pod{hosttest.PodOn("n1", "c", "new", nil)}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	r.Scene = &Scene{World: r.World, Pod: r.Pod}
+	r.Screen.Without(sets.New("a"))
+	want(false, "b/early", "b/late")
+	r.Screen.Without(sets.New("b"))
+	want(true, "a/early")
+	if diff := cmp.Diff([]string{"a", "b"}, r.Screen.Owners()); diff != "" {
+		t.Error(diff)
 	}
 }

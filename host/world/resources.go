@@ -5,6 +5,7 @@ package world
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -216,13 +217,18 @@ func readObject(r *Reading) readAnswer {
 	default:
 		o = own.newest(r.World.Handle, r.Client.Lease.Get(resource, namespace, name))
 	}
-	if o == nil {
+	if o = r.Screen.object(screenKey{resource, namespace, name}, o); o == nil {
 		return r.missing()
 	}
-	if !r.enter(o.Meta().GetNamespace()) {
+	if !r.enterObjects(o.Meta().GetNamespace()) {
 		return tooLarge
 	}
 	return readAnswer{tree: o.Object}
+}
+
+// enterObjects is enter for the declared objects of a namespace.
+func (r *Reading) enterObjects(namespace string) bool {
+	return !slices.Contains(r.Withheld, namespace) && r.enter(namespace)
 }
 
 // overlong says that no object has such a name. A lister's error would quote it, which takes long.
@@ -242,7 +248,7 @@ func readObjects(r *Reading) readAnswer {
 	if !r.Client.mayRead(resource) || own.inSnapshot() && r.Scene == nil {
 		return refused
 	}
-	if !r.enter(namespace) {
+	if !r.enterObjects(namespace) {
 		return tooLarge
 	}
 	q, err := r.query(r.part(2))
@@ -258,8 +264,9 @@ func readObjects(r *Reading) readAnswer {
 	} else {
 		list = r.Client.Lease.List(resource, namespace)
 	}
+	list = r.Screen.objects(screenKey{resource: resource, namespace: namespace}, list)
 	l := &view.List{
-		Len: len(list), AllNamespaces: namespace == "",
+		Len: len(list), AllNamespaces: namespace == "", Withheld: r.Withheld,
 		Meta:   func(i int) metav1.Object { return list[i].Meta() },
 		Object: func(i int) view.Object { return own.newest(r.World.Handle, list[i]).Object },
 	}

@@ -37,17 +37,19 @@ func testListsInChunks(t *testing.T, e Engine) {
 	for i := 0; i < nodes; i += 10 {
 		objects = append(objects, odd("honest", fmt.Sprint("n", i), ""))
 	}
-	t.Run("the policy's own work", func(t *testing.T) {
-		w, name := withCensus(t, e, nodes, "{at: filter}", "", odd("evil", "dear", strings.Repeat("x", 1000)))
-		for range 3 {
-			if _, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj()); err != nil || feasible != nodes {
-				t.Errorf("want all nodes, got %d, %v", feasible, err)
+	for at, lost := range map[string]int{"filter": 0, "state": 1} { // attempts
+		t.Run("the policy's own work/"+at, func(t *testing.T) {
+			w, name := withCensus(t, e, nodes, "{at: "+at+"}", "", odd("evil", "dear", strings.Repeat("x", 1000)))
+			for i := range 3 {
+				if _, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj()); (err != nil) != (i < lost) || err == nil && feasible != nodes {
+					t.Errorf("attempt %d: want all nodes after %d failures, got %d, %v", i, lost, feasible, err)
+				}
 			}
-		}
-		if n := w.faults(name, "filter", "fuel"); n != 1 {
-			t.Errorf("want one fault, got %v", n)
-		}
-	})
+			if n := w.faults(name, "filter", "fuel"); n != 1 {
+				t.Errorf("want one fault, got %v", n)
+			}
+		})
+	}
 	for _, failure := range []string{"Fail", "Ignore"} {
 		t.Run("filter/"+failure, func(t *testing.T) {
 			w, _ := withCensus(t, e, nodes, "{at: filter, careful: true}", "failurePolicy: "+failure, objects...)
@@ -95,12 +97,70 @@ func testRejectedInChunk(t *testing.T, e Engine) {
 	}
 }
 
-// testDearObjects has objects that the host can show, but on which a policy uses up its fuel. The operator can bound them.
+// honestObjects are one for each of many namespaces, with a text of so many bytes. One has the name of the node n0.
+func honestObjects(bytes int) (objects []runtime.Object) {
+	for i := range 20 {
+		objects = append(objects, odd(fmt.Sprintf("%c-team", 'a'+i), fmt.Sprint("n", i*100), strings.Repeat("x", bytes)))
+	}
+	return objects
+}
+
+// testDearObjects has objects that the host can show, but on which a policy fails. They cost other namespaces an attempt or
+// two. After that the policy decides without them.
 func testDearObjects(t *testing.T, e Engine) {
-	for fields, want := range map[string]string{"": "fuel", "limits: {read: 8Ki}": "named"} {
-		w, _ := withCensus(t, e, 1, "{at: filter}", fields, odd("evil", "dear", strings.Repeat("x", 100_000)), odd("honest", "n0", ""))
-		if got := w.Evaluate(pod("p").Namespace("victim").Obj()).Nodes["n0"]; !strings.Contains(got, want) {
-			t.Errorf("%q: want %q, got %q", fields, want, got)
-		}
+	const nodes = 10
+	dear := strings.Repeat("x", 100_000)
+	for _, c := range []struct {
+		name, at, failure string
+		texts             []string // of the hostile namespaces
+		failed, feasible  int
+	}{
+		{"fuel", "filter", "Fail", []string{dear}, 1, nodes - 1},
+		{"not ignored", "filter", "Ignore", []string{dear}, 1, nodes - 1},
+		{"crash", "filter", "Ignore", []string{"crash"}, 1, nodes - 1},
+		{"three namespaces", "filter", "Fail", []string{dear, "crash", dear}, 3, nodes - 1},
+		{"without nodes", "begin", "Fail", []string{dear}, 1, nodes},
+		{"through the state", "state", "Fail", []string{dear}, 1, nodes},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			objects, evil := honestObjects(1), []string(nil)
+			for i, text := range c.texts {
+				evil = append(evil, fmt.Sprintf("%c-evil", 'e'+5*i))
+				objects = append(objects, odd(evil[i], "dear", text))
+			}
+			w, name := withCensus(t, e, nodes, "{at: "+c.at+"}", "failurePolicy: "+c.failure, objects...)
+			for i := range 2 * quarantineAfter {
+				_, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj())
+				if (err != nil) != (i < c.failed) || err == nil && feasible != c.feasible {
+					t.Fatalf("attempt %d: want %d nodes after %d failures, got %d, %v", i, c.feasible, c.failed, feasible, err)
+				}
+			}
+			w.Eventually("the status names one", func() bool { return strings.Contains(w.Status(name), "fails on objects of namespaces: "+evil[0]) })
+			if _, feasible, err := w.Schedule(pod("p").Namespace(evil[0]).Obj()); err == nil && feasible < nodes {
+				t.Errorf("want its own objects still shown to the namespace, got %d nodes", feasible)
+			}
+		})
+	}
+}
+
+// testOwnFailures has a policy fail on objects for which no other namespace is to blame.
+func testOwnFailures(t *testing.T, e Engine) {
+	for name, objects := range map[string][]runtime.Object{
+		"its own":        append(honestObjects(1), odd("victim", "own", "crash")),
+		"nobody's":       append(honestObjects(1), odd("", "global", "crash")),
+		"the last straw": honestObjects(300),
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, name := withCensus(t, e, 1, "{at: filter}", "", objects...)
+			for range quarantineAfter {
+				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); err == nil {
+					t.Fatal("want a failure")
+				}
+			}
+			w.Eventually("it is quarantined", func() bool { return w.state(name, "Quarantined") })
+			if status := w.Status(name); strings.Contains(status, "fails on objects") {
+				t.Errorf("want nobody blamed, got %s", status)
+			}
+		})
 	}
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command census is a guest for tests: it lists the objects of all namespaces, and works hard on each byte of their
-// texts. It rejects a node whose name is that of an object.
+// texts. It rejects a node whose name is that of an object, and panics at the text "crash".
 package main
 
 import "github.com/berth-scheduler/berth/guest-sdk/berth"
@@ -32,13 +32,21 @@ func (p *census) Config() berth.Properties {
 
 // PreFilterBegin implements berth.PreFilterNodesPlugin.
 func (p *census) PreFilterBegin(c *berth.Cycle, _ berth.Pod) *berth.Status {
-	if p.at == "pre_filter" {
+	switch p.at {
+	case "pre_filter":
 		c.SetState(state{})
+	case "state": // filter works on what is read here
+		list, _ := c.Objects(odds, "", "")
+		var s state
+		for o := range list.All() {
+			s.texts += o.Get("spec").Text()
+		}
+		c.SetState(s)
 	}
-	return nil
+	return p.read("begin", c, "")
 }
 
-type state struct{}
+type state struct{ texts string }
 
 // Clone implements berth.State.
 func (s state) Clone() berth.State { return s }
@@ -53,6 +61,9 @@ func (*census) PreFilterEnd(*berth.Cycle, berth.Pod) *berth.Status { return nil 
 
 // Filter implements berth.FilterPlugin.
 func (p *census) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
+	if s, ok := berth.StateOf[state](c); ok {
+		p.work(s.texts)
+	}
 	return p.read("filter", c, node.Name())
 }
 
@@ -88,17 +99,24 @@ func (p *census) read(at string, c *berth.Cycle, name string) *berth.Status {
 	}
 	list, status := c.Objects(odds, "", "")
 	for o := range list.All() {
-		for _, b := range o.Get("spec").Text() {
-			for range 100 {
-				p.sum = 31*p.sum + uint64(b)
-			}
-		}
+		p.work(o.Get("spec").Text())
 		if o.Incomplete() && p.careful {
 			return berth.Unschedulable("incomplete")
 		}
-		if o.Get("metadata", "name").Text() == name {
+		if name != "" && o.Get("metadata", "name").Text() == name {
 			status = berth.UnschedulableAndUnresolvable("named")
 		}
 	}
 	return status
+}
+
+func (p *census) work(text string) {
+	if text == "crash" {
+		panic("told to panic")
+	}
+	for _, b := range text {
+		for range 100 {
+			p.sum = 31*p.sum + uint64(b)
+		}
+	}
 }
