@@ -26,6 +26,18 @@ func TestReasonsOfOneAttempt(t *testing.T) {
 	}
 }
 
+// Reading a pod's attempts takes no memory for their nodes, however they are scattered.
+func TestScatteredNodes(t *testing.T) {
+	names, a := make([]string, 5000), stored{Attempt: Attempt{Rejected: make([]Rejection, 1)}, nodes: make([]bitmap, 1)}
+	for place := 0; place < len(names); place += 2 {
+		a.nodes[0].add(place)
+	}
+	var got *Attempt
+	if n := testing.AllocsPerRun(10, func() { got = a.named(names) }); n > 3 || got.Rejected[0].Nodes.Len() != len(names)/2 {
+		t.Errorf("want half of the nodes in at most 3 allocations, got %d in %v", got.Rejected[0].Nodes.Len(), n)
+	}
+}
+
 // A quantity keeps the text that it was made of.
 func TestOutlineOfLongQuantity(t *testing.T) {
 	requests := v1.ResourceList{v1.ResourceCPU: resource.MustParse(strings.Repeat("0", 1<<20) + "1")}
