@@ -88,8 +88,12 @@ func eventsOf(r *record.Record) (events []event, _ error) {
 	since := r.Cluster.Since
 	nodes := map[string]time.Time{} // until when the last version was there
 	placedAt := map[types.UID]time.Time{}
+	tried := map[types.UID]bool{} // the attempt that found the node may have come after the record's last one
 	for _, a := range r.Attempts {
-		if a.Node != "" && !a.Time.Before(since) {
+		if a.Time.Before(since) {
+			continue
+		}
+		if tried[a.UID] = true; a.Node != "" {
 			placedAt[a.UID] = a.Time
 		}
 	}
@@ -110,8 +114,8 @@ func eventsOf(r *record.Record) (events []event, _ error) {
 			if !o.Cut {
 				byPod[o.Pod.UID] = o.Pod
 			}
-			if at, ours := placedAt[o.Pod.UID]; (!ours || o.Cut) && o.Pod.Spec.NodeName != "" {
-				add(cmp.Or(at, bound(o.Pod, since)), func(_ context.Context, p *replay) error { return p.place(o.Pod, o.Pod.Spec.NodeName) })
+			if (!tried[o.Pod.UID] || o.Cut) && o.Pod.Spec.NodeName != "" {
+				add(cmp.Or(placedAt[o.Pod.UID], bound(o.Pod, since)), func(_ context.Context, p *replay) error { return p.place(o.Pod, o.Pod.Spec.NodeName) })
 			}
 			if !o.Until.IsZero() {
 				add(o.Until, func(_ context.Context, p *replay) error { return p.remove(o.Pod) })

@@ -87,6 +87,16 @@ func TestReplay(t *testing.T) {
 	}
 }
 
+// A record has the pods as they were a moment after its last attempt.
+func TestReplayOfLateBinding(t *testing.T) {
+	p, late := newPast(), pod("late", "1").Node("a").Obj()
+	p.tried(late, "")
+	p.Objects = []*record.Object{{Node: node("a", "4").Obj()}, {Pod: late}}
+	if got, _ := replayed(t, stock, &p.Record); len(got) != 1 || got[0].Node != "a" {
+		t.Errorf("want the pod placed once, got %v", got)
+	}
+}
+
 // Of random records, two replays with the same configuration have no difference, and no node is
 // ever fuller than it can be. Another configuration changes something.
 func TestReplayRepeats(t *testing.T) {
