@@ -117,9 +117,9 @@ func (p Prometheus) read(body []byte) (map[string]float64, error) {
 	if first, _ := vector.Token(); first != json.Delim('[') && string(answer.Data.Result) != "null" {
 		return nil, errors.New("query: want a list of samples, got something else")
 	}
-	seen := map[string]bool{}
-	for vector.More() {
-		if len(seen) == maxValues {
+	seen, samples := map[string]bool{}, 0
+	for ; vector.More(); samples++ {
+		if samples == maxValues {
 			return nil, fmt.Errorf("query: want at most %d samples, got more", maxValues)
 		}
 		var v struct {
@@ -129,15 +129,18 @@ func (p Prometheus) read(body []byte) (map[string]float64, error) {
 		if err := vector.Decode(&v); err != nil {
 			return nil, err
 		}
-		key, ok := v.Metric[p.Label]
-		if !ok || key == "" {
-			return nil, fmt.Errorf("query: want the label %s on each sample, got one without it", p.Label)
+		key := v.Metric[p.Label]
+		if key == "" { // a sum by a label of pods has such a sample as soon as one pod lacks the label
+			continue
 		}
 		if seen[key] {
 			return nil, fmt.Errorf("query: want one sample for each value of label %q, got more for %q: aggregate by it", p.Label, key)
 		}
 		seen[key] = true
 		v.Value.into(values, key)
+	}
+	if samples > 0 && len(seen) == 0 {
+		return nil, fmt.Errorf("query: want samples with the label %s, got %d without it", p.Label, samples)
 	}
 	return values, nil
 }

@@ -285,8 +285,8 @@ type Prometheus struct {
 	// Query is an expression that returns one value for each value of the label, or a
 	// single number. The key of a single number is "scalar".
 	Query string `json:"query"`
-	// Label is the label whose values are the keys, such as "node". Leave it out for a
-	// single number.
+	// Label is the label whose values are the keys, such as "node". Samples without it are
+	// ignored. Leave it out for a single number.
 	Label string `json:"label,omitempty"`
 	// BearerTokenFile is the name of a file in credentialsDir, an argument of the plugin.
 	// The file holds the token.

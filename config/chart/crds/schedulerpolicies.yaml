@@ -99,7 +99,8 @@ spec:
                           type: string
                         label:
                           description: Label is the label whose values are the keys,
-                            such as "node". Leave it out for a single number.
+                            such as "node". Samples without it are ignored. Leave
+                            it out for a single number.
                           type: string
                         query:
                           description: Query is an expression that returns one value
