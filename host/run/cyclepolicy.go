@@ -74,6 +74,7 @@ type turn struct {
 	states   bool          // the guest holds states of this cycle
 	ranked   time.Duration // the time of score_placement
 	faults   int
+	split    bool // see blameChunk
 	charged  bool // a fault counts for the policy's health
 	keeps    *int // session.kept that it is counted in, which may be a former's by now
 }

@@ -77,7 +77,7 @@ func (t *Talk) note(err error) *guest.Fault {
 	}
 	f.Unprepared = t.point == abi.PostFilter && t.Points[abi.PreFilter] && !t.Cp.prepared
 	namespace := world.NamespaceOf(t.scene.About())
-	if own && (t.blameFiller(f, namespace) || t.turn.faults == 1 && t.blameNeighbour(f.Cause)) {
+	if own && (t.blameFiller(f, namespace) || t.turn.faults == 1 && t.blameNeighbour()) {
 		f.Foreign, t.turn.charged = true, true
 		t.FaultedAt(InCycles, f, t.scene.Pod)
 		return t.Cp.giveUp(f)

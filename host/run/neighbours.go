@@ -106,7 +106,7 @@ func (cp *CyclePolicy) shuns() bool {
 
 // blameNeighbour looks for the cause of a fault among the pods on the nodes that the policy was shown, then among
 // the objects that it reads, and says whether it is there. Later cycles of the pod's namespace avoid it.
-func (t *Talk) blameNeighbour(cause guest.Cause) bool {
+func (t *Talk) blameNeighbour() bool {
 	pod, begun := t.scene.Pod, time.Now()
 	if pod == nil || t.point == abi.PostFilter || Rules[t.point].Outside { // these can't be played again
 		return false
@@ -121,8 +121,8 @@ func (t *Talk) blameNeighbour(cause guest.Cause) bool {
 		n.namespace, where = q.find(t.nodes)
 	}
 	what := "pods of namespace " + n.namespace + " on node " + where
-	if n.namespace == "" {
-		n = neighbour{of: pod.Namespace, namespace: q.findOwner(t.nodes, cause), objects: true}
+	if n.namespace == "" && t.mayWithhold() {
+		n = neighbour{of: pod.Namespace, namespace: q.findOwner(t.nodes), objects: true}
 		what = "objects of namespace " + n.namespace
 	}
 	if t.restarts.TookSince(pod.Namespace, begun); n.namespace == "" {

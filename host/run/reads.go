@@ -25,12 +25,12 @@ func (t *Talk) callAbout(call *guest.Call) error {
 	return err
 }
 
-// Starved says whether an attempt has ended with errStarved, so that the next one gets further.
-func Starved(state fwk.CycleState) bool {
+// FailedInChunk says whether an attempt has ended by blameChunk, so that the next one gets further.
+func FailedInChunk(state fwk.CycleState) bool {
 	cs := StateOf(state)
 	return cs != nil && slices.ContainsFunc(cs.Policies, func(cp *CyclePolicy) bool {
 		f := cp.failed.Load()
-		return f != nil && errors.Is(f, errStarved)
+		return f != nil && f.Foreign && cp.inSession.split
 	})
 }
 
@@ -49,6 +49,7 @@ func (t *Talk) blameChunk(err error) *guest.Fault {
 		t.culprit = namespace + " or others"
 		t.FaultedAt(InCycles, f, pod)
 	}
+	t.turn.split = true
 	t.singly.add(namespace, t.World.Clock(), isolationTime)
 	return f
 }

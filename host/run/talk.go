@@ -329,9 +329,9 @@ func (t *Talk) InPhases(nodes []fwk.NodeInfo, arg []byte, took func(part []fwk.N
 	if done, err := ask(&guest.Call{Phase: abi.Begin, Arg: arg}, nil); done {
 		return err
 	}
-	for len(nodes) > 0 {
+	for first := true; len(nodes) > 0; first = false {
 		next := nodes
-		if t.Cp.alone.Load() {
+		if first || t.Cp.alone.Load() { // an endless loop shows at the first node, where blameChunk doesn't excuse it
 			next = nodes[:1]
 		}
 		refs, err := t.refs(next)

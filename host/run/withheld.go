@@ -10,22 +10,23 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/policy"
 )
 
-// A namespace's objects are to blame for a lack of fuel if they take one part in so many of a call's. Less is the last
-// straw for a policy that was near its limit. As many namespaces as can be avoided can't share the work to stay below it.
-const blamedPart = maxAvoided + 1
-
-// failing is the weight of objects on which the policy fails.
-const failing = math.MaxUint64
-
-// findOwner is a namespace whose declared objects make the policy fail, although it works with those of the pod's
-// own namespace. They may have been read at an earlier point than that of the fault.
-func (q *inquest) findOwner(nodes []fwk.NodeInfo, cause guest.Cause) string {
-	if len(q.Desc.Resources) == 0 {
-		return ""
+// mayWithhold says whether a policy may decide without some of the objects that it reads. That is better than being
+// ignored. With Fail it could break the rule: a pod can be made so large that any honest object is one too many.
+func (v *Version) mayWithhold() bool {
+	for p := range abi.Point(len(Rules)) {
+		if v.Points[p] && v.Policy.OnFailure(p) != policy.Ignore {
+			return false
+		}
 	}
+	return len(v.Desc.Resources) > 0
+}
+
+// findOwner is another namespace without whose declared objects the policy works. They may have been read at an
+// earlier point than that of the fault.
+func (q *inquest) findOwner(nodes []fwk.NodeInfo) string {
 	nodes = nodes[max(len(nodes)-MaxChunk, 0):] // of the last call
 	if len(nodes) == 0 && (q.point == abi.PreFilter || q.point == abi.PreScore) {
 		nodes = []fwk.NodeInfo{nil}
@@ -35,46 +36,42 @@ func (q *inquest) findOwner(nodes []fwk.NodeInfo, cause guest.Cause) string {
 			break
 		}
 		if q.fails(ni) {
-			return q.heaviest(ni, cause)
+			return q.halve(ni)
 		}
 	}
 	return ""
 }
 
-// heaviest halves the namespaces whose objects were read, until one is left.
-func (q *inquest) heaviest(ni fwk.NodeInfo, cause guest.Cause) string {
-	others := slices.DeleteFunc(q.screen.Owners(), func(namespace string) bool {
-		return namespace == "" || namespace == q.scene.Pod.Namespace || slices.Contains(q.withheld, namespace)
-	})
-	if len(others) == 0 {
-		return ""
-	}
-	// weigh is the fuel of the dearest call, with the objects of only some of the others.
-	weigh := func(shown []string) uint64 {
-		q.screen.Without(sets.New(others...).Delete(shown...))
-		if q.close(); q.ready() && q.fails(ni) { // the policy may keep what it has read
-			return failing
+// halve narrows down the namespaces whose objects were read, to the half without which the policy works with less fuel.
+// A policy that fails without either half may fail on any object, and nobody else is blamed for that.
+func (q *inquest) halve(ni fwk.NodeInfo) string {
+	const fails = math.MaxUint64
+	without := func(namespaces []string) (fuel uint64) {
+		if len(namespaces) == 0 {
+			return fails
+		}
+		q.screen.Without(sets.New(namespaces...))
+		q.close() // the policy may keep what it has read
+		if !q.ready() || q.fails(ni) || !q.hasTime() {
+			return fails
 		}
 		return q.dearest
 	}
-	base, suspects := weigh(nil), others
-	if base == failing {
-		return ""
-	}
-	for len(suspects) > 1 && q.hasTime() {
+	suspects := slices.DeleteFunc(q.screen.Owners(), func(namespace string) bool {
+		return namespace == "" || namespace == q.scene.Pod.Namespace || slices.Contains(q.withheld, namespace)
+	})
+	for {
 		a, b := suspects[:len(suspects)/2], suspects[len(suspects)/2:]
-		if w := weigh(a); w == failing || w > weigh(b) {
+		switch x, y := without(a), without(b); {
+		case x < y:
 			suspects = a
-		} else {
+		case y < fails:
 			suspects = b
+		default:
+			return ""
+		}
+		if len(suspects) == 1 {
+			return suspects[0]
 		}
 	}
-	least := uint64(failing)
-	if cause == guest.Fuel {
-		least = base + uint64(q.Policy.Limits.Fuel.Base)/blamedPart
-	}
-	if weigh(suspects[:1]) < least || !q.hasTime() { // a play that was cut off proves nothing
-		return ""
-	}
-	return suspects[0]
 }

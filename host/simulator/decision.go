@@ -142,7 +142,7 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 	w := &watched{steady: steady{r, s.seed}, parts: r.parts}
 	state := framework.NewCycleState()
 	result, err := s.scheduler.SchedulePod(ctx, w, state, &framework.QueuedPodInfo{PodInfo: info})
-	if run.Starved(state) { // the scheduler would try again
+	if run.FailedInChunk(state) { // the scheduler would try again
 		return s.try(ctx, pod, known)
 	}
 	d.Policies, d.Ignored = run.PoliciesOf(state), run.LeftOutOf(state)

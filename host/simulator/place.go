@@ -46,7 +46,7 @@ func (s *Simulator) Place(ctx context.Context, pod *v1.Pod) (*v1.Pod, error) {
 	result, err := s.scheduler.SchedulePod(ctx, &steady{&remembering{Framework: f, known: &s.known}, s.seed}, state, &framework.QueuedPodInfo{PodInfo: info})
 	var unfit *framework.FitError
 	switch {
-	case run.Starved(state): // the scheduler would try again
+	case run.FailedInChunk(state): // the scheduler would try again
 		return s.Place(ctx, pod)
 	case errors.As(err, &unfit), errors.Is(err, scheduler.ErrNoNodesAvailable):
 		return nil, nil

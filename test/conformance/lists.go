@@ -97,70 +97,82 @@ func testRejectedInChunk(t *testing.T, e Engine) {
 	}
 }
 
-// honestObjects are one for each of many namespaces, with a text of so many bytes. One has the name of the node n0.
-func honestObjects(bytes int) (objects []runtime.Object) {
+// honestObjects have a text, one for each of many namespaces. One has the name of the node n0.
+func honestObjects(text string) (objects []runtime.Object) {
 	for i := range 20 {
-		objects = append(objects, odd(fmt.Sprintf("%c-team", 'a'+i), fmt.Sprint("n", i*100), strings.Repeat("x", bytes)))
+		objects = append(objects, odd(fmt.Sprintf("%c-team", 'a'+i), fmt.Sprint("n", i*100), text))
 	}
 	return objects
 }
 
-// testDearObjects has objects that the host can show, but on which a policy fails. They cost other namespaces an attempt or
-// two. After that the policy decides without them.
+// dear is a text on which the policy census uses up its fuel.
+var dear = strings.Repeat("x", 100_000)
+
+// testDearObjects has an object that the host can show, but on which a policy fails. That costs other namespaces an
+// attempt. Then the policy decides without it, and isn't ignored.
 func testDearObjects(t *testing.T, e Engine) {
 	const nodes = 10
-	dear := strings.Repeat("x", 100_000)
 	for _, c := range []struct {
-		name, at, failure string
-		texts             []string // of the hostile namespaces
-		failed, feasible  int
+		name, at, text, honest string
+		feasible               int
 	}{
-		{"fuel", "filter", "Fail", []string{dear}, 1, nodes - 1},
-		{"not ignored", "filter", "Ignore", []string{dear}, 1, nodes - 1},
-		{"crash", "filter", "Ignore", []string{"crash"}, 1, nodes - 1},
-		{"three namespaces", "filter", "Fail", []string{dear, "crash", dear}, 3, nodes - 1},
-		{"without nodes", "begin", "Fail", []string{dear}, 1, nodes},
-		{"through the state", "state", "Fail", []string{dear}, 1, nodes},
+		{"fuel", "filter", dear, "x", nodes - 1},
+		{"crash", "filter", "crash", "x", nodes - 1},
+		{"just enough", "filter", dear[:3500], dear[:50], nodes - 1}, // it would work without several others, too
+		{"without nodes", "begin", dear, "x", nodes},
+		{"through the state", "state", dear, "x", nodes},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			objects, evil := honestObjects(1), []string(nil)
-			for i, text := range c.texts {
-				evil = append(evil, fmt.Sprintf("%c-evil", 'e'+5*i))
-				objects = append(objects, odd(evil[i], "dear", text))
-			}
-			w, name := withCensus(t, e, nodes, "{at: "+c.at+"}", "failurePolicy: "+c.failure, objects...)
+			w, name := withCensus(t, e, nodes, "{at: "+c.at+"}", "failurePolicy: Ignore", append(honestObjects(c.honest), odd("evil", "dear", c.text))...)
 			for i := range 2 * quarantineAfter {
 				_, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj())
-				if (err != nil) != (i < c.failed) || err == nil && feasible != c.feasible {
-					t.Fatalf("attempt %d: want %d nodes after %d failures, got %d, %v", i, c.feasible, c.failed, feasible, err)
+				if (err != nil) != (i == 0) || err == nil && feasible != c.feasible {
+					t.Fatalf("attempt %d: want %d nodes after one failure, got %d, %v", i, c.feasible, feasible, err)
 				}
 			}
-			w.Eventually("the status names one", func() bool { return strings.Contains(w.Status(name), "fails on objects of namespaces: "+evil[0]) })
-			if _, feasible, err := w.Schedule(pod("p").Namespace(evil[0]).Obj()); err == nil && feasible < nodes {
-				t.Errorf("want its own objects still shown to the namespace, got %d nodes", feasible)
+			w.Eventually("the status names it", func() bool { return strings.Contains(w.Status(name), "fails on objects of namespaces: evil") })
+			if _, feasible, err := w.Schedule(pod("p").Namespace("evil").Obj()); err != nil || feasible != nodes {
+				t.Errorf("want the policy ignored for the namespace's own pods, got %d nodes, %v", feasible, err)
 			}
 		})
 	}
 }
 
-// testOwnFailures has a policy fail on objects for which no other namespace is to blame.
-func testOwnFailures(t *testing.T, e Engine) {
-	for name, objects := range map[string][]runtime.Object{
-		"its own":        append(honestObjects(1), odd("victim", "own", "crash")),
-		"nobody's":       append(honestObjects(1), odd("", "global", "crash")),
-		"the last straw": honestObjects(300),
+// testNothingWithheld has a policy fail on objects where failurePolicy must decide.
+func testNothingWithheld(t *testing.T, e Engine) {
+	const ignore = "failurePolicy: Ignore"
+	for name, c := range map[string]struct {
+		fields  string
+		objects []runtime.Object
+	}{
+		"Fail":              {"", append(honestObjects("x"), odd("evil", "dear", dear))},
+		"Fail at one point": {ignore + "\nfailurePolicies: {score: Fail}", append(honestObjects("x"), odd("evil", "dear", dear))},
+		"its own":           {ignore, append(honestObjects("x"), odd("victim", "own", "crash"))},
+		"nobody's":          {ignore, append(honestObjects("x"), odd("", "global", "crash"))},
+		"any":               {ignore, honestObjects("crash")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, name := withCensus(t, e, 1, "{at: filter}", "", objects...)
-			for range quarantineAfter {
-				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); err == nil {
-					t.Fatal("want a failure")
+			w, name := withCensus(t, e, 1, "{at: filter}", c.fields, c.objects...)
+			for i := range quarantineAfter {
+				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); (err != nil) != (c.fields == "") {
+					t.Fatalf("attempt %d: want failurePolicy to decide, got %v", i, err)
 				}
 			}
 			w.Eventually("it is quarantined", func() bool { return w.state(name, "Quarantined") })
-			if status := w.Status(name); strings.Contains(status, "fails on objects") {
-				t.Errorf("want nobody blamed, got %s", status)
-			}
 		})
+	}
+	t.Run("a lower limit helps", func(t *testing.T) {
+		w, _ := withCensus(t, e, 1, "{at: filter}", "limits: {read: 8Ki}", odd("evil", "dear", dear), odd("honest", "n0", ""))
+		if got := w.Evaluate(pod("p").Namespace("victim").Obj()).Nodes["n0"]; !strings.Contains(got, "named") {
+			t.Errorf("want the policy's answer, got %q", got)
+		}
+	})
+}
+
+// testEndlessInChunks has a policy loop at each node of pre_filter. No attempt is repeated for that.
+func testEndlessInChunks(t *testing.T, e Engine) {
+	w, _ := withCensus(t, e, 3, "{at: pre_filter}", "failurePolicy: Ignore", odd("victim", "dear", dear))
+	if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); err != nil {
+		t.Errorf("want the policy ignored, got %v", err)
 	}
 }
