@@ -118,20 +118,20 @@ func testDearObjects(t *testing.T, e Engine) {
 	}{
 		{"fuel", "filter", dear, "x", nodes - 1},
 		{"crash", "filter", "crash", "x", nodes - 1},
-		{"just enough", "filter", dear[:3500], dear[:50], nodes - 1}, // it would work without several others, too
+		{"just enough", "filter", dear[:900], dear[:25], nodes - 1}, // it would work without several others, too
 		{"without nodes", "begin", dear, "x", nodes},
 		{"through the state", "state", dear, "x", nodes},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w, name := withCensus(t, e, nodes, "{at: "+c.at+"}", "failurePolicy: Ignore", append(honestObjects(c.honest), odd("evil", "dear", c.text))...)
+			w, name := withCensus(t, e, nodes, "{at: "+c.at+"}", "failurePolicy: Ignore", append(honestObjects(c.honest), odd("z-evil", "dear", c.text))...)
 			for i := range 2 * quarantineAfter {
 				_, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj())
 				if (err != nil) != (i == 0) || err == nil && feasible != c.feasible {
 					t.Fatalf("attempt %d: want %d nodes after one failure, got %d, %v", i, c.feasible, feasible, err)
 				}
 			}
-			w.Eventually("the status names it", func() bool { return strings.Contains(w.Status(name), "fails on objects of namespaces: evil") })
-			if _, feasible, err := w.Schedule(pod("p").Namespace("evil").Obj()); err != nil || feasible != nodes {
+			w.Eventually("the status names it", func() bool { return strings.Contains(w.Status(name), "fails on objects of namespaces: z-evil") })
+			if _, feasible, err := w.Schedule(pod("p").Namespace("z-evil").Obj()); err != nil || feasible != nodes {
 				t.Errorf("want the policy ignored for the namespace's own pods, got %d nodes, %v", feasible, err)
 			}
 		})
