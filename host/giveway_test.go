@@ -68,6 +68,7 @@ func newStreet(t *testing.T, letters string) *street {
 	gates := map[string]fwk.PreEnqueuePlugin{Name: b}
 	q := upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
 		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": gates}),
+		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"": {}}),
 		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())))
 	q.Run(klog.Background())
 	t.Cleanup(q.Close)

@@ -29,6 +29,10 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 	return &boundedQueue{
 		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, way: newWay(h, q),
 		events: h.events(), flight: locked.New(flight{placed: sets.New[types.UID](), ended: sets.New[types.UID]()}),
+
+		nominations: locked.New(nominations{held: map[types.UID]*lease{}, lapsed: map[types.UID]string{}}),
+		started:     h.gate.isOpen,
+		evictors:    []func(types.UID) bool{func(uid types.UID) bool { _, gated := h.evictor.Gates(uid); return gated }},
 	}
 }
 
@@ -43,6 +47,10 @@ type boundedQueue struct {
 	flight locked.Value[flight]
 
 	releases releases
+
+	nominations locked.Value[nominations] // is locked before the queue
+	started     func() bool               // the policies are known
+	evictors    []func(types.UID) bool    // see evicts
 }
 
 // flight is what there is to know of pods that the queue takes to be in flight.
@@ -145,11 +153,17 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 // again before it hands it back.
 func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
 	ended := q.flight.RLock().ended.Has(after.UID)
-	if q.flight.RUnlock(); !ended {
-		q.desk.Rejections.Updated(after)
-		q.SchedulingQueue.Update(ctx, before, after)
-		q.kept(1)
+	if q.flight.RUnlock(); ended {
+		return
 	}
+	if before.Status.NominatedNodeName != "" || after.Status.NominatedNodeName != "" {
+		n := q.nominations.Lock()
+		defer q.nominations.Unlock() // or a nomination that lapses now would come back
+		after = n.read(q, after)
+	}
+	q.desk.Rejections.Updated(after)
+	q.SchedulingQueue.Update(ctx, before, after)
+	q.kept(1)
 }
 
 // Done is called for each pod that isn't handed back.

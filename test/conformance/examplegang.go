@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
@@ -80,4 +81,24 @@ func testHalfGangs(t *testing.T, e Engine) {
 			t.Errorf("want %s left waiting, got it on %s", p.Name, n)
 		}
 	}
+}
+
+// testGhosts has a tenant delete a nominated pod that has a finalizer. It counts for no quota any more, and never gets another attempt.
+func testGhosts(t *testing.T, e Engine) {
+	batch := pod("batch").Namespace("batch").Node("used").Priority(-1).Req(cpus(1)).Obj() // so that the policy makes room
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: []runtime.Object{node("free", "a", 4), node("used", "a", 4), batch}})
+	w.Load(exampleGang(t, "{timeoutSeconds: 600}"))
+	ghost := pod("ghost").Namespace("tenant").Req(cpus(4)).Label("example.com/gang", "g").Label("example.com/gang-size", "2").Obj()
+	w.Create(ghost)
+	w.Eventually("it is nominated", func() bool { return w.live(ghost).Status.NominatedNodeName == "free" })
+	honest := pod("honest").Namespace("victim").Req(cpus(4)).Obj()
+	w.Create(honest)
+	w.Pending(honest, "Insufficient cpu")
+
+	ghost = w.live(ghost).DeepCopy()
+	ghost.Finalizers, ghost.DeletionTimestamp, ghost.ResourceVersion = []string{"example.com/stay"}, new(metav1.Now()), nextVersion()
+	if err := w.Client.Tracker().Update(podResource, ghost, ghost.Namespace); err != nil {
+		t.Fatal(err)
+	}
+	w.Bound(honest)
 }

@@ -41,6 +41,7 @@ var cases = []struct {
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},
 	{"Half gangs", testHalfGangs},
+	{"Deleted pods with nominations", testGhosts},
 	{"Several", testSeveral},
 	{"Mixing", testMixing},
 	{"C1 rejected the first time only", testFirstCall},

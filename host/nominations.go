@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/world"
+)
+
+// A nomination keeps room from other pods, and only an attempt of its pod can end it. Policies nominate pods without
+// victims, and so does a wait in Permit. The owner could then keep the pod from its next attempt for ever: by a gate, or
+// by deleting it with a finalizer, which even frees its quota. So a nomination lapses if its pod can't be tried.
+//
+// That is kept in memory, because the owner can also make the pod too large for a patch of its status.
+const (
+	nominationLease = time.Minute      // without an attempt
+	lastCall        = 10 * time.Second // of that time, in which the pod is activated: a gate may answer late
+	sweepEvery      = time.Second
+)
+
+// lapsedReason is the reason of the Event about such a pod.
+const lapsedReason = "NominationLapsed"
+
+// nominations are those of the pods in the queue.
+type nominations struct {
+	held     map[types.UID]*lease
+	lapsed   map[types.UID]string // the node that the pod's status may still name
+	sweeping bool
+}
+
+// lease is a nomination that holds.
+type lease struct {
+	pod    *v1.Pod
+	node   string
+	since  time.Time // the pod last had an attempt, or was waiting for one
+	called bool      // it was activated since
+}
+
+// hold notes a nomination. One that is known keeps its time.
+func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
+	delete(n.lapsed, pod.UID)
+	if held := n.held[pod.UID]; held != nil {
+		held.pod, held.node = pod, node
+		return
+	}
+	n.held[pod.UID] = &lease{pod: pod, node: node, since: time.Now()}
+	if !n.sweeping {
+		n.sweeping = true
+		time.AfterFunc(sweepEvery, q.sweep)
+	}
+}
+
+// read is a pod as the queue may get it, which takes the nomination from the status.
+func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
+	switch node := pod.Status.NominatedNodeName; node {
+	case "":
+		delete(n.held, pod.UID)
+		delete(n.lapsed, pod.UID)
+	case n.lapsed[pod.UID]:
+		pod = new(*pod)
+		pod.Status.NominatedNodeName = ""
+	default:
+		n.hold(q, pod, node)
+	}
+	return pod
+}
+
+func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
+	q.nominations.Lock().read(q, pod) // nothing of a new pod has lapsed
+	q.nominations.Unlock()
+	q.SchedulingQueue.Add(ctx, pod)
+}
+
+// AddNominatedPod is called after each failed attempt.
+func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, change *fwk.NominatingInfo) {
+	n, pod := q.nominations.Lock(), info.GetPod()
+	defer q.nominations.Unlock()
+	written := pod.Status.NominatedNodeName
+	node := written
+	if change.Mode() == fwk.ModeOverride {
+		node = change.NominatedNodeName
+	} else if node == n.lapsed[pod.UID] {
+		node = ""
+	}
+	if delete(n.held, pod.UID); node != "" {
+		n.hold(q, pod, node)
+	} else if written != "" && q.hasPolicies() && q.way.current(pod) != nil {
+		n.lapsed[pod.UID] = written
+	}
+	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
+}
+
+// DeleteNominatedPodIfExists is called when a pod gets its node.
+func (q *boundedQueue) DeleteNominatedPodIfExists(pod *v1.Pod) {
+	delete(q.nominations.Lock().held, pod.UID)
+	q.nominations.Unlock()
+	q.SchedulingQueue.DeleteNominatedPodIfExists(pod)
+}
+
+func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
+	n := q.nominations.Lock()
+	delete(n.held, pod.UID)
+	delete(n.lapsed, pod.UID)
+	q.nominations.Unlock()
+	q.SchedulingQueue.Delete(logger, pod)
+}
+
+// hasPolicies doesn't ask which pods they match: the owner can change a pod's labels after its nomination.
+func (q *boundedQueue) hasPolicies() bool { return len(q.way.cycles.Active.Load().Entries) > 0 }
+
+// sweep runs for as long as there are nominations.
+func (q *boundedQueue) sweep() {
+	logger := q.way.world.Logger
+	due, lapsed := q.overdue()
+	for _, pod := range due { // one by one, since the gates run under the queue's lock
+		q.Activate(logger, map[string]*v1.Pod{pod.Name: pod})
+	}
+	for _, pod := range lapsed {
+		q.MoveAllToActiveOrBackoffQueue(logger, framework.EventAssignedPodDelete, pod, nil, func(other *v1.Pod) bool {
+			return corev1.PodPriority(other) <= corev1.PodPriority(pod)
+		})
+		if deleted(pod) {
+			continue
+		}
+		if ok, _ := q.way.events.Take(pod.Namespace); ok {
+			q.way.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, lapsedReason, world.EventAction,
+				"node %s is no longer kept free for the pod, because the pod can't enter the scheduling queue", pod.Status.NominatedNodeName)
+		}
+	}
+	n := q.nominations.Lock()
+	defer q.nominations.Unlock()
+	if n.sweeping = len(n.held) > 0 && !q.way.world.Closed.Load(); n.sweeping {
+		time.AfterFunc(sweepEvery, q.sweep)
+	}
+}
+
+// overdue ends the nominations that have lapsed, and returns their pods and those whose last call is due.
+func (q *boundedQueue) overdue() (due, lapsed []*v1.Pod) {
+	n := q.nominations.Lock()
+	defer q.nominations.Unlock()
+	var inLine sets.Set[types.UID]
+	for uid, held := range n.held {
+		now, idle := q.way.current(held.pod), time.Since(held.since)
+		if held.called && inLine == nil {
+			inLine = q.inLine()
+		}
+		switch {
+		case now == nil:
+			delete(n.held, uid)
+		case !q.hasPolicies() || !q.started():
+			held.since = time.Now()
+		case !deleted(now) && (held.called && inLine.Has(uid) || q.evicts(uid)):
+			held.since, held.called = time.Now(), false
+		case deleted(now) || held.called && idle >= nominationLease:
+			delete(n.held, uid)
+			n.lapsed[uid] = held.node
+			q.SchedulingQueue.DeleteNominatedPodIfExists(now)
+			gone := new(*now) // as the scheduler's event has it when a status loses its nomination
+			gone.Status.NominatedNodeName = held.node
+			lapsed = append(lapsed, gone)
+		case !held.called && idle >= nominationLease-lastCall:
+			held.since, held.called = time.Now().Add(lastCall-nominationLease), true
+			due = append(due, now)
+		}
+	}
+	return due, lapsed
+}
+
+// inLine are the pods that get an attempt without any further event.
+func (q *boundedQueue) inLine() sets.Set[types.UID] {
+	uids := sets.New[types.UID]()
+	for _, pod := range slices.Concat(q.PodsInBackoffQ(), q.PodsInActiveQ(), q.InFlightPods()) {
+		uids.Insert(pod.UID)
+	}
+	return uids
+}
+
+// evicts says whether a pod is gated until its victims are evicted, which has limits of its own.
+func (q *boundedQueue) evicts(uid types.UID) bool {
+	return slices.ContainsFunc(q.evictors, func(evicts func(types.UID) bool) bool { return evicts(uid) })
+}

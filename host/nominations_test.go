@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// lockedOut gates pods with the label gated until a time.
+type lockedOut time.Time
+
+func (lockedOut) Name() string { return "LockedOut" }
+
+func (until lockedOut) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
+	if pod.Labels["gated"] != "" && time.Now().Before(time.Time(until)) {
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable)
+	}
+	return nil
+}
+
+// reject ends the next attempt as the scheduler does, with a change of the nomination.
+func (l *street) reject(change *fwk.NominatingInfo) {
+	p := l.next()
+	p.Pod, p.UnschedulablePlugins = l.way.current(p.Pod), sets.New("NodeResourcesFit")
+	l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+	l.AddNominatedPod(klog.Background(), p.PodInfo, change)
+}
+
+func nominate(node string) *fwk.NominatingInfo {
+	return &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node}
+}
+
+// edit changes the first pod.
+func (l *street) edit(change func(*v1.Pod)) {
+	before, after := l.pods[0], l.pods[0].DeepCopy()
+	change(after)
+	l.must(l.store.Update(after))
+	l.pods[0] = after
+	l.Update(l.t.Context(), before, after)
+}
+
+func (l *street) nominated() bool { return len(l.NominatedPodsForNode("n")) > 0 }
+
+func TestNominationLapses(t *testing.T) {
+	const long = 3 * nominationLease
+	gate := func(pod *v1.Pod) { pod.Labels["gated"] = "true" }
+	for name, c := range map[string]struct {
+		edit     func(*v1.Pod)
+		set      func(*street)
+		gatedFor time.Duration
+		after    time.Duration
+		lapses   bool
+	}{
+		"deleted":               {edit: func(pod *v1.Pod) { pod.DeletionTimestamp = new(metav1.Now()) }, after: 2 * sweepEvery, lapses: true},
+		"gated":                 {edit: gate, gatedFor: time.Hour, after: nominationLease + 2*sweepEvery, lapses: true},
+		"gated for less":        {edit: gate, gatedFor: nominationLease / 2, after: long},
+		"not yet":               {edit: gate, gatedFor: time.Hour, after: nominationLease - 2*sweepEvery},
+		"nobody takes its turn": {edit: func(*v1.Pod) {}, after: long},
+		"it evicts": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) {
+			l.evictors = append(l.evictors, func(types.UID) bool { return true })
+		}},
+		"policies are loading": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.started = func() bool { return false } }},
+		"no policy":            {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.way.cycles.Active.Store(&run.ActiveSet{}) }},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "a")
+			if l.gates["LockedOut"] = lockedOut(time.Now().Add(c.gatedFor)); c.set != nil {
+				c.set(l)
+			}
+			l.reject(nominate("n"))
+			l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n"; c.edit(pod) })
+			for end := time.Now().Add(c.after); time.Now().Before(end); time.Sleep(sweepEvery / 3) {
+				l.edit(func(*v1.Pod) {}) // which neither renews the nomination nor brings it back
+			}
+			if l.nominated() == c.lapses {
+				t.Fatalf("want it to lapse: %t, got the opposite", c.lapses)
+			}
+			if events, want := strings.Join(l.handle.Events(), "\n"), c.lapses && c.gatedFor > 0; strings.Contains(events, lapsedReason) != want {
+				t.Errorf("want an event: %t, got %q", want, events)
+			}
+			l.Delete(klog.Background(), l.pods[0])
+			defer l.nominations.Unlock()
+			if n := l.nominations.Lock(); len(n.held)+len(n.lapsed) > 0 {
+				t.Error("want nothing kept of a pod that is gone")
+			}
+		})
+	}
+}
+
+// The scheduler ends a nomination, but the patch of the status fails. Only the scheduler can nominate the pod again.
+func TestClearedNominationStays(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "a")
+		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+		for i, c := range []struct {
+			change *fwk.NominatingInfo
+			want   bool
+		}{{nil, true}, {nominate(""), false}, {nil, false}, {nominate("n"), true}} {
+			l.Activate(klog.Background(), map[string]*v1.Pod{"": l.pods[0]})
+			l.reject(c.change)
+			if l.edit(func(*v1.Pod) {}); l.nominated() != c.want {
+				t.Errorf("attempt %d: want it nominated: %t, got the opposite", i, c.want)
+			}
+		}
+	})
+}
