@@ -91,7 +91,7 @@ func testGhosts(t *testing.T, e Engine) {
 	ghost := pod("ghost").Namespace("tenant").Req(cpus(4)).Label("example.com/gang", "g").Label("example.com/gang-size", "2").Obj()
 	w.Create(ghost)
 	w.Eventually("it is nominated", func() bool { return w.live(ghost).Status.NominatedNodeName == "free" })
-	honest := pod("honest").Namespace("victim").Req(cpus(4)).Obj()
+	honest := pod("honest").Namespace("victim").PreemptionPolicy(v1.PreemptNever).Req(cpus(4)).Obj()
 	w.Create(honest)
 	w.Pending(honest, "Insufficient cpu")
 
