@@ -66,9 +66,10 @@ func newStreet(t *testing.T, letters string) *street {
 		runtest.Entry(runtest.Version(t, "q", "match: {podSelector: {matchLabels: {letter: H}}}", abi.Filter)))
 	handle.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
 	gates := map[string]fwk.PreEnqueuePlugin{Name: b}
+	helps := func(klog.Logger, *v1.Pod, any, any) (fwk.QueueingHint, error) { return fwk.Queue, nil }
 	q := upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
 		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": gates}),
-		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"": {}}),
+		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"": {framework.EventAssignedPodDelete: {{PluginName: "NodeResourcesFit", QueueingHintFn: helps}}}}),
 		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())))
 	q.Run(klog.Background())
 	t.Cleanup(q.Close)

@@ -75,17 +75,21 @@ func TestNominationLapses(t *testing.T) {
 		"no policy":            {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.way.cycles.Active.Store(&run.ActiveSet{}) }},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l := newStreet(t, "a")
+			l := newStreet(t, "ab")
 			if l.gates["LockedOut"] = lockedOut(time.Now().Add(c.gatedFor)); c.set != nil {
 				c.set(l)
 			}
 			l.reject(nominate("n"))
+			l.reject(nil)
 			l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n"; c.edit(pod) })
 			for end := time.Now().Add(c.after); time.Now().Before(end); time.Sleep(sweepEvery / 3) {
 				l.edit(func(*v1.Pod) {}) // which neither renews the nomination nor brings it back
 			}
 			if l.nominated() == c.lapses {
 				t.Fatalf("want it to lapse: %t, got the opposite", c.lapses)
+			}
+			if l.inLine().Has(l.pods[1].UID) != c.lapses {
+				t.Errorf("want the other pod tried again: %t, got the opposite", c.lapses)
 			}
 			if events, want := strings.Join(l.handle.Events(), "\n"), c.lapses && c.gatedFor > 0; strings.Contains(events, lapsedReason) != want {
 				t.Errorf("want an event: %t, got %q", want, events)

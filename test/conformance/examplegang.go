@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -86,14 +87,16 @@ func testHalfGangs(t *testing.T, e Engine) {
 // testGhosts has a tenant delete a nominated pod that has a finalizer. It counts for no quota any more, and never gets another attempt.
 func testGhosts(t *testing.T, e Engine) {
 	batch := pod("batch").Namespace("batch").Node("used").Priority(-1).Req(cpus(1)).Obj() // so that the policy makes room
-	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: []runtime.Object{node("free", "a", 4), node("used", "a", 4), batch}})
+	free := node("free", "a", 4)
+	free.Status.Allocatable[v1.ResourcePods] = resource.MustParse("1") // a deleted pod that has left the queue requests nothing else
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: []runtime.Object{free, node("used", "a", 4), batch}})
 	w.Load(exampleGang(t, "{timeoutSeconds: 600}"))
 	ghost := pod("ghost").Namespace("tenant").Req(cpus(4)).Label("example.com/gang", "g").Label("example.com/gang-size", "2").Obj()
 	w.Create(ghost)
 	w.Eventually("it is nominated", func() bool { return w.live(ghost).Status.NominatedNodeName == "free" })
 	honest := pod("honest").Namespace("victim").PreemptionPolicy(v1.PreemptNever).Req(cpus(4)).Obj()
 	w.Create(honest)
-	w.Pending(honest, "Insufficient cpu")
+	w.Pending(honest, "Too many pods")
 
 	ghost = w.live(ghost).DeepCopy()
 	ghost.Finalizers, ghost.DeletionTimestamp, ghost.ResourceVersion = []string{"example.com/stay"}, new(metav1.Now()), nextVersion()
