@@ -37,7 +37,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}
 				h.requests.preemptInTurn(p.Executor)
-				q.evictors = append(q.evictors, p.Executor.IsPodRunningPreemption)
+				q.preemptions = append(q.preemptions, p)
 			}
 		}
 		plugins := f.ListPlugins()

@@ -75,6 +75,7 @@ func newStreet(t *testing.T, letters string) *street {
 	t.Cleanup(q.Close)
 	h.world.Handle = waking{handle, q}
 	h.gate.release()
+	h.SetLeading(true)
 	l := &street{boundedQueue: boundQueue(h, q), t: t, handle: handle, gates: gates, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
 	for i, letter := range letters {
 		pod := hosttest.Pod(fmt.Sprint("p", i))

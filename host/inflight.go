@@ -16,6 +16,7 @@ import (
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/queue"
 )
@@ -27,12 +28,11 @@ const keptEvents = 32
 
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 	return &boundedQueue{
-		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, way: newWay(h, q),
+		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, evictor: h.evictor, way: newWay(h, q),
 		events: h.events(), flight: locked.New(flight{placed: sets.New[types.UID](), ended: sets.New[types.UID]()}),
 
-		nominations: locked.New(nominations{held: map[types.UID]*lease{}, lapsed: map[types.UID]string{}}),
-		started:     h.gate.isOpen,
-		evictors:    []func(types.UID) bool{func(uid types.UID) bool { _, gated := h.evictor.Gates(uid); return gated }},
+		nominations: locked.New(nominations{held: map[types.UID]*lease{}, ended: map[types.UID]ended{}}),
+		schedules:   func() bool { return h.gate.isOpen() && h.leads() },
 	}
 }
 
@@ -40,17 +40,18 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 // tried again after its back-off, whatever happened.
 type boundedQueue struct {
 	upstream.SchedulingQueue
-	commit *commit
-	desk   *queue.Desk
-	way    *way
-	events []eventRow
-	flight locked.Value[flight]
+	commit  *commit
+	desk    *queue.Desk
+	way     *way
+	evictor *evictor.Evictor
+	events  []eventRow
+	flight  locked.Value[flight]
 
 	releases releases
 
 	nominations locked.Value[nominations] // is locked before the queue
-	started     func() bool               // the policies are known
-	evictors    []func(types.UID) bool    // see evicts
+	schedules   func() bool               // this process does, and knows the policies
+	preemptions []fwk.PreEnqueuePlugin    // kube-scheduler's own, of each profile
 }
 
 // flight is what there is to know of pods that the queue takes to be in flight.

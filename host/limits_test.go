@@ -118,7 +118,7 @@ var callLimits = []limit{
 	{"time that doesn't count as slow, for all waiting pods of a namespace that then lose their nodes. Six seconds come back per minute. All namespaces together have three times as much, which comes back twice as fast.", mostWasted, "", "", "in each round", "host/giveway_test.go TestRejectedTogether"},
 	{"time after a waiting pod has lost its node, in which the time wasted by all namespaces can make waiting pods of its namespace count as slow", wasterKept, "", "", "wasterKept", "host/giveway_test.go TestWastedByOthers"},
 	{"additional time that doesn't count as slow, in which the API server updates the status of a rejected pod", ordinaryWrite, "", "", "ordinaryWrite", "host/giveway_test.go TestSlowStatus"},
-	{"time for which a nominated pod that can't enter the queue keeps its node, if a policy is installed", nominationLease, "", "", "nominationLease", "host/nominations_test.go TestNominationLapses"},
+	{"time without an attempt after which a pod that can't enter the queue loses its nomination, if a policy is installed", nominationLease, "", "", "nominationLease", "host/nominations_test.go TestNominationLapses"},
 	{"time after a policy's pending pod has lost its node or nomination, in which repeated attempts of all pods count in full", vacatedFor, "", "", "vacatedFor", "host/vacated_test.go TestVacatedRoom"},
 	{"time of slow attempts in one namespace, after which [other pods go first](failures.md#slow-attempts)", slowAttempts, "", noFault + `{limit="attempts"}`, "other pods go first", "host/giveway_test.go TestGiveWay"},
 	{"estimated time to check the resource claims of such pods, beyond a quarter of the time, before they lose their places", mostEffort, "", "", "mostEffort", "host/giveway_test.go TestSlowHandBacks"},

@@ -35,7 +35,7 @@ const lapsedReason = "NominationLapsed"
 // nominations are those of the pods in the queue.
 type nominations struct {
 	held     map[types.UID]*lease
-	lapsed   map[types.UID]string // the node that the pod's status may still name
+	ended    map[types.UID]ended
 	sweeping bool
 }
 
@@ -47,9 +47,15 @@ type lease struct {
 	called bool      // it was activated since
 }
 
+// ended is a nomination that the pod's status may still show.
+type ended struct {
+	node   string
+	lapsed bool // and wasn't ended by an attempt, so the next one may keep it
+}
+
 // hold notes a nomination. One that is known keeps its time.
 func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
-	delete(n.lapsed, pod.UID)
+	delete(n.ended, pod.UID)
 	if held := n.held[pod.UID]; held != nil {
 		held.pod, held.node = pod, node
 		return
@@ -66,8 +72,8 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 	switch node := pod.Status.NominatedNodeName; node {
 	case "":
 		delete(n.held, pod.UID)
-		delete(n.lapsed, pod.UID)
-	case n.lapsed[pod.UID]:
+		delete(n.ended, pod.UID)
+	case n.ended[pod.UID].node:
 		pod = new(*pod)
 		pod.Status.NominatedNodeName = ""
 	default:
@@ -77,8 +83,11 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 }
 
 func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
-	q.nominations.Lock().read(q, pod) // nothing of a new pod has lapsed
-	q.nominations.Unlock()
+	if pod.Status.NominatedNodeName != "" {
+		n := q.nominations.Lock()
+		defer q.nominations.Unlock() // as in Update
+		pod = n.read(q, pod)
+	}
 	q.SchedulingQueue.Add(ctx, pod)
 }
 
@@ -90,13 +99,13 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	node := written
 	if change.Mode() == fwk.ModeOverride {
 		node = change.NominatedNodeName
-	} else if node == n.lapsed[pod.UID] {
+	} else if n.ended[pod.UID] == (ended{node: node}) {
 		node = ""
 	}
 	if delete(n.held, pod.UID); node != "" {
 		n.hold(q, pod, node)
 	} else if written != "" && q.hasPolicies() && q.way.current(pod) != nil {
-		n.lapsed[pod.UID] = written
+		n.ended[pod.UID] = ended{node: written}
 	}
 	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
 }
@@ -111,7 +120,7 @@ func (q *boundedQueue) DeleteNominatedPodIfExists(pod *v1.Pod) {
 func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 	n := q.nominations.Lock()
 	delete(n.held, pod.UID)
-	delete(n.lapsed, pod.UID)
+	delete(n.ended, pod.UID)
 	q.nominations.Unlock()
 	q.SchedulingQueue.Delete(logger, pod)
 }
@@ -123,7 +132,7 @@ func (q *boundedQueue) hasPolicies() bool { return len(q.way.cycles.Active.Load(
 func (q *boundedQueue) sweep() {
 	logger := q.way.world.Logger
 	due, lapsed := q.overdue()
-	for _, pod := range due { // one by one, since the gates run under the queue's lock
+	for _, pod := range q.desk.OnePerGroup(due) { // one by one, since the gates run under the queue's lock
 		q.Activate(logger, map[string]*v1.Pod{pod.Name: pod})
 	}
 	for _, pod := range lapsed {
@@ -147,6 +156,7 @@ func (q *boundedQueue) sweep() {
 
 // overdue ends the nominations that have lapsed, and returns their pods and those whose last call is due.
 func (q *boundedQueue) overdue() (due, lapsed []*v1.Pod) {
+	applies := q.hasPolicies() && q.schedules()
 	n := q.nominations.Lock()
 	defer q.nominations.Unlock()
 	var inLine sets.Set[types.UID]
@@ -156,15 +166,16 @@ func (q *boundedQueue) overdue() (due, lapsed []*v1.Pod) {
 			inLine = q.inLine()
 		}
 		switch {
-		case now == nil:
+		case now == nil: // a group's attempt can restore the nomination of a member that was replaced meanwhile
 			delete(n.held, uid)
-		case !q.hasPolicies() || !q.started():
+			q.SchedulingQueue.DeleteNominatedPodIfExists(held.pod)
+		case !applies:
 			held.since = time.Now()
-		case !deleted(now) && (held.called && inLine.Has(uid) || q.evicts(uid)):
+		case !deleted(now) && (held.called && inLine.Has(uid) || q.excused(now)):
 			held.since, held.called = time.Now(), false
 		case deleted(now) || held.called && idle >= nominationLease:
 			delete(n.held, uid)
-			n.lapsed[uid] = held.node
+			n.ended[uid] = ended{node: held.node, lapsed: true}
 			q.SchedulingQueue.DeleteNominatedPodIfExists(now)
 			gone := new(*now) // as the scheduler's event has it when a status loses its nomination
 			gone.Status.NominatedNodeName = held.node
@@ -186,7 +197,10 @@ func (q *boundedQueue) inLine() sets.Set[types.UID] {
 	return uids
 }
 
-// evicts says whether a pod is gated until its victims are evicted, which has limits of its own.
-func (q *boundedQueue) evicts(uid types.UID) bool {
-	return slices.ContainsFunc(q.evictors, func(evicts func(types.UID) bool) bool { return evicts(uid) })
+// excused says whether a pod is behind a gate that opens by itself: it gives way, or waits for evictions.
+func (q *boundedQueue) excused(pod *v1.Pod) bool {
+	_, evicts := q.evictor.Gates(pod.UID)
+	return evicts || q.way.places.rests(pod) || slices.ContainsFunc(q.preemptions, func(p fwk.PreEnqueuePlugin) bool {
+		return !p.PreEnqueue(context.Background(), pod).IsSuccess()
+	})
 }

@@ -10,10 +10,13 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -69,9 +72,9 @@ func TestNominationLapses(t *testing.T) {
 		"not yet":               {edit: gate, gatedFor: time.Hour, after: nominationLease - 2*sweepEvery},
 		"nobody takes its turn": {edit: func(*v1.Pod) {}, after: long},
 		"it evicts": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) {
-			l.evictors = append(l.evictors, func(types.UID) bool { return true })
+			l.preemptions = append(l.preemptions, l.gates["LockedOut"])
 		}},
-		"policies are loading": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.started = func() bool { return false } }},
+		"policies are loading": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.schedules = func() bool { return false } }},
 		"no policy":            {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.way.cycles.Active.Store(&run.ActiveSet{}) }},
 	} {
 		inBubble(t, name, func(t *testing.T) {
@@ -96,7 +99,7 @@ func TestNominationLapses(t *testing.T) {
 			}
 			l.Delete(klog.Background(), l.pods[0])
 			defer l.nominations.Unlock()
-			if n := l.nominations.Lock(); len(n.held)+len(n.lapsed) > 0 {
+			if n := l.nominations.Lock(); len(n.held)+len(n.ended) > 0 {
 				t.Error("want nothing kept of a pod that is gone")
 			}
 		})
@@ -117,6 +120,49 @@ func TestClearedNominationStays(t *testing.T) {
 			if l.edit(func(*v1.Pod) {}); l.nominated() != c.want {
 				t.Errorf("attempt %d: want it nominated: %t, got the opposite", i, c.want)
 			}
+		}
+	})
+}
+
+// A preemptor that waits for slow victims leaves its nomination as it is. That counts after a gate, too.
+func TestLapsedNominationReturns(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "a")
+		l.gates["LockedOut"] = lockedOut(time.Now().Add(2 * nominationLease))
+		l.reject(nominate("n"))
+		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName, pod.Labels["gated"] = "n", "true" })
+		time.Sleep(2 * nominationLease)
+		lapsed := !l.nominated()
+		l.Activate(klog.Background(), map[string]*v1.Pod{"": l.pods[0]})
+		if l.reject(nil); !lapsed || !l.nominated() {
+			t.Errorf("want it lapsed and back, got %t and %t", lapsed, l.nominated())
+		}
+	})
+}
+
+func TestNominationsOfGroups(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "it gives way", func(t *testing.T) {
+		l := newStreet(t, "a")
+		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+		time.Sleep(sweepEvery / 3)
+		for end := time.Now().Add(2 * nominationLease); time.Now().Before(end); {
+			group, err := l.Pop(klog.Background())
+			l.must(err)
+			l.way.handBack(klog.Background(), group, 0)
+		}
+		if !l.nominated() {
+			t.Error("want the nomination kept")
+		}
+	})
+	inBubble(t, "a member is replaced during its attempt", func(t *testing.T) {
+		l := newStreet(t, "a")
+		old, _ := framework.NewPodInfo(l.pods[0].DeepCopy())
+		old.Pod.UID = "old"
+		l.AddNominatedPod(klog.Background(), old, nominate("n"))
+		before := l.nominated()
+		if time.Sleep(2 * sweepEvery); !before || l.nominated() {
+			t.Errorf("want the nomination only at first, got %t and %t", before, l.nominated())
 		}
 	})
 }

@@ -67,7 +67,7 @@ func (d *Desk) Gone(pod *v1.Pod) {
 // one cause.
 func (d *Desk) Activate(pods []*v1.Pod) {
 	d.Questions.doubt(pods...)
-	single, grouped := splitGrouped(d.onePerGroup(pods))
+	single, grouped := splitGrouped(d.OnePerGroup(pods))
 	d.activate(single)
 	d.activateEach(grouped)
 }

@@ -30,9 +30,9 @@ func (d *Desk) entity(pod *v1.Pod) fwk.EntityKey {
 	return group
 }
 
-// onePerGroup leaves one pod of each group: a group that stays gated would else pass PreEnqueue as
+// OnePerGroup leaves one pod of each group: a group that stays gated would else pass PreEnqueue as
 // often as it has pods.
-func (d *Desk) onePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
+func (d *Desk) OnePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
 	places := map[fwk.EntityKey]int{}
 	for _, p := range pods {
 		if !InGroup(p) {
