@@ -55,6 +55,9 @@ type ended struct {
 
 // hold notes a nomination. One that is known keeps its time.
 func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
+	if q.way.world.Handle == nil { // no profile has our plugins
+		return
+	}
 	delete(n.ended, pod.UID)
 	if held := n.held[pod.UID]; held != nil {
 		held.pod, held.node = pod, node
@@ -104,7 +107,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	}
 	if delete(n.held, pod.UID); node != "" {
 		n.hold(q, pod, node)
-	} else if written != "" && q.hasPolicies() && q.way.current(pod) != nil {
+	} else if written != "" && q.hasPolicies() && q.pending(pod) != nil {
 		n.ended[pod.UID] = ended{node: written}
 	}
 	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
@@ -123,6 +126,14 @@ func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 	delete(n.ended, pod.UID)
 	q.nominations.Unlock()
 	q.SchedulingQueue.Delete(logger, pod)
+}
+
+// pending is a pod as it is now, nil if it is gone or bound. An attempt can end after that, and no Delete follows.
+func (q *boundedQueue) pending(pod *v1.Pod) *v1.Pod {
+	if now := q.way.current(pod); now != nil && now.Spec.NodeName == "" {
+		return now
+	}
+	return nil
 }
 
 // hasPolicies doesn't ask which pods they match: the owner can change a pod's labels after its nomination.
@@ -161,7 +172,7 @@ func (q *boundedQueue) overdue() (due, lapsed []*v1.Pod) {
 	defer q.nominations.Unlock()
 	var inLine sets.Set[types.UID]
 	for uid, held := range n.held {
-		now, idle := q.way.current(held.pod), time.Since(held.since)
+		now, idle := q.pending(held.pod), time.Since(held.since)
 		if held.called && inLine == nil {
 			inLine = q.inLine()
 		}

@@ -106,6 +106,18 @@ func TestNominationLapses(t *testing.T) {
 	}
 }
 
+// A scheduler whose profiles have none of our plugins is wrapped, too.
+func TestNominationWithoutPlugins(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "a")
+		l.way.world.Handle = nil
+		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+		if time.Sleep(2 * nominationLease); !l.nominated() {
+			t.Error("want the nomination kept")
+		}
+	})
+}
+
 // The scheduler ends a nomination, but the patch of the status fails. Only the scheduler can nominate the pod again.
 func TestClearedNominationStays(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
