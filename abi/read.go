@@ -64,5 +64,5 @@ const (
 	ReadAbsent   = -1 // there is no such thing
 	ReadNotReady = -2 // the host hasn't fetched it yet
 	ReadRefused  = -3 // not declared, not granted, or not at this point
-	ReadTooLarge = -4 // broken JSON within the object, objects of a namespace on which the guest has failed, more than a value record may hold, or more than half of the fuel that is left or the share of other namespaces pays: ask for less, or declare fields
+	ReadTooLarge = -4 // broken JSON within the object, more than a value record may hold, or more than half of the fuel that is left or the share of other namespaces pays: ask for less, or declare fields. Also for objects of a namespace on which the guest has failed
 )

@@ -18,9 +18,9 @@ import (
 	"github.com/berth-scheduler/berth/host/world"
 )
 
-// A nomination keeps room from other pods, and only an attempt of its pod can end it. Policies nominate pods without
-// victims, and so does a wait in Permit. The owner could then keep the pod from its next attempt for ever: by a gate, or
-// by deleting it with a finalizer, which even frees its quota. So a nomination lapses if its pod can't be tried.
+// A nomination keeps room from other pods until an attempt of its pod or a higher priority ends it. Policies nominate pods
+// without victims, and so does a wait in Permit. The owner could then keep the pod from its next attempt for ever: by a
+// gate, or by deleting it with a finalizer, which even frees its quota. So a nomination lapses if its pod can't be tried.
 //
 // That is kept in memory, because the owner can also make the pod too large for a patch of its status.
 const (
@@ -143,9 +143,7 @@ func (q *boundedQueue) hasPolicies() bool { return len(q.way.cycles.Active.Load(
 func (q *boundedQueue) sweep() {
 	logger := q.way.world.Logger
 	due, lapsed := q.overdue()
-	for _, pod := range q.desk.OnePerGroup(due) { // one by one, since the gates run under the queue's lock
-		q.Activate(logger, map[string]*v1.Pod{pod.Name: pod})
-	}
+	q.desk.ActivateEach(due)
 	for _, pod := range lapsed {
 		q.MoveAllToActiveOrBackoffQueue(logger, framework.EventAssignedPodDelete, pod, nil, func(other *v1.Pod) bool {
 			return corev1.PodPriority(other) <= corev1.PodPriority(pod)

@@ -18,6 +18,7 @@ import (
 	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -71,10 +72,15 @@ func TestNominationLapses(t *testing.T) {
 		"gated for less":        {edit: gate, gatedFor: nominationLease / 2, after: long},
 		"not yet":               {edit: gate, gatedFor: time.Hour, after: nominationLease - 2*sweepEvery},
 		"nobody takes its turn": {edit: func(*v1.Pod) {}, after: long},
+		"a policy evicts for it": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) {
+			l.evictor.Close() // so that the evictions never end
+			l.evictor.Start(&evictor.Preemption{Handle: l.handle, Pods: l.pods[:1]})
+		}},
 		"it evicts": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) {
 			l.preemptions = append(l.preemptions, l.gates["LockedOut"])
 		}},
-		"policies are loading": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.schedules = func() bool { return false } }},
+		"a standby":            {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.gates[Name].(*Berth).host.SetLeading(false) }},
+		"policies are loading": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.gates[Name].(*Berth).host.gate.open.Store(false) }},
 		"no policy":            {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.way.cycles.Active.Store(&run.ActiveSet{}) }},
 	} {
 		inBubble(t, name, func(t *testing.T) {

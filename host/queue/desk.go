@@ -67,9 +67,9 @@ func (d *Desk) Gone(pod *v1.Pod) {
 // one cause.
 func (d *Desk) Activate(pods []*v1.Pod) {
 	d.Questions.doubt(pods...)
-	single, grouped := splitGrouped(d.OnePerGroup(pods))
+	single, grouped := splitGrouped(d.onePerGroup(pods))
 	d.activate(single)
-	d.activateEach(grouped)
+	d.ActivateEach(grouped)
 }
 
 func (d *Desk) activate(pods []*v1.Pod) {

@@ -30,9 +30,9 @@ func (d *Desk) entity(pod *v1.Pod) fwk.EntityKey {
 	return group
 }
 
-// OnePerGroup leaves one pod of each group: a group that stays gated would else pass PreEnqueue as
+// onePerGroup leaves one pod of each group: a group that stays gated would else pass PreEnqueue as
 // often as it has pods.
-func (d *Desk) OnePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
+func (d *Desk) onePerGroup(pods []*v1.Pod) (list []*v1.Pod) {
 	places := map[fwk.EntityKey]int{}
 	for _, p := range pods {
 		if !InGroup(p) {
@@ -67,9 +67,9 @@ func splitGrouped(pods []*v1.Pod) (single, grouped []*v1.Pod) {
 	return single, grouped
 }
 
-// activateEach takes the queue's lock for one pod or group at a time.
-func (d *Desk) activateEach(pods []*v1.Pod) {
-	for _, p := range pods {
+// ActivateEach takes the queue's lock for one pod or group at a time.
+func (d *Desk) ActivateEach(pods []*v1.Pod) {
+	for _, p := range d.onePerGroup(pods) {
 		d.letIn(p)
 	}
 }

@@ -175,7 +175,7 @@ func (d *Desk) answerLate(of asker) {
 	unpark := func(last bool) {
 		s.leave() // many groups take long
 		// One goroutine brings all groups back. Each return may start several like this one, which would all take the queue's lock.
-		for _, pod := range d.OnePerGroup(d.Questions.unpark(of, last)) {
+		for _, pod := range d.onePerGroup(d.Questions.unpark(of, last)) {
 			d.LineUp(pod)
 		}
 	}
@@ -257,7 +257,7 @@ func (d *Desk) TryAgain(policyName string, pods []*v1.Pod) {
 
 // bringBack is TryAgain for pods that only had to wait for the desk.
 func (d *Desk) bringBack(policyName string, pods []*v1.Pod) {
-	d.floors.processors.walk(len(pods), func() { pods = d.due(policyName, d.OnePerGroup(pods)) })
+	d.floors.processors.walk(len(pods), func() { pods = d.due(policyName, d.onePerGroup(pods)) })
 	d.activateInTurns(pods)
 }
 
@@ -294,5 +294,5 @@ func (d *Desk) activateInTurns(pods []*v1.Pod) {
 	for turn := range slices.Chunk(single, lateBatch) {
 		d.letIn(turn...)
 	}
-	d.activateEach(grouped)
+	d.ActivateEach(grouped)
 }

@@ -31,7 +31,7 @@ func (d *Desk) ActivateInOrder(pods []*v1.Pod) {
 		}
 	}
 	slices.SortStableFunc(pods, func(a, b *v1.Pod) int { return cmp.Compare(keys[a], keys[b]) })
-	d.activateEach(d.OnePerGroup(pods)) // the scheduler takes pods while Activate adds them
+	d.ActivateEach(pods) // the scheduler takes pods while Activate adds them
 }
 
 // keyAhead asks what PreEnqueue will ask about a pod, and returns its key. That of a gated pod doesn't matter.

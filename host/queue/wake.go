@@ -77,7 +77,7 @@ func newWaker(d *Desk) *waker {
 	return &waker{
 		activate: func(pods []*v1.Pod) {
 			d.Questions.doubt(pods...)
-			d.activateInTurns(d.OnePerGroup(pods))
+			d.activateInTurns(d.onePerGroup(pods))
 		},
 		waiting: d.Rejections.waiting,
 		rest: func(pod *v1.Pod, now time.Time) time.Duration {

@@ -117,7 +117,7 @@ func (a *stored) named(names []string) *Attempt {
 	of := a.Attempt
 	of.Rejected = append([]Rejection(nil), a.Rejected...)
 	for i := range of.Rejected {
-		of.Rejected[i].Nodes = NodeSet{names, a.nodes[i]}
+		of.Rejected[i].Nodes = NodeSet{names: names, bits: a.nodes[i]}
 	}
 	of.Scores = a.best.unpack()
 	return &of

@@ -52,8 +52,7 @@ func TestBadFiles(t *testing.T) {
 		{"newer", `{"record":{"version":7}}`, "want a record of version 1 to 1, got 7"},
 		{"cut off", head + `{"nodes":["a"]}`, "got a part of one"},
 		{"lines missing", head + `{"end":{"lines":9}}`, "line 2: want the end after 9 lines"},
-		{"no such node", head + `{"nodes":["a"]}` + "\n" + `{"attempt":{"rejected":[{"nodes":"0-4000"}]}}`, "line 3: nodes: want places below 1, got 4000"},
-		{"no such cluster", head + `{"nodes":["a"]}` + "\n" + `{"attempt":{"rejected":[{"nodes":"0-4000000"}]}}`, "line 3: nodes: want places below 1000000, got 4000000"},
+		{"no such node", head + `{"nodes":["a"]}` + "\n" + `{"attempt":{"rejected":[{"nodes":"0-4000000"}]}}`, "line 3: nodes: want places below 1, got 4000000"},
 		{"descending", head + `{"attempt":{"rejected":[{"nodes":"5-2"}]}}`, "want ascending places"},
 		{"twice", head + `{"attempt":{"rejected":[{"nodes":"1,1,1"}]}}`, "want ascending places"},
 	} {

@@ -13,26 +13,36 @@ import (
 // NodeSet is some of the nodes whose names the record has in a list. As text it is their places
 // in the list, from 0: "0-57,60".
 type NodeSet struct {
-	names  []string
-	places bitmap
+	names []string
+	spans []span // as a file has them, which can't claim much memory with few bytes
+	bits  bitmap // in their place, as the recorder has them: scattered nodes take 60 times as much in spans
 }
 
-// SetOf has all names of a list.
-func SetOf(names ...string) (s NodeSet) {
-	for place := range names {
-		s.places.add(place)
+func (s NodeSet) places() []span {
+	if s.bits != nil {
+		return s.bits.spans()
 	}
-	s.names = names
-	return s
+	return s.spans
+}
+
+// span is places from first to last.
+type span struct{ first, last int }
+
+// SetOf has all names of a list.
+func SetOf(names ...string) NodeSet {
+	if len(names) == 0 {
+		return NodeSet{}
+	}
+	return NodeSet{names: names, spans: []span{{0, len(names) - 1}}}
 }
 
 // IsZero says that the set is empty.
-func (s NodeSet) IsZero() bool { return len(s.places) == 0 }
+func (s NodeSet) IsZero() bool { return len(s.spans)+len(s.bits) == 0 }
 
 // Len is the number of nodes.
 func (s NodeSet) Len() (n int) {
-	for _, word := range s.places {
-		n += bits.OnesCount64(word)
+	for _, p := range s.places() {
+		n += p.last - p.first + 1
 	}
 	return n
 }
@@ -40,9 +50,11 @@ func (s NodeSet) Len() (n int) {
 // All are the names of the nodes.
 func (s NodeSet) All() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for place := range s.places.all() {
-			if !yield(s.names[place]) {
-				return
+		for _, p := range s.places() {
+			for _, name := range s.names[p.first : p.last+1] {
+				if !yield(name) {
+					return
+				}
 			}
 		}
 	}
@@ -60,26 +72,26 @@ func (s NodeSet) Has(node string) bool {
 
 // MarshalText writes the places.
 func (s NodeSet) MarshalText() (text []byte, _ error) {
-	for place := range s.places.all() {
-		switch follows := s.places.has(place - 1); {
-		case follows && s.places.has(place+1):
-			continue
-		case follows:
-			text = append(text, '-')
-		case len(text) > 0:
+	for i, p := range s.places() {
+		if i > 0 {
 			text = append(text, ',')
 		}
-		text = strconv.AppendInt(text, int64(place), 10)
+		text = strconv.AppendInt(text, int64(p.first), 10)
+		if p.last > p.first {
+			text = append(text, '-')
+			text = strconv.AppendInt(text, int64(p.last), 10)
+		}
 	}
 	return text, nil
 }
 
 // UnmarshalText reads places, which must ascend. The names are still missing: see in.
 func (s *NodeSet) UnmarshalText(text []byte) error {
-	s.places = nil
+	*s = NodeSet{}
 	if len(text) == 0 {
 		return nil
 	}
+	least := 0
 	for part := range strings.SplitSeq(string(text), ",") {
 		first, last, ok := strings.Cut(part, "-")
 		if !ok {
@@ -90,33 +102,26 @@ func (s *NodeSet) UnmarshalText(text []byte) error {
 			return fmt.Errorf("nodes: want places such as 0-57,60, got %.40q", text)
 		}
 		b, err := strconv.ParseUint(last, 10, 31)
-		if err != nil || int(a) < s.places.end() || b < a {
+		if err != nil || int(a) < least || b < a {
 			return fmt.Errorf("nodes: want ascending places such as 0-57,60, got %.40q", text)
 		}
-		if b >= maxPlaces {
-			return fmt.Errorf("nodes: want places below %d, got %d", maxPlaces, b)
-		}
-		for place := a; place <= b; place++ {
-			s.places.add(int(place))
-		}
+		s.spans = append(s.spans, span{int(a), int(b)})
+		least = int(b) + 1
 	}
 	return nil
 }
 
 // in gives the set the list that its places are in.
 func (s *NodeSet) in(names []string) error {
-	if end := s.places.end(); end > len(names) {
-		return fmt.Errorf("nodes: want places below %d, got %d", len(names), end-1)
+	if n := len(s.spans); n > 0 && s.spans[n-1].last >= len(names) {
+		return fmt.Errorf("nodes: want places below %d, got %d", len(names), s.spans[n-1].last)
 	}
 	s.names = names
 	return nil
 }
 
-// bitmap has a bit for each place: 5,000 nodes take 625 bytes, whichever of them are in it. Its last word isn't 0.
+// bitmap is a set while it is made, a bit for each place: 5,000 nodes take 625 bytes.
 type bitmap []uint64
-
-// maxPlaces bounds the bitmap of a set that is read from a file.
-const maxPlaces = 1_000_000
 
 func (b *bitmap) add(place int) {
 	if place/64 >= len(*b) {
@@ -125,27 +130,16 @@ func (b *bitmap) add(place int) {
 	(*b)[place/64] |= 1 << (place % 64)
 }
 
-func (b bitmap) has(place int) bool {
-	return place >= 0 && place/64 < len(b) && b[place/64]&(1<<(place%64)) != 0
-}
-
-// end is the place after the last one.
-func (b bitmap) end() int {
-	if len(b) == 0 {
-		return 0
-	}
-	return (len(b)-1)*64 + bits.Len64(b[len(b)-1])
-}
-
-// all are the places, ascending.
-func (b bitmap) all() iter.Seq[int] {
-	return func(yield func(int) bool) {
-		for i, word := range b {
-			for ; word != 0; word &= word - 1 {
-				if !yield(i*64 + bits.TrailingZeros64(word)) {
-					return
-				}
+func (b bitmap) spans() (spans []span) {
+	for i, word := range b {
+		for ; word != 0; word &= word - 1 {
+			place := i*64 + bits.TrailingZeros64(word)
+			if n := len(spans); n > 0 && spans[n-1].last == place-1 {
+				spans[n-1].last = place
+			} else {
+				spans = append(spans, span{place, place})
 			}
 		}
 	}
+	return spans
 }

@@ -40,7 +40,7 @@ type List struct {
 	// Withheld are namespaces that have no room at all.
 	Withheld []string
 
-	Incomplete int // parts, once it is written
+	Incomplete int // parts that aren't withheld, once it is written
 }
 
 // What the entry takes that stands for others, beside its namespace and name.
@@ -103,6 +103,11 @@ func (w *Writer) objects(l *List) error {
 	open := w.share(l, parts, int64(few)*markUnits)
 	if l.Incomplete = len(open); l.Incomplete > few {
 		return abi.ValueError("want a list that fits its limits but for some of it, got more")
+	}
+	for _, p := range open {
+		if slices.Contains(l.Withheld, l.namespace(p.next)) {
+			l.Incomplete--
+		}
 	}
 	n := len(open)
 	for _, p := range parts {

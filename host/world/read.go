@@ -40,6 +40,7 @@ type Reading struct {
 
 	foreign     bool   // others than the pod's namespace decide what the read costs
 	owner       string // the one of them whose objects are read, if there is one
+	withholds   bool   // these, which no smaller call would change
 	fuel, bytes Intake // of the call
 	cut         bool   // a read of the call was too large, or a list incomplete
 
@@ -128,12 +129,12 @@ const maxParts = 3
 // that it has left: whoever makes the object that is read, or many of them, can't end
 // the call by it.
 func (r *Reading) Read(what abi.Read, key string) (record []byte, code, work int64) {
-	r.purse, r.foreign, r.owner = fuel.Purse{}, false, ""
+	r.purse, r.foreign, r.owner, r.withholds = fuel.Purse{}, false, "", false
 	if r.Inst != nil {
 		r.purse = fuel.NewPurse(r.Inst.LeftFuel() / 2)
 	}
 	record, code = r.answer(what, key)
-	r.cut = r.cut || code == abi.ReadTooLarge
+	r.cut = r.cut || code == abi.ReadTooLarge && !r.withholds
 	if r.foreign {
 		r.fuel.add(r.owner, r.purse.Spent()+int64(len(record))*fuel.Byte)
 		r.kept().add(r.owner, int64(len(record)))

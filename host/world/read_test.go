@@ -551,6 +551,9 @@ func TestWithheld(t *testing.T) {
 	if diff := cmp.Diff([]string{"a/<nil>", "b/early", "b/late"}, objectNames(tree)); diff != "" || at(tree.([]any)[0], "incomplete") != true {
 		t.Errorf("want an entry in place of its objects, got %v", tree)
 	}
+	if r.CutShort() {
+		t.Error("want no reason to ask about fewer nodes")
+	}
 }
 
 // Behind a screen, objects stay as they were first read, and those that are left out leave no trace.
@@ -559,6 +562,7 @@ func TestScreen(t *testing.T) {
 	r.Screen = NewScreen()
 	want := func(found bool, names ...string) {
 		t.Helper()
+		r.treeOf(t, abi.ReadObject, "v1/pods") // as for a missing label, which isn't the list
 		tree, _ := r.treeOf(t, abi.ReadObjects, "v1/pods")
 		_, code := r.treeOf(t, abi.ReadObject, "v1/pods", "a", "early")
 		if diff := cmp.Diff(names, objectNames(tree)); diff != "" || (code != abi.ReadAbsent) != found {

@@ -217,7 +217,7 @@ func readObject(r *Reading) readAnswer {
 	default:
 		o = own.newest(r.World.Handle, r.Client.Lease.Get(resource, namespace, name))
 	}
-	if o = r.Screen.object(screenKey{resource, namespace, name}, o); o == nil {
+	if o = r.Screen.object(screenKey{resource: resource, namespace: namespace, name: name}, o); o == nil {
 		return r.missing()
 	}
 	if !r.enterObjects(o.Meta().GetNamespace()) {
@@ -228,7 +228,8 @@ func readObject(r *Reading) readAnswer {
 
 // enterObjects is enter for the declared objects of a namespace.
 func (r *Reading) enterObjects(namespace string) bool {
-	return !slices.Contains(r.Withheld, namespace) && r.enter(namespace)
+	r.withholds = slices.Contains(r.Withheld, namespace)
+	return !r.withholds && r.enter(namespace)
 }
 
 // overlong says that no object has such a name. A lister's error would quote it, which takes long.
@@ -264,7 +265,7 @@ func readObjects(r *Reading) readAnswer {
 	} else {
 		list = r.Client.Lease.List(resource, namespace)
 	}
-	list = r.Screen.objects(screenKey{resource: resource, namespace: namespace}, list)
+	list = r.Screen.objects(screenKey{resource: resource, namespace: namespace, list: true}, list)
 	l := &view.List{
 		Len: len(list), AllNamespaces: namespace == "", Withheld: r.Withheld,
 		Meta:   func(i int) metav1.Object { return list[i].Meta() },

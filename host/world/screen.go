@@ -17,7 +17,10 @@ type Screen struct {
 	owners, gone sets.Set[string]
 }
 
-type screenKey struct{ resource, namespace, name string }
+type screenKey struct {
+	resource, namespace, name string
+	list                      bool
+}
 
 // NewScreen shows all objects.
 func NewScreen() *Screen {

@@ -97,10 +97,10 @@ func testRejectedInChunk(t *testing.T, e Engine) {
 	}
 }
 
-// honestObjects have a text, one for each of many namespaces. One has the name of the node n0.
+// honestObjects have a text, one for each of many namespaces. One has the name of the node n9.
 func honestObjects(text string) (objects []runtime.Object) {
 	for i := range 20 {
-		objects = append(objects, odd(fmt.Sprintf("%c-team", 'a'+i), fmt.Sprint("n", i*100), text))
+		objects = append(objects, odd(fmt.Sprintf("%c-team", 'a'+i), fmt.Sprint("n", 9+i*100), text))
 	}
 	return objects
 }
@@ -119,6 +119,7 @@ func testDearObjects(t *testing.T, e Engine) {
 		{"fuel", "filter", dear, "x", nodes - 1},
 		{"crash", "filter", "crash", "x", nodes - 1},
 		{"just enough", "filter", dear[:900], dear[:25], nodes - 1}, // it would work without several others, too
+		{"in chunks", "pre_filter", "crash", "", 0}, // the name of the last node rejects the pod
 		{"without nodes", "begin", dear, "x", nodes},
 		{"through the state", "state", dear, "x", nodes},
 	} {
@@ -126,7 +127,8 @@ func testDearObjects(t *testing.T, e Engine) {
 			w, name := withCensus(t, e, nodes, "{at: "+c.at+"}", "failurePolicy: Ignore", append(honestObjects(c.honest), odd("z-evil", "dear", c.text))...)
 			for i := range 2 * quarantineAfter {
 				_, feasible, err := w.Schedule(pod("p").Namespace("victim").Obj())
-				if (err != nil) != (i == 0) || err == nil && feasible != c.feasible {
+				failed := err != nil && !strings.Contains(err.Error(), ": named")
+				if failed != (i == 0) || !failed && feasible != c.feasible {
 					t.Fatalf("attempt %d: want %d nodes after one failure, got %d, %v", i, c.feasible, feasible, err)
 				}
 			}

@@ -55,6 +55,22 @@ func TestGangWaitsForRoom(t *testing.T) {
 	g.until("the gang to be placed", func() bool { return g.placed("example.com/gang=job") == 3 })
 }
 
+// A nominated pod that is deleted gives its node back, although a finalizer keeps the pod.
+func TestGangLeavesNoGhost(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("ghost", 2, lab.Capacity(corev1.ResourcePods, "1"))})
+	g.classes("ghost-batch", -1)
+	g.load("gang", nil)
+	g.create(g.pod("first", "1", class("ghost-batch")))
+	g.bound("first")
+	g.create(g.gangOf("job", 2, 1, lingers)...)
+	defer g.letGo("job-0")
+	g.says("job-0", "nominated")
+	g.create(g.pod("second", "1", class("ghost-batch")))
+	g.says("second", "2 Too many pods")
+	g.delete("job-0")
+	g.bound("second")
+}
+
 // Two gangs that don't fit together don't take half of the nodes each.
 func TestGangsDoNotBlockEachOther(t *testing.T) {
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("gangs", 4, cores("1"))})
