@@ -119,7 +119,7 @@ func testDearObjects(t *testing.T, e Engine) {
 		{"fuel", "filter", dear, "x", nodes - 1},
 		{"crash", "filter", "crash", "x", nodes - 1},
 		{"just enough", "filter", dear[:900], dear[:25], nodes - 1}, // it would work without several others, too
-		{"in chunks", "pre_filter", "crash", "", 0}, // the name of the last node rejects the pod
+		{"in chunks", "pre_filter", "crash", "", 0},                 // the name of the last node rejects the pod
 		{"without nodes", "begin", dear, "x", nodes},
 		{"through the state", "state", dear, "x", nodes},
 	} {
