@@ -14,7 +14,12 @@ func TestSamplesOneByOne(t *testing.T) {
 	for i := range maxValues {
 		fmt.Fprintf(&many, `{"metric":{"n":"%d"}},`, i)
 	}
-	for want, result := range map[string]string{"want the label n": `[{},0]`, "samples, got more": "[" + many.String() + "0]", "want a list": `{}`} {
+	for result, want := range map[string]string{
+		`[{"metric":{"n":"a"}},{"metric":{"n":"a"}},0]`: "want one sample for each value",
+		"[" + many.String() + "0]":                      "samples, got more",
+		"[" + strings.Repeat("{},", maxValues) + "0]":   "samples, got more", // also those that are ignored
+		`{}`: "want a list",
+	} {
 		_, err := Prometheus{Label: "n"}.read([]byte(`{"status":"success","data":{"resultType":"vector","result":` + result + `}}`))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want an error with %q, got %v", want, err)
