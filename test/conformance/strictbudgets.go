@@ -54,6 +54,9 @@ func testStrictBudgets(t *testing.T, e Engine) {
 				if _, err := w.Client.PolicyV1().PodDisruptionBudgets("default").Update(w.ctx, budget, metav1.UpdateOptions{}); err != nil {
 					t.Fatal(err)
 				}
+				if allowed == 0 { // a watch that lags skips versions, and would see no change at all
+					w.Pending(second, "disruption budgets protect the pods in the way")
+				}
 			}
 			if node := w.Bound(second); node != "n2" {
 				t.Errorf("want room made on n2, got %s", node)
