@@ -156,7 +156,8 @@ func testNothingWithheld(t *testing.T, e Engine) {
 		t.Run(name, func(t *testing.T) {
 			w, name := withCensus(t, e, 1, "{at: filter}", c.fields, c.objects...)
 			for i := range quarantineAfter {
-				if _, _, err := w.Schedule(pod("p").Namespace("victim").Obj()); (err != nil) != (c.fields == "") {
+				_, _, err := w.Schedule(pod("p").Namespace("victim").Obj())
+				if (err != nil) != (c.fields == "") || err != nil && !strings.Contains(err.Error(), "fuel") {
 					t.Fatalf("attempt %d: want failurePolicy to decide, got %v", i, err)
 				}
 			}
