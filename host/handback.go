@@ -189,3 +189,11 @@ func (w *way) refresh(p *framework.QueuedPodInfo) bool {
 func (w *way) current(pod *v1.Pod) *v1.Pod {
 	return current(w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister(), pod)
 }
+
+// pending is a pod as it is now, nil if it is gone or bound.
+func (w *way) pending(pod *v1.Pod) *v1.Pod {
+	if now := w.current(pod); now != nil && now.Spec.NodeName == "" {
+		return now
+	}
+	return nil
+}

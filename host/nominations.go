@@ -23,6 +23,7 @@ import (
 // gate, or by deleting it with a finalizer, which even frees its quota. So a nomination lapses if its pod can't be tried.
 //
 // That is kept in memory, because the owner can also make the pod too large for a patch of its status.
+// It holds for all pods once there is any policy, because the owner can change a pod's labels after its nomination.
 const (
 	nominationLease = time.Minute      // without an attempt
 	lastCall        = 10 * time.Second // of that time, in which the pod is activated: a gate may answer late
@@ -107,7 +108,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	}
 	if delete(n.held, pod.UID); node != "" {
 		n.hold(q, pod, node)
-	} else if written != "" && q.hasPolicies() && q.pending(pod) != nil {
+	} else if written != "" && q.way.hasPolicies() && q.way.pending(pod) != nil { // else no Delete follows
 		n.ended[pod.UID] = ended{node: written}
 	}
 	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
@@ -127,17 +128,6 @@ func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 	q.nominations.Unlock()
 	q.SchedulingQueue.Delete(logger, pod)
 }
-
-// pending is a pod as it is now, nil if it is gone or bound. An attempt can end after that, and no Delete follows.
-func (q *boundedQueue) pending(pod *v1.Pod) *v1.Pod {
-	if now := q.way.current(pod); now != nil && now.Spec.NodeName == "" {
-		return now
-	}
-	return nil
-}
-
-// hasPolicies doesn't ask which pods they match: the owner can change a pod's labels after its nomination.
-func (q *boundedQueue) hasPolicies() bool { return len(q.way.cycles.Active.Load().Entries) > 0 }
 
 // sweep runs for as long as there are nominations.
 func (q *boundedQueue) sweep() {
@@ -165,12 +155,12 @@ func (q *boundedQueue) sweep() {
 
 // overdue ends the nominations that have lapsed, and returns their pods and those whose last call is due.
 func (q *boundedQueue) overdue() (due, lapsed []*v1.Pod) {
-	applies := q.hasPolicies() && q.schedules()
+	applies := q.way.hasPolicies() && q.schedules()
 	n := q.nominations.Lock()
 	defer q.nominations.Unlock()
 	var inLine sets.Set[types.UID]
 	for uid, held := range n.held {
-		now, idle := q.pending(held.pod), time.Since(held.since)
+		now, idle := q.way.pending(held.pod), time.Since(held.since)
 		if held.called && inLine == nil {
 			inLine = q.inLine()
 		}

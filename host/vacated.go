@@ -39,7 +39,7 @@ func (w *way) noteVacated(event fwk.ClusterEvent, before any) {
 	if len(policies) == 0 {
 		return
 	}
-	if now := w.current(pod); now == nil || now.Spec.NodeName != "" {
+	if w.pending(pod) == nil {
 		return
 	}
 	if pod.Spec.NodeName == "" { // a nomination keeps no room from higher priorities

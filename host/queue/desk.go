@@ -69,7 +69,7 @@ func (d *Desk) Activate(pods []*v1.Pod) {
 	d.Questions.doubt(pods...)
 	single, grouped := splitGrouped(d.onePerGroup(pods))
 	d.activate(single)
-	d.ActivateEach(grouped)
+	d.activateEach(grouped)
 }
 
 func (d *Desk) activate(pods []*v1.Pod) {

@@ -67,9 +67,12 @@ func splitGrouped(pods []*v1.Pod) (single, grouped []*v1.Pod) {
 	return single, grouped
 }
 
-// ActivateEach takes the queue's lock for one pod or group at a time.
-func (d *Desk) ActivateEach(pods []*v1.Pod) {
-	for _, p := range d.onePerGroup(pods) {
+// ActivateEach activates pods, and takes the queue's lock for one pod or group at a time.
+func (d *Desk) ActivateEach(pods []*v1.Pod) { d.activateEach(d.onePerGroup(pods)) }
+
+// activateEach is ActivateEach for a list that has one pod of each group.
+func (d *Desk) activateEach(pods []*v1.Pod) {
+	for _, p := range pods {
 		d.letIn(p)
 	}
 }

@@ -294,5 +294,5 @@ func (d *Desk) activateInTurns(pods []*v1.Pod) {
 	for turn := range slices.Chunk(single, lateBatch) {
 		d.letIn(turn...)
 	}
-	d.ActivateEach(grouped)
+	d.activateEach(grouped)
 }
