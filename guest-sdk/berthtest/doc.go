@@ -19,5 +19,6 @@
 //
 // What a test can't show here: limits of fuel and memory, and the module's
 // size. berth build says the size; berth check runs describe and configure under
-// the limits of policy.yaml.
+// the limits of policy.yaml. Nor does Host check permissions, or refuse victims for
+// their priority or a disruption budget. berth test runs the real scheduler.
 package berthtest

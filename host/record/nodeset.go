@@ -41,8 +41,11 @@ func (s NodeSet) IsZero() bool { return len(s.spans)+len(s.bits) == 0 }
 
 // Len is the number of nodes.
 func (s NodeSet) Len() (n int) {
-	for _, p := range s.places() {
+	for _, p := range s.spans {
 		n += p.last - p.first + 1
+	}
+	for _, word := range s.bits {
+		n += bits.OnesCount64(word)
 	}
 	return n
 }
