@@ -33,6 +33,7 @@ type leave struct{ violate, reclaim bool }
 type refusal struct {
 	why       string
 	protected []string // the namespaces of victims that disruption budgets protect
+	uncounted bool     // see evictor.Victim
 }
 
 // victimsOf are the pods that intents evict or reclaim, each once. The error is a
@@ -95,6 +96,7 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 	for _, v := range list {
 		if why := protection(p, v); why != "" && !asked[v.Pod.UID].violate {
 			r.why, r.protected = cmp.Or(r.why, "evict: "+why), append(r.protected, v.Pod.Namespace)
+			r.uncounted = r.uncounted || v.Uncounted
 		}
 	}
 	if r.why != "" {

@@ -29,6 +29,8 @@ type room struct {
 	spared  sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
 	tried   bool             // the policy has asked for one
 	hurried bool             // it hasn't got all candidates; see searchTime
+
+	uncounted bool // victims were refused for evictions that their budgets don't show yet
 }
 
 // roomTalk is what differs between a pod and a pod group.
@@ -71,6 +73,9 @@ func (r *room) make(t roomTalk) roomEnd {
 				verdict.Reasons = []string{cp.Name + ": the search for victims ended early: " + late.Message()}
 			}
 		}
+		if r.uncounted && plan == nil {
+			r.host.desk.WakeSpaced(againAfter, r.cs.About())
+		}
 		switch {
 		case r.ctx.Err() != nil:
 			return roomEnd{status: fwk.AsStatus(r.ctx.Err())}
@@ -99,7 +104,7 @@ func (r *room) make(t roomTalk) roomEnd {
 	return roomEnd{status: fwk.NewStatus(fwk.Unschedulable, reasons...), passed: true}
 }
 
-// againAfter is when a pod is tried again after a policy's error or another namespace's fault: the scheduler's longest default back-off.
+// againAfter is when a pod is tried again after a policy's error, another namespace's fault or uncounted evictions: the scheduler's longest default back-off.
 // The scheduler itself would have the pod wait for events of the plugins that rejected it.
 const againAfter = 10 * time.Second
 
@@ -161,6 +166,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 				refused.Code = abi.UnschedulableAndUnresolvable
 			}
 		}
+		r.uncounted = r.uncounted || no.uncounted
 		before := len(r.spared)
 		r.spared.Insert(no.protected...)
 		if !r.tried || len(r.spared) == before || round == maxRounds || time.Since(talk.Begun) > run.StepTime/2 {

@@ -83,9 +83,9 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 	defer e.budgets.mu.Unlock()
 	for namespace, n := range byNamespace(list, victims) {
 		spent := e.budgets.spent[namespace]
-		if !n.fits() || len(n.budgets) > 0 && (spent.unknown > 0 || time.Since(spent.unchecked) < uncountedTime) {
+		if fits := n.fits(); !fits || len(n.budgets) > 0 && (spent.unknown > 0 || time.Since(spent.unchecked) < uncountedTime) {
 			for _, v := range n.victims {
-				v.Unchecked = true
+				v.Unchecked, v.Uncounted = true, fits
 			}
 			continue
 		}
@@ -98,7 +98,7 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 			allowed := spent.left(b, missing(b))
 			for _, v := range covered {
 				if allowed--; allowed < 0 && v.Violates == "" {
-					v.Violates = b.Name
+					v.Violates, v.Uncounted = b.Name, len(covered) <= int(b.Status.DisruptionsAllowed)
 				}
 			}
 		}

@@ -65,7 +65,9 @@ func TestBudget(t *testing.T) {
 			newStage(t).evictor.Budget(c.budgets, c.victims)
 			var got []string
 			for _, v := range c.victims {
-				got = append(got, v.Violates)
+				if got = append(got, v.Violates); v.Uncounted {
+					t.Error("want no victim to wait for a count")
+				}
 			}
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Error(diff)
@@ -126,8 +128,8 @@ func TestBudgetSpent(t *testing.T) {
 	s.preempt("n1", Victim{Pod: a, Node: "n1"})
 	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
 	second := []Victim{{Pod: b, Node: "n1"}}
-	if s.evictor.Budget(list, second); second[0].Violates != "b" {
-		t.Errorf("want the budget spent, got %q", second[0].Violates)
+	if s.evictor.Budget(list, second); second[0].Violates != "b" || !second[0].Uncounted {
+		t.Errorf("want the budget spent until it is counted, got %q and %t", second[0].Violates, second[0].Uncounted)
 	}
 	budget = budget.DeepCopy()
 	budget.ResourceVersion, second[0].Violates = "2", ""
@@ -297,6 +299,9 @@ func TestUncheckedEviction(t *testing.T) {
 	unchecked := func() bool {
 		one := []Victim{{Pod: testPod("c", "n1", 1)}}
 		s.evictor.Budget(list, one)
+		if one[0].Uncounted != one[0].Unchecked {
+			t.Errorf("want it unchecked only until the controller has counted, got %+v", one[0])
+		}
 		return one[0].Unchecked
 	}
 	if unchecked() {

@@ -63,6 +63,9 @@ type Victim struct {
 	Violates string
 	// Unchecked says that it may violate one: its namespace has too many to check.
 	Unchecked bool
+	// Uncounted says that only other evictions are in the way, which the budgets don't show yet.
+	// That can end without a change that anybody sees.
+	Uncounted bool
 
 	takes   []string // from these budgets, from Start until its eviction has ended
 	unknown bool     // from which it takes

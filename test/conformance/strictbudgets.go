@@ -3,7 +3,6 @@
 package conformance
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -32,6 +31,10 @@ func testStrictBudgets(t *testing.T, e Engine) {
 			}
 			w.Pending(second, "strict-budgets", "disruption budgets protect the pods in the way")
 			w.wantEvicted("web")
+			w.allowOne()
+			if node := w.Bound(second); node != "n1" {
+				t.Errorf("want room made on n1 once the budget allows it, got %s", node)
+			}
 		})
 		// The controller that counts disruptions is slow: two preemptions see one allowance.
 		t.Run("one allowed, "+name, func(t *testing.T) {
@@ -48,16 +51,9 @@ func testStrictBudgets(t *testing.T, e Engine) {
 			}
 			w.Pending(second, "db2 is protected by PodDisruptionBudget keep")
 			w.wantEvicted("db")
-			// The controller counts, and later allows another one: then the pod is tried again.
-			for version, allowed := range []int32{0, 1} {
-				budget := keep(fmt.Sprint(2+version), allowed)
-				if _, err := w.Client.PolicyV1().PodDisruptionBudgets("default").Update(w.ctx, budget, metav1.UpdateOptions{}); err != nil {
-					t.Fatal(err)
-				}
-				if allowed == 0 { // a watch that lags skips versions, and would see no change at all
-					w.Pending(second, "disruption budgets protect the pods in the way")
-				}
-			}
+			// The controller counts, and later allows another one. A watch that lags shows only the last version,
+			// which is the same to the policy. The pod is tried again nevertheless.
+			w.allowOne()
 			if node := w.Bound(second); node != "n2" {
 				t.Errorf("want room made on n2, got %s", node)
 			}
@@ -92,6 +88,14 @@ func keep(version string, allowed int32) *policyv1.PodDisruptionBudget {
 	b.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}
 	b.Status.DisruptionsAllowed = allowed
 	return b
+}
+
+// allowOne writes a new version of the budget.
+func (w *World) allowOne() {
+	w.Helper()
+	if _, err := w.Client.PolicyV1().PodDisruptionBudgets("default").Update(w.ctx, keep("2", 1), metav1.UpdateOptions{}); err != nil {
+		w.Fatal(err)
+	}
 }
 
 func (w *World) wantEvicted(names ...string) {
