@@ -199,9 +199,7 @@ func (q *inquest) find(nodes []fwk.NodeInfo) (namespace, node string) {
 			continue
 		}
 		q.close()
-		without := view.WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace == own })
-		without.AddPod(q.scene.Pod) // a policy that fails on any pod is broken by itself
-		if !q.ready() || q.fails(without) {
+		if !q.ready() || q.fails(q.alone(ni)) {
 			return "", ""
 		}
 		for _, other := range sets.List(others) {
@@ -218,6 +216,13 @@ func (q *inquest) find(nodes []fwk.NodeInfo) (namespace, node string) {
 		}
 	}
 	return "", ""
+}
+
+// alone is a node without the pods of other namespaces. It has the pending pod: a policy that fails on any pod is broken by itself.
+func (q *inquest) alone(ni fwk.NodeInfo) fwk.NodeInfo {
+	pod := q.scene.Pod
+	own := view.WithPods(ni, func(other *v1.Pod) bool { return other.Namespace == pod.Namespace })
+	return view.Sketch(ni.Node(), ni.GetImageStates(), append(own.Pods, view.Placed(pod)))
 }
 
 func (q *inquest) close() {

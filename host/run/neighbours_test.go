@@ -84,6 +84,17 @@ func TestNeighbours(t *testing.T) {
 	}
 }
 
+// The search for a neighbour puts the pending pod on a node, whatever that pod has.
+func TestNeighbourOfPodWithPort(t *testing.T) {
+	x, victim := neighbourhood(t, "Fail"), hosttest.PodOn("", "victim", "p", nil)
+	x.place(1, "evil", "filter")
+	victim.Spec.Containers = []v1.Container{{Ports: []v1.ContainerPort{{HostPort: 443}}}}
+	_, _ = x.schedule(victim, 20, 1)
+	if got := x.mustSchedule(victim, 20, 1); got["n0"] != "50" || !strings.Contains(got["n1"], avoidedReason) {
+		t.Errorf("want only n1 avoided, got %v", got)
+	}
+}
+
 // fails says whether an attempt for a pod of a namespace ends with an error.
 func (x *cluster) fails(namespace string, labels map[string]string) bool {
 	got, err := x.schedule(hosttest.PodOn("", namespace, "p", labels), 20, 1)

@@ -108,7 +108,7 @@ type placed struct {
 
 func (p *placed) CalculateResource() fwk.PodResource { return p.total }
 
-// Sketch is a node with some pods, good only for its record. Its cost doesn't depend on their size: a
+// Sketch is a node with some pods, good only for its record: pods can't be added to it. Its cost doesn't depend on their size: a
 // whole NodeInfo would copy each of their ports, claims and made-up resources.
 func Sketch(node *v1.Node, images map[string]*fwk.ImageStateSummary, pods []fwk.PodInfo) *framework.NodeInfo {
 	ni := framework.NewNodeInfo()
