@@ -35,9 +35,18 @@ func (q *inquest) findOwner(nodes []fwk.NodeInfo) string {
 		if ni = q.hidden.from(q.point, ni); !q.ready() {
 			break
 		}
-		if q.fails(ni) {
-			return q.halve(ni)
+		if !q.fails(ni) {
+			continue
 		}
+		if owner := q.halve(ni); owner != "" || ni == nil || len(ni.GetPods()) == 0 {
+			return owner
+		}
+		// The node's pods may be a second cause, which the next fault finds.
+		q.screen.Without(nil)
+		if q.close(); q.ready() && q.fails(q.alone(ni)) {
+			return q.halve(q.alone(ni))
+		}
+		break
 	}
 	return ""
 }

@@ -138,6 +138,18 @@ func testDearObjects(t *testing.T, e Engine) {
 			}
 		})
 	}
+	t.Run("and a pod", func(t *testing.T) { // neither search alone would find a play that works
+		w, _ := withCensus(t, e, 1, "{at: filter}", "failurePolicy: Ignore", odd("honest", "n0", ""), odd("evil", "dear", "crash"))
+		w.AddNodes(node("used", "a", 8))
+		w.AddPods(pod("crash").Namespace("evil").Node("used").Obj())
+		var got string
+		for range 2 * quarantineAfter {
+			got = w.Filter(pod("p").Namespace("victim").Obj(), 1).Nodes["n0"]
+		}
+		if !strings.Contains(got, "named") {
+			t.Errorf("want the policy's answer, got %q", got)
+		}
+	})
 }
 
 // testNothingWithheld has a policy fail on objects where failurePolicy must decide.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command census is a guest for tests: it lists the objects of all namespaces, and works hard on each byte of their
-// texts. It rejects a node whose name is that of an object, and panics at the text "crash".
+// texts. It rejects a node whose name is that of an object, and panics at the text "crash", also as a placed pod's name.
 package main
 
 import "github.com/berth-scheduler/berth/guest-sdk/berth"
@@ -12,7 +12,7 @@ func main() {}
 
 func init() {
 	berth.Register(&berth.Policy{
-		Name: "census", Version: "1", Resources: []berth.Resource{{Name: odds}},
+		Name: "census", Version: "1", Reads: []berth.Section{berth.NodePods}, Resources: []berth.Resource{{Name: odds}},
 	}, &census{})
 }
 
@@ -63,6 +63,9 @@ func (*census) PreFilterEnd(*berth.Cycle, berth.Pod) *berth.Status { return nil 
 func (p *census) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
 	if s, ok := berth.StateOf[state](c); ok {
 		p.work(s.texts)
+	}
+	for other := range node.Pods().All() {
+		p.work(other.Name())
 	}
 	return p.read("filter", c, node.Name())
 }
