@@ -37,6 +37,7 @@ const lapsedReason = "NominationLapsed"
 type nominations struct {
 	held     map[types.UID]*lease
 	ended    map[types.UID]ended
+	unshown  []*v1.Pod // whose nominations ended before their status showed them: the scheduler wakes nobody for these
 	sweeping bool
 }
 
@@ -71,10 +72,26 @@ func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
 	}
 }
 
+// drop ends a pod's lease, for a nomination to the next node or to none.
+func (n *nominations) drop(q *boundedQueue, pod *v1.Pod, next string) {
+	if held := n.held[pod.UID]; held != nil && held.node != next && held.node != pod.Status.NominatedNodeName && q.way.hasPolicies() {
+		n.unshown = append(n.unshown, held.shownIn(pod))
+	}
+	delete(n.held, pod.UID)
+}
+
+// shownIn is a pod as the scheduler's event has it when a status loses its nomination.
+func (l *lease) shownIn(pod *v1.Pod) *v1.Pod {
+	pod = new(*pod)
+	pod.Status.NominatedNodeName = l.node
+	return pod
+}
+
 // read is a pod as the queue may get it, which takes the nomination from the status.
 func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 	switch node := pod.Status.NominatedNodeName; node {
 	case "":
+		q.SchedulingQueue.DeleteNominatedPodIfExists(pod) // which the queue wouldn't do while the pod is handed back
 		delete(n.held, pod.UID)
 		delete(n.ended, pod.UID)
 	case n.ended[pod.UID].node:
@@ -106,7 +123,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	} else if n.ended[pod.UID] == (ended{node: node}) {
 		node = ""
 	}
-	if delete(n.held, pod.UID); node != "" {
+	if n.drop(q, pod, node); node != "" {
 		n.hold(q, pod, node)
 	} else if written != "" && q.way.hasPolicies() && q.way.pending(pod) != nil { // else no Delete follows
 		n.ended[pod.UID] = ended{node: written}
@@ -123,7 +140,7 @@ func (q *boundedQueue) DeleteNominatedPodIfExists(pod *v1.Pod) {
 
 func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 	n := q.nominations.Lock()
-	delete(n.held, pod.UID)
+	n.drop(q, pod, "")
 	delete(n.ended, pod.UID)
 	q.nominations.Unlock()
 	q.SchedulingQueue.Delete(logger, pod)
@@ -132,12 +149,14 @@ func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 // sweep runs for as long as there are nominations.
 func (q *boundedQueue) sweep() {
 	logger := q.way.world.Logger
-	due, lapsed := q.overdue()
+	due, lapsed, unshown := q.overdue()
 	q.desk.ActivateEach(due)
-	for _, pod := range lapsed {
+	for _, pod := range slices.Concat(lapsed, unshown) {
 		q.MoveAllToActiveOrBackoffQueue(logger, framework.EventAssignedPodDelete, pod, nil, func(other *v1.Pod) bool {
 			return corev1.PodPriority(other) <= corev1.PodPriority(pod)
 		})
+	}
+	for _, pod := range lapsed {
 		if deleted(pod) {
 			continue
 		}
@@ -148,13 +167,13 @@ func (q *boundedQueue) sweep() {
 	}
 	n := q.nominations.Lock()
 	defer q.nominations.Unlock()
-	if n.sweeping = len(n.held) > 0 && !q.way.world.Closed.Load(); n.sweeping {
+	if n.sweeping = len(n.held)+len(n.unshown) > 0 && !q.way.world.Closed.Load(); n.sweeping {
 		time.AfterFunc(sweepEvery, q.sweep)
 	}
 }
 
-// overdue ends the nominations that have lapsed, and returns their pods and those whose last call is due.
-func (q *boundedQueue) overdue() (due, lapsed []*v1.Pod) {
+// overdue ends the nominations that have lapsed. It returns the pods whose last call is due, and those whose nominations have ended.
+func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
 	applies := q.way.hasPolicies() && q.schedules()
 	n := q.nominations.Lock()
 	defer q.nominations.Unlock()
@@ -176,15 +195,14 @@ func (q *boundedQueue) overdue() (due, lapsed []*v1.Pod) {
 			delete(n.held, uid)
 			n.ended[uid] = ended{node: held.node, lapsed: true}
 			q.SchedulingQueue.DeleteNominatedPodIfExists(now)
-			gone := new(*now) // as the scheduler's event has it when a status loses its nomination
-			gone.Status.NominatedNodeName = held.node
-			lapsed = append(lapsed, gone)
+			lapsed = append(lapsed, held.shownIn(now))
 		case !held.called && idle >= nominationLease-lastCall:
 			held.since, held.called = time.Now().Add(lastCall-nominationLease), true
 			due = append(due, now)
 		}
 	}
-	return due, lapsed
+	unshown, n.unshown = n.unshown, nil
+	return due, lapsed, unshown
 }
 
 // inLine are the pods that get an attempt without any further event.

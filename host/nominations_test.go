@@ -142,6 +142,50 @@ func TestClearedNominationStays(t *testing.T) {
 	})
 }
 
+// The owner can make a pod too large for the patch of its status. Its room is for others as soon as the nomination ends.
+func TestUnshownNominationEnds(t *testing.T) {
+	again := func(change *fwk.NominatingInfo) func(*street) {
+		return func(l *street) {
+			l.Activate(klog.Background(), map[string]*v1.Pod{"": l.pods[0]})
+			l.reject(change)
+		}
+	}
+	for name, c := range map[string]struct {
+		end   func(*street)
+		wakes bool
+	}{
+		"deleted":       {func(l *street) { l.Delete(klog.Background(), l.pods[0]) }, true},
+		"cleared":       {again(nominate("")), true},
+		"another node":  {again(nominate("m")), true},
+		"the same node": {again(nominate("n")), false},
+		"no policy":     {func(l *street) { l.way.cycles.Active.Store(run.NewActiveSet(1, nil)); again(nominate(""))(l) }, false},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "ab")
+			l.reject(nominate("n"))
+			l.reject(nil)
+			c.end(l)
+			if time.Sleep(2 * sweepEvery); l.inLine().Has(l.pods[1].UID) != c.wakes {
+				t.Errorf("want the other pod tried again: %t, got the opposite", c.wakes)
+			}
+		})
+	}
+}
+
+// A pod of a higher priority ends the nomination while the pod is handed back.
+func TestNominationClearedInFlight(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "a")
+		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+		p, err := l.Pop(klog.Background())
+		l.must(err)
+		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName, pod.ResourceVersion = "", "7" })
+		if l.way.handBack(klog.Background(), p, 0); l.nominated() {
+			t.Error("want the nomination ended")
+		}
+	})
+}
+
 // A preemptor that waits for slow victims leaves its nomination as it is. That counts after a gate, too.
 func TestLapsedNominationReturns(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
