@@ -8,7 +8,9 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -28,7 +30,10 @@ var forbidden = auth.DefaultBlockedRealmPrefixes()
 // guarded is a client for one registry. Registries send their clients elsewhere for
 // modules and tokens, and who runs one may not be who runs this process.
 func guarded(registry string) *http.Client {
-	own := []string{registry, registry + ":443", registry + ":80"}
+	var own []string
+	if fixed(registry) {
+		own = []string{registry, registry + ":443", registry + ":80"}
+	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout = answerTime
 	transport.IdleConnTimeout = answerTime
@@ -42,13 +47,20 @@ func guarded(registry string) *http.Client {
 	return &http.Client{Transport: transport}
 }
 
+// fixed says whether a registry's name gives its address. With any other, the registry's owner could change it in DNS.
+func fixed(registry string) bool {
+	host := (&url.URL{Host: registry}).Hostname()
+	_, err := netip.ParseAddr(host)
+	return err == nil || strings.HasSuffix("."+host, ".localhost")
+}
+
 func checkAddress(_, address string, _ syscall.RawConn) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(forbidden, func(p netip.Prefix) bool { return p.Contains(at.Addr().Unmap().WithZone("")) }) {
-		return fmt.Errorf("want no redirect to %s, which only this machine reaches", at.Addr())
+		return fmt.Errorf("want no redirect to %s, which only this machine reaches; if your registry is there, name it by its address", at.Addr())
 	}
 	return nil
 }

@@ -384,4 +384,9 @@ func TestGuard(t *testing.T) {
 			t.Errorf("%s: want allowed %t, got %v", address, allowed, err)
 		}
 	}
+	for registry, want := range map[string]bool{"localhost": true, "kind.localhost:5000": true, "[::1]:5000": true, "127.0.0.1": true, "notlocalhost": false, "localhost.example.com:5000": false} {
+		if fixed(registry) != want {
+			t.Errorf("%s: want that it may be on this machine: %t, got the opposite", registry, want)
+		}
+	}
 }
