@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
+	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
@@ -409,4 +410,43 @@ func TestCopyName(t *testing.T) {
 		}
 		names[name] = true
 	}
+}
+
+// timely refuses a request whose time is over, as a real client does.
+type timely struct{ corev1.ConfigMapInterface }
+
+func (c timely) Delete(ctx context.Context, name string, o metav1.DeleteOptions) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return c.ConfigMapInterface.Delete(ctx, name, o)
+}
+
+// A registry that hangs hardly delays the revocation of another policy. The versions before its own modules don't stay.
+func TestRegistryHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, slow := start(t, fake.NewClientset()), []string{"a", "b", "c", "d"}
+		f.Store.client = timely{f.Store.client}
+		f.SetLeading(true)
+		for _, key := range append(slow, "other") {
+			f.Save(version(key, "1", "old"))
+		}
+		synctest.Wait()
+		for _, key := range slow {
+			c := version(key, "1", "new")
+			c.Module, c.Read = nil, func(ctx context.Context) ([]byte, error) {
+				<-ctx.Done()
+				return nil, source.ErrUnread
+			}
+			f.Save(c)
+		}
+		f.Retire("other")
+		time.Sleep(3 * patience)
+		if has, err := f.Has(f.ctx, "other"); has || err != nil {
+			t.Errorf("want the revocation stored, got %t, %v", has, err)
+		}
+		if time.Sleep(requestTimeout); len(f.load()) > 0 {
+			t.Errorf("want no older version for a restart, got %d", len(f.load()))
+		}
+	})
 }

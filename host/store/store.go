@@ -36,6 +36,10 @@ const (
 	maxBackoff = 30 * time.Second
 	// workers is two so that the status document isn't behind a slow copy.
 	workers = 2
+	// patience is how long a worker stays with one task. A module's registry can hang, and other policies' revocations must not wait for it.
+	patience = time.Second
+	// readTimeout bounds how long a module is read again. It leaves time to remove the older copy.
+	readTimeout = requestTimeout * 2 / 3
 )
 
 // Options are the settings of a Store. Client is required.
@@ -154,7 +158,7 @@ func New(o Options) *Store {
 func (s *Store) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for range workers {
-		wg.Go(func() { s.work(ctx) })
+		wg.Go(func() { s.work(ctx, &wg) })
 	}
 	resync := time.NewTicker(statusResync)
 	defer resync.Stop()
@@ -222,14 +226,19 @@ func (s lockedStore) queueCopies() {
 	}
 }
 
-func (s *Store) work(ctx context.Context) {
+func (s *Store) work(ctx context.Context, wg *sync.WaitGroup) {
 	for {
 		t, shutdown := s.queue.Get()
 		if shutdown {
 			return
 		}
-		s.do(ctx, t)
-		s.queue.Done(t)
+		waiting, done := context.WithTimeout(context.Background(), patience)
+		wg.Go(func() {
+			defer done()
+			s.do(ctx, t)
+			s.queue.Done(t)
+		})
+		<-waiting.Done()
 	}
 }
 
