@@ -3,6 +3,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -18,6 +19,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/klog/v2"
 )
@@ -46,16 +49,22 @@ type Directory struct {
 	firstList
 	once sync.Once
 
-	known   map[string][sha256.Size]byte // what the sink was told, by key
-	looked  [sha256.Size]byte            // what it looked like when it was read
-	missing bool                         // root is gone; reported once
+	known   map[string]folder // what the sink was told, by key
+	looked  [sha256.Size]byte // what it looked like when it was read
+	missing bool              // root is gone; reported once
+}
+
+// folder is one from when it appears until it is gone.
+type folder struct {
+	uid     types.UID
+	content [sha256.Size]byte
 }
 
 var _ Source = (*Directory)(nil)
 
 // NewDirectory returns the source of the policies in root.
 func NewDirectory(root string) *Directory {
-	return &Directory{root: filepath.Clean(root), rescan: rescan, firstList: make(firstList), known: map[string][sha256.Size]byte{}}
+	return &Directory{root: filepath.Clean(root), rescan: rescan, firstList: make(firstList), known: map[string]folder{}}
 }
 
 // Run reads the directory and then follows its changes until ctx ends. It is an
@@ -176,10 +185,12 @@ func (s *Directory) scan(sink Sink, logger klog.Logger) error {
 		}
 		delete(gone, d.Key)
 		hash := fingerprint(d)
-		if old, ok := s.known[d.Key]; ok && old == hash {
+		old := s.known[d.Key]
+		if old.content == hash {
 			continue
 		}
-		s.known[d.Key] = hash
+		d.UID = cmp.Or(old.uid, uuid.NewUUID())
+		s.known[d.Key] = folder{d.UID, hash}
 		logger.V(2).Info("Policy found", "key", d.Key, "digest", d.ModuleDigest, "err", d.Err)
 		sink.Set(d)
 	}

@@ -85,7 +85,11 @@ func TestDirectory(t *testing.T) {
 
 	write(t, Gzip(module("d")), root, "q", ModuleFileGz)
 	write(t, []byte(policyHead), root, "q", PolicyFile)
-	sink.until("file/q", has("d"))
+	first := sink.until("file/q", has("d"))
+	replace(t, Gzip(module("D")), root, "q", ModuleFileGz)
+	if d := sink.until("file/q", has("D")); d.UID != first.UID {
+		t.Errorf("want the UID %s kept in an update, got %s", first.UID, d.UID)
+	}
 
 	if err := os.RemoveAll(filepath.Join(root, "q")); err != nil {
 		t.Fatal(err)
@@ -95,7 +99,9 @@ func TestDirectory(t *testing.T) {
 	}
 	write(t, []byte(policyHead), root, "q", PolicyFile)
 	write(t, module("e"), root, "q", ModuleFile)
-	sink.until("file/q", has("e"))
+	if d := sink.until("file/q", has("e")); d.UID == first.UID {
+		t.Error("want a new UID, so that the deleted policy can't come back as the last good version")
+	}
 }
 
 // A volume of a ConfigMap is a directory of links through a link that is swapped.

@@ -54,8 +54,8 @@ type Document struct {
 
 	// Ref is the object to write events on; nil for files.
 	Ref *v1.ObjectReference
-	// UID is that of the object; empty for files. Another UID under the same Key is
-	// another policy: Delete comes between.
+	// UID is that of the object; a folder gets a new one each time it appears. Another UID
+	// under the same Key is another policy: Delete comes between.
 	UID types.UID
 	// Created is when the object was created; zero for files.
 	Created time.Time

@@ -103,6 +103,30 @@ func (n *news) delete(obj metav1.Object) {
 	n.sink.Delete(key)
 }
 
+// overtaken says whether a list has told of a later version of an object.
+func (n *news) overtaken(obj metav1.Object) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	c, err := resourceversion.CompareResourceVersion(n.told[objectKey(n.kind.name, obj)].version, obj.GetResourceVersion())
+	return err == nil && c > 0
+}
+
+// beyond says whether the sink has an object that isn't among these.
+func (n *news) beyond(objects []any) bool {
+	has := map[types.UID]bool{}
+	for _, obj := range objects {
+		has[obj.(metav1.Object).GetUID()] = true
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, t := range n.told {
+		if !t.gone && !has[t.uid] {
+			return true
+		}
+	}
+	return false
+}
+
 // list tells what is other than in a whole list of a resource version.
 func (n *news) list(objects []metav1.Object, version string) {
 	n.mu.Lock()

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2/ktesting"
@@ -118,4 +119,42 @@ func TestNewsForgets(t *testing.T) {
 			t.Errorf("want %v known, got %v", want, got)
 		}
 	})
+}
+
+// After a list of its own, the sink ends up with what is there, whatever the watch missed or tells late.
+func TestWatchAfterCatchUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		then  func(w *watch.RaceFreeFakeWatcher, listed *v1.ConfigMapList)
+		stays bool
+	}{
+		"its label was off before the list": {func(w *watch.RaceFreeFakeWatcher, _ *v1.ConfigMapList) {
+			w.Add(configMap("p", "11", "a"))
+			w.Delete(configMap("p", "12", "a"))
+			w.Add(configMap("p", "13", "a"))
+		}, true},
+		"the watch is still behind": {func(*watch.RaceFreeFakeWatcher, *v1.ConfigMapList) {}, true},
+		"the watch never tells of it": {func(_ *watch.RaceFreeFakeWatcher, listed *v1.ConfigMapList) {
+			listed.ResourceVersion, listed.Items = "30", nil
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				client, w := watched()
+				listed := &v1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: "10"}}
+				client.PrependReactor("list", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) { return true, listed.DeepCopy(), nil })
+				s := NewConfigMaps(client, "ns")
+				sink := run(t, s)
+				synctest.Wait()
+				listed.ResourceVersion, listed.Items = "20", []v1.ConfigMap{*configMap("p", "13", "a")}
+				if err := s.CatchUp(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				sink.next()
+				c.then(w, listed)
+				if time.Sleep(3 * recheckEvery); (len(sink.c) == 0) != c.stays {
+					t.Errorf("want it to stay: %t, got %d more calls", c.stays, len(sink.c))
+				}
+			})
+		})
+	}
 }

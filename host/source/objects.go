@@ -75,6 +75,7 @@ func (s *Objects) Run(ctx context.Context, sink Sink) error {
 		case <-registration.HasSyncedChecker().Done():
 			logger.Info("Policies listed", "count", len(s.informer.GetStore().ListKeys()))
 			s.listed()
+			wait.UntilWithContext(ctx, s.recheck, recheckEvery)
 		case <-ctx.Done():
 		}
 	}()
@@ -132,8 +133,20 @@ func (s *Objects) CatchUp(ctx context.Context) error {
 	return nil
 }
 
+const recheckEvery = 10 * time.Second
+
+// recheck follows objects that only CatchUp has seen. An informer that lists anew wouldn't tell of their deletion.
+func (s *Objects) recheck(ctx context.Context) {
+	if !s.news.beyond(s.informer.GetStore().List()) {
+		return
+	}
+	if err := s.CatchUp(ctx); err != nil {
+		s.news.logger.Error(err, "A deleted policy may stay active")
+	}
+}
+
 // handler turns the informer's calls, which come from one goroutine, into news. Nobody
-// else reads the informer's store.
+// else reads what it lightens.
 type handler struct{ news *news }
 
 func (h handler) set(obj metav1.Object) {
@@ -170,10 +183,11 @@ func (h handler) OnUpdate(before, after any) {
 }
 
 func (h handler) OnDelete(obj any) {
-	if gone, ok := obj.(cache.DeletedFinalStateUnknown); ok {
+	gone, unseen := obj.(cache.DeletedFinalStateUnknown)
+	if unseen {
 		obj = gone.Obj
 	}
-	if o, ok := obj.(metav1.Object); ok {
+	if o, ok := obj.(metav1.Object); ok && (unseen || !h.news.overtaken(o)) { // else it only had no label for a while
 		h.news.delete(o)
 	}
 }
