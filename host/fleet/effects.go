@@ -22,6 +22,7 @@ const batchAge = 500 * time.Millisecond
 type effects struct {
 	standing  *standing     // of the policy; its rules hold for its version from now on
 	changed   []string      // names whose part of the active set may be another: their pods are tried again
+	left      []string      // names that a policy has lost: their stored values end, whoever has them now
 	forget    []string      // names that no policy has any more
 	load      []string      // keys of policies to be loaded
 	retry     time.Duration // until the document is loaded once more; 0: never
@@ -47,6 +48,9 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 		if v := s.building; v != nil && v != s.current && p.excludes(v) {
 			v.Stop()
 		}
+	}
+	for _, name := range e.left {
+		m.World.State.Drop(name)
 	}
 	if len(e.changed) > 0 {
 		m.publish(p)

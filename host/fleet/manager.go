@@ -98,6 +98,10 @@ type Scheduler interface {
 	Forget(policy string)
 }
 
+// listShare is the part of the start deadline for which loaders wait for the sources' first lists. Without
+// that a refused copy could be loaded before the older policy of its name is known.
+const listShare = 4
+
 // StartManager starts the sources, the loaders and the store. ctx ends them.
 func StartManager(ctx context.Context, o Options) (m *Manager, err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -148,12 +152,20 @@ func StartManager(ctx context.Context, o Options) (m *Manager, err error) {
 	}
 	m.policies.Lock().unsynced = len(m.sources)
 	m.policies.Unlock()
-	m.wg.Go(m.load)
+	lists, listed := context.WithTimeout(ctx, o.Args.StartDeadline()/listShare)
+	m.wg.Go(func() {
+		for _, s := range m.sources {
+			_ = s.WaitForSync(lists) // the start gate reports it
+		}
+		listed()
+		m.load()
+	})
 	for _, s := range m.sources {
 		m.wg.Go(func() {
 			if err := s.Run(klog.NewContext(ctx, m.Logger), m); err != nil {
 				m.Logger.Error(err, "Source of policies ended")
 				m.synced() // its policies will not come: don't hold pods for them
+				listed()
 			}
 		})
 		m.wg.Go(func() {
@@ -183,6 +195,7 @@ func (m *Manager) Set(d source.Document) {
 // Delete takes the news that a document is gone.
 func (m *Manager) Delete(key string) {
 	m.change(func(p *policies) effects { return p.told(key, nil, false) })
+	m.change(func(p *policies) effects { return p.withdrawn(key) })
 }
 
 // synced notes that one source has told its first list.

@@ -5,6 +5,8 @@ package fleet
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/klog/v2"
@@ -28,7 +30,7 @@ func TestRecreatedSource(t *testing.T) {
 		key: "configmap/ns/p", name: "p", current: old,
 		doc: &source.Document{Key: "configmap/ns/p", Name: "p", UID: "1", Policy: old.Policy},
 	}
-	m.Delete("configmap/ns/p")
+	m.change(func(p *policies) effects { return p.told("configmap/ns/p", nil, false) }) // as during a load
 	m.Set(source.Document{Key: "configmap/ns/p", Name: "p", UID: "3", Err: errors.New("broken")})
 	m.process("configmap/ns/p")
 	if s := m.peek().known["configmap/ns/p"]; s == nil || s.current != nil || s.doc.UID != "3" || s.outcome.State != store.Failed {
@@ -40,6 +42,23 @@ func TestRecreatedSource(t *testing.T) {
 	if copies := *m.copies.RLock(); len(copies) != 1 || copies[0].Key != "configmap/ns/q" {
 		t.Errorf("want the old source's last good copy forgotten, got %v", copies)
 	}
+}
+
+// A deleted policy needs no loader to go, so its rights end in time however busy those are.
+func TestDeletedWithoutLoader(t *testing.T) {
+	metrics.Register()
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := testManager(t, klog.Logger{})
+		defer m.queue.ShutDown()
+		v := testVersion(t, "a", "permissions: [{action: patch}]")
+		v.Retain() // for a pod that waits
+		d := &source.Document{Key: v.Key, Name: "a", Policy: v.Policy}
+		m.change(func(p *policies) effects { p.plan(d); return p.loaded(d, v, nil) })
+		m.Delete(v.Key)
+		if time.Sleep(LongestGrace + time.Second); !v.Stopped() {
+			t.Error("want its rights ended")
+		}
+	})
 }
 
 // No pod waits for a policy that is slow to load, once it is turned off.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -64,7 +65,7 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 	case s == nil && d != nil && waits:
 		e.changed = []string{p.add(d).name}
 	case s == nil:
-	case s.deletedBy(d): // other policies may keep the loaders busy for minutes
+	case s.deletedBy(d): // its loader may be busy for minutes
 		s.off, e.standing, e.changed = true, s, []string{s.name}
 	default:
 		e.standing = s
@@ -253,11 +254,12 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	if before != s.name {
 		p.free(&e, before)
 	}
-	wasBroken := s.broken
-	s.broken = s.current == nil && s.name == d.Name && e.retry == 0 && !errors.Is(err, errOverdue)
+	wasBroken := s.broken && before == s.name
+	s.broken = s.current == nil && (s.name == d.Name || d.Policy == nil) && e.retry == 0 && !errors.Is(err, errOverdue)
 	if s.broken && !wasBroken || next != nil && (old == nil || old.Name != s.name) { // one without a version may have had the name
 		e.load = append(e.load, p.wanting(s.name, s.key)...)
 	}
+	p.displace(&e)
 	return e
 }
 
@@ -272,11 +274,34 @@ func (p *policies) removed(key string) effects {
 	return e
 }
 
+// withdrawn is removed without a loader, if none is at the policy. Others may keep them busy for minutes.
+func (p *policies) withdrawn(key string) effects {
+	if d, told := p.pending[key]; !told || d != nil || p.loading[key] != nil {
+		return effects{}
+	}
+	delete(p.pending, key) // a second removal wouldn't know whose copies to delete
+	return p.removed(key)
+}
+
 // free notes that the policy of some effects doesn't have a name any more.
 func (p *policies) free(e *effects, name string) {
-	e.changed = append(e.changed, name)
+	e.changed, e.left = append(e.changed, name), append(e.left, name)
 	e.load = append(e.load, p.wanting(name, e.standing.key)...)
 	e.forget = p.unused(name).forget
+}
+
+// displace takes the name of the policy of some effects from others, which have no version. That can't wait for
+// their loaders: waiting pods, rejections and stored values know a policy by its name.
+func (p *policies) displace(e *effects) {
+	s := e.standing
+	for _, o := range p.known {
+		if o != s && o.name == s.name && o.current == nil && o.name != refusedName(o.doc) {
+			o.name, o.broken, e.left = refusedName(o.doc), false, append(e.left, s.name)
+			if !slices.Contains(e.load, o.key) {
+				e.load = append(e.load, p.reload(o.key).load...)
+			}
+		}
+	}
 }
 
 // unused has forgotten what is reported under a name, unless a policy has it.

@@ -13,9 +13,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
-	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
@@ -113,16 +111,7 @@ func (s *story) load() {
 
 func (s *story) build(d *source.Document) {
 	s.carryOut(s.replaced(d))
-	var next *run.Version
-	_, build, err := s.plan(d)
-	if d.ModuleDigest == brokenModule {
-		err = errors.New("broken")
-	} else if build {
-		next = &run.Version{}
-		next.Key, next.Name, next.Policy = d.Key, d.Name, d.Policy
-		next.Module, next.Desc = &module.Module{}, &abi.Description{}
-		next.Module.Digest = d.ModuleDigest
-	}
+	next, err := s.pretendBuild(d)
 	s.loader = func() { s.finish(s.loaded(d, next, err)) }
 }
 

@@ -5,6 +5,7 @@ package conformance
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -66,6 +67,21 @@ func testGate(t *testing.T, e Engine) {
 		if got := w.Filter(p, 0).Nodes["n1"]; got != "Unschedulable: gate-list: told to reject" {
 			t.Errorf("want the policy in force when the gate opens, got %q", got)
 		}
+	})
+	t.Run("no name is given before all lists", func(t *testing.T) { // an older policy may have it
+		client := NewClient()
+		show, broken := hide(client), Policy{Name: "early"} // whose load would end at once
+		w := e.NewWorld(t, Setting{Client: client, First: []Policy{broken}, Args: "policyNamespace: " + policyNamespace})
+		w.Eventually("the list is tried again", func() bool {
+			return len(slices.DeleteFunc(client.Actions(), func(a clienttesting.Action) bool {
+				return a.GetNamespace() != policyNamespace || !a.Matches("list", "configmaps")
+			})) > 1
+		})
+		if swaps(w, w.Named("early"), "failed") > 0 {
+			t.Error("want no policy loaded yet")
+		}
+		show()
+		w.failure("early")
 	})
 	t.Run("in the order of their keys", func(t *testing.T) {
 		const pods = 300

@@ -51,6 +51,7 @@ const (
 	hoarder        = "hoarder"
 	nosy           = "nosy"
 	census         = "census"
+	keeper         = "keeper"
 	stamper        = "stamper" // the soak's
 )
 
@@ -79,6 +80,7 @@ var builds = map[string]func() ([]byte, error){
 	hoarder:        buildOnce("hoarder", ""),
 	nosy:           buildOnce("nosy", ""),
 	census:         buildOnce("census", ""),
+	keeper:         buildOnce("keeper", ""),
 	stamper:        buildPackage("test/soak/guests/stamper", ""),
 }
 

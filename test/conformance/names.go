@@ -37,6 +37,34 @@ func testNames(t *testing.T, e Engine) {
 		w.Evaluate(pod("last").Namespace("none").Obj()) // ends the last cycle of the old version
 		w.Eventually("nothing lives under the old name", func() bool { return liveInstances(w, w.Named("old")) == 0 })
 	})
+	t.Run("taken from a policy that can't be read", func(t *testing.T) {
+		name := w.Named("guarded")
+		try := Policy{Name: "try", Metadata: "{name: " + name + "}", Fields: "order: 1\n" + inNamespace("elsewhere")} // without a module
+		w.write(try)
+		w.failure("guarded")
+		try.Fields += "\nwieght: 1"
+		w.write(try)
+		w.failure("guarded", "wieght")
+		w.Load(binding(t, "guarded", "{permit: wait, timeout: 600000000000}", ""))
+		w.Waiting(pod("approved").Namespace("guarded").Obj())
+		w.Eventually("the other one is reported", func() bool { return holds(w.Status(w.Named("try")+"_"+w.Named("try")), "wieght") == nil })
+	})
+	t.Run("taken without the stored values", func(t *testing.T) {
+		owner := Policy{Name: "kept", Module: goGuest(t, keeper), Fields: inNamespace("kept")}
+		name, first, second := w.Load(owner), pod("first").Namespace("kept").Obj(), pod("second").Namespace("kept").Obj()
+		w.Create(first)
+		w.Bound(first)
+		w.Create(second)
+		w.Pending(second, "the first was first")
+		w.write(Policy{Name: "rival", Metadata: "{name: " + name + "}", Module: owner.Module, Fields: inNamespace("rival")})
+		w.Eventually("the rival is refused", func() bool { return w.Status(name+"_"+w.Named("rival")) != "" })
+		owner.Fields += "\nmodule: {digest: sha256:" + strings.Repeat("0", 64) + "}"
+		w.write(owner)
+		w.Eventually("the rival has the name", func() bool { return holds(w.Status(name), `"Active"`, w.Named("rival")) == nil })
+		third := pod("third").Namespace("rival").Obj()
+		w.Create(third)
+		w.Bound(third)
+	})
 	t.Run("a misspelt profile", func(t *testing.T) {
 		name := w.Load(Policy{Name: "typo", Module: goGuest(t, chameleon), Fields: "match: {schedulerNames: [berht]}"})
 		w.Eventually("the status says that nobody asks the policy", func() bool {
