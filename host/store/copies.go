@@ -46,6 +46,9 @@ func (p *pendingCopy) lighten() {
 	}
 }
 
+// light says whether the module may have to be read again.
+func (p pendingCopy) light() bool { return p.copy != nil && p.copy.Module == nil }
+
 // Load reads all copies, in order of their keys. Which of them stand is the
 // caller's to decide by [Copy.Stands]. One that was damaged is logged and left
 // out. The error is of the API server; Load doesn't try again.
@@ -169,7 +172,7 @@ func (s *Store) eachCopy(ctx context.Context, f func(*v1.ConfigMap) error, state
 func (s *Store) Save(c Copy) {
 	s.want(c.Key, func(p *pendingCopy) {
 		*p = pendingCopy{copy: &c}
-		if !s.leading || len(s.pending) > workers {
+		if !s.leading || len(s.pending) > readers {
 			p.lighten()
 		}
 		if s.live != nil {
@@ -343,7 +346,12 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 	}
 	newest := found && old.Annotations[annotationModule] == c.ModuleDigest && old.Annotations[annotationPolicy] == source.Digest(c.PolicyYAML)
 	if permanent(err) || errors.Is(err, source.ErrUnread) && !newest {
-		// An older version must not come back in its place.
+		// An older version must not come back in its place, also if the read took all the time.
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			var cancel func()
+			ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+			defer cancel()
+		}
 		if err := ignoreNotFound(s.client.Delete(ctx, name, metav1.DeleteOptions{})); err != nil {
 			return err
 		}

@@ -6,10 +6,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -422,7 +424,7 @@ func (c timely) Delete(ctx context.Context, name string, o metav1.DeleteOptions)
 	return c.ConfigMapInterface.Delete(ctx, name, o)
 }
 
-// A registry that hangs hardly delays the revocation of another policy. The versions before its own modules don't stay.
+// A registry that hangs doesn't delay the revocation of another policy. The versions before its own modules don't stay.
 func TestRegistryHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, slow := start(t, fake.NewClientset()), []string{"a", "b", "c", "d"}
@@ -441,12 +443,38 @@ func TestRegistryHangs(t *testing.T) {
 			f.Save(c)
 		}
 		f.Retire("other")
-		time.Sleep(3 * patience)
+		synctest.Wait()
 		if has, err := f.Has(f.ctx, "other"); has || err != nil {
 			t.Errorf("want the revocation stored, got %t, %v", has, err)
 		}
-		if time.Sleep(requestTimeout); len(f.load()) > 0 {
+		if time.Sleep(10 * requestTimeout); len(f.load()) > 0 {
 			t.Errorf("want no older version for a restart, got %d", len(f.load()))
+		}
+	})
+}
+
+// After a takeover all modules are read again, from a registry that has only so much bandwidth.
+func TestModulesReadInTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const policies, each = 10, requestTimeout - time.Second
+		f := start(t, fake.NewClientset())
+		var reading atomic.Int32
+		for i := range policies {
+			c := version(fmt.Sprint("p", i), "1", "a")
+			module := c.Module
+			c.Read = func(ctx context.Context) ([]byte, error) {
+				defer reading.Add(-1)
+				if reading.Add(1) > readers {
+					t.Errorf("want at most %d reads at once, got more", readers)
+				}
+				time.Sleep(each)
+				return module, ctx.Err()
+			}
+			f.Save(c)
+		}
+		f.SetLeading(true)
+		if time.Sleep(policies * each); len(f.load()) != policies {
+			t.Errorf("want %d copies, got %d", policies, len(f.load()))
 		}
 	})
 }

@@ -128,8 +128,6 @@ func copySelector(owner string, states ...string) string {
 func (c *Copy) configMaps(ctx context.Context, namespace, owner string, now time.Time) (cm *v1.ConfigMap, rest []*v1.ConfigMap, err error) {
 	whole := *c
 	if c.Module == nil && c.Read != nil {
-		ctx, cancel := context.WithTimeout(ctx, readTimeout)
-		defer cancel()
 		if whole.Module, err = c.Read(ctx); err != nil {
 			return nil, nil, err
 		}

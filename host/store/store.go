@@ -34,12 +34,10 @@ const (
 	// Bounds of the back-off after a request that failed.
 	minBackoff = 200 * time.Millisecond
 	maxBackoff = 30 * time.Second
-	// workers is two so that the status document isn't behind a slow copy.
-	workers = 2
-	// patience is how long a worker stays with one task. A module's registry can hang, and other policies' revocations must not wait for it.
-	patience = time.Second
-	// readTimeout bounds how long a module is read again. It leaves time to remove the older copy.
-	readTimeout = requestTimeout * 2 / 3
+	// Of the workers, only readers may read a module again. Its registry can hang, and
+	// the status document and other policies' revocations must not wait for that.
+	readers = 2
+	workers = readers + 1
 )
 
 // Options are the settings of a Store. Client is required.
@@ -84,6 +82,9 @@ type Store struct {
 	live map[string]types.UID
 	// generation counts changes of pending.
 	generation uint64
+	// reading is the number of readers at work; parked are the tasks that wait for one.
+	reading int
+	parked  map[task]struct{}
 
 	status map[string]statusEntry
 	// deleted are names that must not be in the document any more.
@@ -145,6 +146,7 @@ func New(o Options) *Store {
 			workqueue.NewTypedItemExponentialFailureRateLimiter[task](minBackoff, maxBackoff)),
 		errors:    errorLog{failing: map[taskKind]map[string]bool{}},
 		pending:   map[string]pendingCopy{},
+		parked:    map[task]struct{}{},
 		kept:      map[string]pendingCopy{},
 		status:    map[string]statusEntry{},
 		deleted:   map[string]bool{},
@@ -158,7 +160,7 @@ func New(o Options) *Store {
 func (s *Store) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for range workers {
-		wg.Go(func() { s.work(ctx, &wg) })
+		wg.Go(func() { s.work(ctx) })
 	}
 	resync := time.NewTicker(statusResync)
 	defer resync.Stop()
@@ -226,25 +228,30 @@ func (s lockedStore) queueCopies() {
 	}
 }
 
-func (s *Store) work(ctx context.Context, wg *sync.WaitGroup) {
+func (s *Store) work(ctx context.Context) {
 	for {
 		t, shutdown := s.queue.Get()
 		if shutdown {
 			return
 		}
-		waiting, done := context.WithTimeout(context.Background(), patience)
-		wg.Go(func() {
-			defer done()
-			s.do(ctx, t)
-			s.queue.Done(t)
-		})
-		<-waiting.Done()
+		s.do(ctx, t)
+		s.queue.Done(t)
 	}
 }
 
 func (s *Store) do(ctx context.Context, t task) {
 	l := s.lock()
 	waits := !s.leading || t.kind == pruneCopies && s.holding || t.kind == writeCopy && l.holds(t.key)
+	reads := !waits && t.kind == writeCopy && s.pending[t.key].light()
+	if reads && s.reading == readers {
+		s.parked[t] = struct{}{}
+		s.mu.Unlock()
+		return
+	}
+	if reads {
+		s.reading++
+		defer s.endReading()
+	}
 	s.mu.Unlock()
 	if waits {
 		s.queue.Forget(t) // SetLeading or Hold adds it again
@@ -269,4 +276,14 @@ func (s *Store) do(ctx context.Context, t task) {
 		return
 	}
 	s.queue.Forget(t)
+}
+
+func (s *Store) endReading() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reading--
+	for t := range s.parked {
+		s.queue.Add(t)
+	}
+	clear(s.parked)
 }
