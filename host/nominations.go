@@ -91,7 +91,9 @@ func (l *lease) shownIn(pod *v1.Pod) *v1.Pod {
 func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 	switch node := pod.Status.NominatedNodeName; node {
 	case "":
-		q.SchedulingQueue.DeleteNominatedPodIfExists(pod) // which the queue wouldn't do while the pod is handed back
+		if q.way.hasPolicies() { // the queue wouldn't while the pod is handed back
+			q.SchedulingQueue.DeleteNominatedPodIfExists(pod)
+		}
 		delete(n.held, pod.UID)
 		delete(n.ended, pod.UID)
 	case n.ended[pod.UID].node:

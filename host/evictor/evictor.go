@@ -63,7 +63,7 @@ type Victim struct {
 	Violates string
 	// Unchecked says that it may violate one: its namespace has too many to check.
 	Unchecked bool
-	// Uncounted says that only other evictions are in the way, which the budgets don't show yet.
+	// Uncounted says that this is because of other evictions, which the budget doesn't show yet.
 	// That can end without a change that anybody sees.
 	Uncounted bool
 

@@ -21,6 +21,7 @@ const batchAge = 500 * time.Millisecond
 // effects are what a decision about a policy leaves to be done.
 type effects struct {
 	standing  *standing     // of the policy; its rules hold for its version from now on
+	displaced []*standing   // other policies that have lost its name
 	changed   []string      // names whose part of the active set may be another: their pods are tried again
 	left      []string      // names that a policy has lost: their stored values end, whoever has them now
 	forget    []string      // names that no policy has any more
@@ -48,6 +49,9 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 		if v := s.building; v != nil && v != s.current && p.excludes(v) {
 			v.Stop()
 		}
+	}
+	for _, s := range e.displaced {
+		(&effects{standing: s}).enforce()
 	}
 	for _, name := range e.left {
 		m.World.State.Drop(name)

@@ -74,6 +74,7 @@ func (m *Manager) done(key string) {
 	p := m.policies.Lock()
 	loads := p.end(key)
 	m.policies.Unlock()
+	m.change(func(p *policies) effects { return p.withdrawn(key) })
 	m.queue.Done(key)
 	m.tryGate()
 	if loads >= manyLoads {

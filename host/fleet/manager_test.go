@@ -13,6 +13,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 )
@@ -44,19 +45,49 @@ func TestRecreatedSource(t *testing.T) {
 	}
 }
 
-// A deleted policy needs no loader to go, so its rights end in time however busy those are.
+// activate has a version decide, for which a pod waits.
+func (m *Manager) activate(v *run.Version) {
+	v.Retain()
+	d := &source.Document{Key: v.Key, Name: v.Name, Policy: v.Policy}
+	m.change(func(p *policies) effects { p.plan(d); return p.loaded(d, v, nil) })
+}
+
+// A deleted policy needs no further turn of a loader, so its rights end in time however busy those are.
 func TestDeletedWithoutLoader(t *testing.T) {
+	metrics.Register()
+	for _, loading := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			m, _ := testManager(t, klog.Logger{})
+			defer m.queue.ShutDown()
+			v := testVersion(t, "a", "permissions: [{action: patch}]")
+			if m.activate(v); loading {
+				m.Set(source.Document{Key: v.Key, Name: v.Name, Policy: v.Policy})
+				m.peek().begin(v.Key)
+			}
+			if m.Delete(v.Key); loading {
+				m.done(v.Key)
+			}
+			if time.Sleep(LongestGrace + time.Second); !v.Stopped() || len(m.peek().pending) > 0 {
+				t.Errorf("during a load %t: want its rights ended and nothing left to do, got %t and %v", loading, v.Stopped(), m.peek().pending)
+			}
+		})
+	}
+}
+
+// A version that pods still wait for can't act under a name that another policy has taken.
+func TestDisplacedIsOrphan(t *testing.T) {
 	metrics.Register()
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := testManager(t, klog.Logger{})
 		defer m.queue.ShutDown()
-		v := testVersion(t, "a", "permissions: [{action: patch}]")
-		v.Retain() // for a pod that waits
-		d := &source.Document{Key: v.Key, Name: "a", Policy: v.Policy}
-		m.change(func(p *policies) effects { p.plan(d); return p.loaded(d, v, nil) })
-		m.Delete(v.Key)
-		if time.Sleep(LongestGrace + time.Second); !v.Stopped() {
-			t.Error("want its rights ended")
+		v, rival := testVersion(t, "a", ""), testVersion(t, "a", "")
+		m.activate(v)
+		pin := &source.Document{Key: v.Key, Name: "a", Policy: hosttest.Policy(t, "a", "module: {digest: "+source.Digest(nil)+"}")}
+		m.change(func(p *policies) effects { return p.loaded(pin, nil, errors.New("another digest")) })
+		rival.Key = "configmap/ns/rival"
+		before := v.Off()
+		if m.activate(rival); before || !v.Off() {
+			t.Errorf("want it off only once the name is taken, got %t and %t", before, v.Off())
 		}
 	})
 }

@@ -34,6 +34,13 @@ func TestAnyNames(t *testing.T) {
 		c := &contest{t: t, policies: newPolicies(false), loaders: map[string]func(){}, docs: map[string]*source.Document{}, stored: map[string]types.UID{}}
 		for range 2 + n/5_000 { // short ones first, as they are easier to read
 			key := objects[random.IntN(len(objects))]
+			if s := c.known[key]; s != nil && s.current != nil && random.IntN(4) == 0 {
+				c.steps = append(c.steps, "stop "+key)
+				if c.carryOut(c.overdue(s.current)); s.current != nil && s.doc.Policy == nil {
+					c.carryOut(c.restarted(s.current))
+				}
+				continue
+			}
 			if random.IntN(3) > 0 {
 				c.load(key)
 				continue
@@ -41,7 +48,7 @@ func TestAnyNames(t *testing.T) {
 			kind, name := kinds[random.IntN(len(kinds))], names[random.IntN(len(names))]
 			c.steps = append(c.steps, fmt.Sprintf("%s=%s(%s)", key, kind, name))
 			now := time.Unix(int64(len(c.steps)), 0)
-			d := &source.Document{Key: key, Name: name, Policy: plain[name], ModuleDigest: kind, Seen: now, Created: now, UID: types.UID(fmt.Sprint(len(c.steps)))}
+			d := &source.Document{Key: key, Name: name, Policy: plain[name], ModuleDigest: kind, Seen: now, Created: time.Unix(random.Int64N(3), 0), UID: types.UID(fmt.Sprint(len(c.steps)))}
 			if before := c.docs[key]; before != nil {
 				d.Created, d.UID = before.Created, before.UID
 			}

@@ -296,12 +296,15 @@ func (p *policies) displace(e *effects) {
 	s := e.standing
 	for _, o := range p.known {
 		if o != s && o.name == s.name && o.current == nil && o.name != refusedName(o.doc) {
-			o.name, o.broken, e.left = refusedName(o.doc), false, append(e.left, s.name)
-			if !slices.Contains(e.load, o.key) {
-				e.load = append(e.load, p.reload(o.key).load...)
-			}
+			o.name, o.broken = refusedName(o.doc), false
+			e.displaced, e.left = append(e.displaced, o), append(e.left, s.name)
+			e.load = append(e.load, p.reload(o.key).load...)
 		}
 	}
+	if len(e.displaced) > 0 && s.current == nil { // any policy may have been refused because of them, also this one
+		e.load = append(e.load, p.wanting(s.name, "")...)
+	}
+	e.load = slices.Compact(slices.Sorted(slices.Values(e.load)))
 }
 
 // unused has forgotten what is reported under a name, unless a policy has it.

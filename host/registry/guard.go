@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -51,7 +50,7 @@ func guarded(registry string) *http.Client {
 func fixed(registry string) bool {
 	host := (&url.URL{Host: registry}).Hostname()
 	_, err := netip.ParseAddr(host)
-	return err == nil || strings.HasSuffix("."+host, ".localhost")
+	return err == nil || host == "localhost"
 }
 
 func checkAddress(_, address string, _ syscall.RawConn) error {

@@ -384,9 +384,14 @@ func TestGuard(t *testing.T) {
 			t.Errorf("%s: want allowed %t, got %v", address, allowed, err)
 		}
 	}
-	for registry, want := range map[string]bool{"localhost": true, "kind.localhost:5000": true, "[::1]:5000": true, "127.0.0.1": true, "notlocalhost": false, "localhost.example.com:5000": false} {
-		if fixed(registry) != want {
-			t.Errorf("%s: want that it may be on this machine: %t, got the opposite", registry, want)
+	for name, allowed := range map[string]bool{"localhost": true, "LOCALHOST": false} { // the second is any name that leads here
+		at := strings.Replace(storage.Listener.Addr().String(), "127.0.0.1", name, 1)
+		response, err := guarded(at).Get("http://" + at)
+		if err == nil {
+			response.Body.Close()
+		}
+		if (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "name it by its address") {
+			t.Errorf("%s: want allowed %t, got %v", name, allowed, err)
 		}
 	}
 }

@@ -70,7 +70,9 @@ func (s *Objects) Run(ctx context.Context, sink Sink) error {
 	if s.kind.served != nil && !s.awaitServed(ctx) {
 		return nil
 	}
-	go func() {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() {
 		select {
 		case <-registration.HasSyncedChecker().Done():
 			logger.Info("Policies listed", "count", len(s.informer.GetStore().ListKeys()))
@@ -78,7 +80,7 @@ func (s *Objects) Run(ctx context.Context, sink Sink) error {
 			wait.UntilWithContext(ctx, s.recheck, recheckEvery)
 		case <-ctx.Done():
 		}
-	}()
+	})
 	s.informer.RunWithContext(ctx)
 	return nil
 }
@@ -133,13 +135,18 @@ func (s *Objects) CatchUp(ctx context.Context) error {
 	return nil
 }
 
-const recheckEvery = 10 * time.Second
+const (
+	recheckEvery = 10 * time.Second
+	recheckTime  = time.Minute
+)
 
 // recheck follows objects that only CatchUp has seen. An informer that lists anew wouldn't tell of their deletion.
 func (s *Objects) recheck(ctx context.Context) {
 	if !s.news.beyond(s.informer.GetStore().List()) {
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, recheckTime)
+	defer cancel()
 	if err := s.CatchUp(ctx); err != nil {
 		s.news.logger.Error(err, "A deleted policy may stay active")
 	}
@@ -183,11 +190,10 @@ func (h handler) OnUpdate(before, after any) {
 }
 
 func (h handler) OnDelete(obj any) {
-	gone, unseen := obj.(cache.DeletedFinalStateUnknown)
-	if unseen {
+	if gone, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		obj = gone.Obj
 	}
-	if o, ok := obj.(metav1.Object); ok && (unseen || !h.news.overtaken(o)) { // else it only had no label for a while
+	if o, ok := obj.(metav1.Object); ok && !h.news.overtaken(o) { // else its label may be back: see recheck
 		h.news.delete(o)
 	}
 }
