@@ -152,6 +152,24 @@ func testDearObjects(t *testing.T, e Engine) {
 	})
 }
 
+// testExcessesInSearch has a policy crash while the pending pod and a placed one have too much of something.
+// The search for the cause takes both apart, and the scheduler must survive that.
+func testExcessesInSearch(t *testing.T, e Engine) {
+	for _, excess := range excesses {
+		t.Run(excess.name, func(t *testing.T) {
+			w, name := withCensus(t, e, 1, "{at: filter}", "failurePolicy: Ignore")
+			placed, pending := pod("crash").Namespace("evil").Node("n0").Obj(), pod("p").Namespace("victim").Obj()
+			excess.of(placed)
+			excess.of(pending)
+			w.AddPods(placed)
+			w.Filter(pending, 0) // which may be too large for the policy
+			if w.Filter(pod("plain").Namespace("third").Obj(), 0); w.faults(name, "filter", "trap") == 0 {
+				t.Error("want a crash of the policy, got none")
+			}
+		})
+	}
+}
+
 // testNothingWithheld has a policy fail on objects where failurePolicy must decide.
 func testNothingWithheld(t *testing.T, e Engine) {
 	const ignore = "failurePolicy: Ignore"

@@ -120,6 +120,7 @@ var cases = []struct {
 	{"Errors about all nodes", testErrorsAreAnswers},
 	{"A rejection before the last node", testRejectedInChunk},
 	{"Objects on which a policy fails", testDearObjects},
+	{"Large pods in the search for a cause", testExcessesInSearch},
 	{"Objects that stay in view", testNothingWithheld},
 	{"An endless loop at each node", testEndlessInChunks},
 	{"PostFilter without PreFilter", testUnprepared},
