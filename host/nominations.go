@@ -187,7 +187,7 @@ func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
 		}
 		switch {
 		case now == nil: // a group's attempt can restore the nomination of a member that was replaced meanwhile
-			delete(n.held, uid)
+			n.drop(q, held.pod, "")
 			q.SchedulingQueue.DeleteNominatedPodIfExists(held.pod)
 		case !applies:
 			held.since = time.Now()

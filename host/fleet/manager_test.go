@@ -55,20 +55,23 @@ func (m *Manager) activate(v *run.Version) {
 // A deleted policy needs no further turn of a loader, so its rights end in time however busy those are.
 func TestDeletedWithoutLoader(t *testing.T) {
 	metrics.Register()
-	for _, loading := range []bool{false, true} {
+	for _, c := range []struct{ loading, again bool }{{false, false}, {true, false}, {true, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			m, _ := testManager(t, klog.Logger{})
 			defer m.queue.ShutDown()
 			v := testVersion(t, "a", "permissions: [{action: patch}]")
-			if m.activate(v); loading {
+			if m.activate(v); c.loading {
 				m.Set(source.Document{Key: v.Key, Name: v.Name, Policy: v.Policy})
 				m.peek().begin(v.Key)
 			}
-			if m.Delete(v.Key); loading {
+			if m.Delete(v.Key); c.again {
+				m.Set(source.Document{Key: v.Key, Name: v.Name, Policy: v.Policy, UID: "2"})
+			}
+			if c.loading {
 				m.done(v.Key)
 			}
-			if time.Sleep(LongestGrace + time.Second); !v.Stopped() || len(m.peek().pending) > 0 {
-				t.Errorf("during a load %t: want its rights ended and nothing left to do, got %t and %v", loading, v.Stopped(), m.peek().pending)
+			if time.Sleep(LongestGrace + time.Second); !v.Stopped() || (len(m.peek().pending) > 0) != c.again {
+				t.Errorf("%+v: want its rights ended and only a successor left to load, got %t and %v", c, v.Stopped(), m.peek().pending)
 			}
 		})
 	}

@@ -97,6 +97,7 @@ func (c *contest) load(key string) {
 		delete(c.loaders, key)
 		next()
 		c.end(key)
+		c.carryOut(c.withdrawn(key))
 		return
 	}
 	switch d, known := c.begin(key); {

@@ -274,10 +274,13 @@ func (p *policies) removed(key string) effects {
 	return e
 }
 
-// withdrawn is removed without a loader, if none is at the policy. Others may keep them busy for minutes.
+// withdrawn drops a deleted policy without a loader, if none is at it. Others may keep them busy for minutes.
 func (p *policies) withdrawn(key string) effects {
-	if d, told := p.pending[key]; !told || d != nil || p.loading[key] != nil {
+	switch d, told := p.pending[key]; {
+	case !told || p.loading[key] != nil:
 		return effects{}
+	case d != nil:
+		return p.replaced(d)
 	}
 	delete(p.pending, key) // a second removal wouldn't know whose copies to delete
 	return p.removed(key)

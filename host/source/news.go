@@ -95,20 +95,15 @@ func (n *news) delete(obj metav1.Object) {
 	if known && (t.gone || t.uid != obj.GetUID()) {
 		return
 	}
+	if c, err := resourceversion.CompareResourceVersion(t.version, obj.GetResourceVersion()); err == nil && c > 0 {
+		return // a list has seen it since, so only its label may have been off: see recheck
+	}
 	if t.uid, t.gone = obj.GetUID(), true; !known || newer(obj.GetResourceVersion(), t.version) {
 		t.version = obj.GetResourceVersion()
 	}
 	n.told.note(key, t)
 	n.logger.V(2).Info("Policy deleted", "key", key)
 	n.sink.Delete(key)
-}
-
-// overtaken says whether a list has told of a later version of an object.
-func (n *news) overtaken(obj metav1.Object) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	c, err := resourceversion.CompareResourceVersion(n.told[objectKey(n.kind.name, obj)].version, obj.GetResourceVersion())
-	return err == nil && c > 0
 }
 
 // beyond says whether the sink has an object that isn't among these.

@@ -193,7 +193,7 @@ func (h handler) OnDelete(obj any) {
 	if gone, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		obj = gone.Obj
 	}
-	if o, ok := obj.(metav1.Object); ok && !h.news.overtaken(o) { // else its label may be back: see recheck
+	if o, ok := obj.(metav1.Object); ok {
 		h.news.delete(o)
 	}
 }

@@ -345,14 +345,15 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 		}
 	}
 	newest := found && old.Annotations[annotationModule] == c.ModuleDigest && old.Annotations[annotationPolicy] == source.Digest(c.PolicyYAML)
-	if permanent(err) || errors.Is(err, source.ErrUnread) && !newest {
+	if found && (permanent(err) || errors.Is(err, source.ErrUnread) && !newest) {
 		// An older version must not come back in its place, also if the read took all the time.
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			var cancel func()
 			ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 			defer cancel()
 		}
-		if err := ignoreNotFound(s.client.Delete(ctx, name, metav1.DeleteOptions{})); err != nil {
+		unchanged := &metav1.Preconditions{UID: &old.UID, ResourceVersion: &old.ResourceVersion} // by another leader
+		if err := ignoreNotFound(s.client.Delete(ctx, name, metav1.DeleteOptions{Preconditions: unchanged})); err != nil {
 			return err
 		}
 	}
