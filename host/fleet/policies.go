@@ -260,6 +260,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		e.load = append(e.load, p.wanting(s.name, s.key)...)
 	}
 	p.displace(&e)
+	e.load = slices.Compact(slices.Sorted(slices.Values(e.load))) // several reasons can name one policy
 	return e
 }
 
@@ -307,7 +308,6 @@ func (p *policies) displace(e *effects) {
 	if len(e.displaced) > 0 && s.current == nil { // any policy may have been refused because of them, also this one
 		e.load = append(e.load, p.wanting(s.name, "")...)
 	}
-	e.load = slices.Compact(slices.Sorted(slices.Values(e.load)))
 }
 
 // unused has forgotten what is reported under a name, unless a policy has it.

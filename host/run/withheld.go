@@ -35,20 +35,24 @@ func (q *inquest) findOwner(nodes []fwk.NodeInfo) string {
 		if ni = q.hidden.from(q.point, ni); !q.ready() {
 			break
 		}
-		if !q.fails(ni) {
-			continue
+		if q.fails(ni) {
+			return q.ownerOn(ni)
 		}
-		if owner := q.halve(ni); owner != "" || ni == nil || len(ni.GetPods()) == 0 {
-			return owner
-		}
-		// The node's pods may be a second cause, which the next fault finds.
-		q.screen.Without(nil)
-		if q.close(); q.ready() && q.fails(q.alone(ni)) {
-			return q.halve(q.alone(ni))
-		}
-		break
 	}
 	return ""
+}
+
+// ownerOn is findOwner for a node on which the policy fails. The node's pods may be a second cause, which the next fault finds.
+func (q *inquest) ownerOn(ni fwk.NodeInfo) string {
+	if owner := q.halve(ni); owner != "" || ni == nil || len(ni.GetPods()) == 0 {
+		return owner
+	}
+	alone := q.alone(ni)
+	q.screen.Without(nil)
+	if q.close(); !q.ready() || !q.fails(alone) {
+		return ""
+	}
+	return q.halve(alone)
 }
 
 // halve narrows down the namespaces whose objects were read, to the half without which the policy works with less fuel.

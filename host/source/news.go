@@ -98,9 +98,7 @@ func (n *news) delete(obj metav1.Object) {
 	if c, err := resourceversion.CompareResourceVersion(t.version, obj.GetResourceVersion()); err == nil && c > 0 {
 		return // a list has seen it since, so only its label may have been off: see recheck
 	}
-	if t.uid, t.gone = obj.GetUID(), true; !known || newer(obj.GetResourceVersion(), t.version) {
-		t.version = obj.GetResourceVersion()
-	}
+	t.uid, t.version, t.gone = obj.GetUID(), obj.GetResourceVersion(), true
 	n.told.note(key, t)
 	n.logger.V(2).Info("Policy deleted", "key", key)
 	n.sink.Delete(key)
