@@ -118,7 +118,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		case slices.ContainsFunc(pods, w.writes.has):
 		case w.piledUp(pods):
 			w.tell(pods, "deleted pods of this namespace are still being cleaned up")
-		case !w.hasPolicies() || w.begin(pods):
+		case !w.cycles.HasPolicies() || w.begin(pods):
 			for _, pod := range pods {
 				w.desk.BeginAttempt(pod) // not in PreFilter, which an earlier plugin can keep the pod from
 			}
@@ -132,8 +132,6 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		handedBack[namespace] += len(pods)
 	}
 }
-
-func (w *way) hasPolicies() bool { return len(w.cycles.Active.Load().Entries) > 0 }
 
 // cohortOf names the pods of a namespace that have the same policies.
 func cohortOf(namespace string, policies []string) string {

@@ -74,7 +74,7 @@ func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
 
 // drop ends a pod's lease, for a nomination to the next node or to none.
 func (n *nominations) drop(q *boundedQueue, pod *v1.Pod, next string) {
-	if held := n.held[pod.UID]; held != nil && held.node != next && held.node != pod.Status.NominatedNodeName && q.way.hasPolicies() {
+	if held := n.held[pod.UID]; held != nil && held.node != next && held.node != pod.Status.NominatedNodeName && q.way.cycles.HasPolicies() {
 		n.unshown = append(n.unshown, held.shownIn(pod))
 	}
 	delete(n.held, pod.UID)
@@ -91,7 +91,7 @@ func (l *lease) shownIn(pod *v1.Pod) *v1.Pod {
 func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 	switch node := pod.Status.NominatedNodeName; node {
 	case "":
-		if q.way.hasPolicies() { // the queue wouldn't while the pod is handed back
+		if q.way.cycles.HasPolicies() { // the queue wouldn't while the pod is handed back
 			q.SchedulingQueue.DeleteNominatedPodIfExists(pod)
 		}
 		delete(n.held, pod.UID)
@@ -127,7 +127,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	}
 	if n.drop(q, pod, node); node != "" {
 		n.hold(q, pod, node)
-	} else if written != "" && q.way.hasPolicies() && q.way.pending(pod) != nil { // else no Delete follows
+	} else if written != "" && q.way.cycles.HasPolicies() && q.way.pending(pod) != nil { // else no Delete follows
 		n.ended[pod.UID] = ended{node: written}
 	}
 	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
@@ -176,7 +176,7 @@ func (q *boundedQueue) sweep() {
 
 // overdue ends the nominations that have lapsed. It returns the pods whose last call is due, and those whose nominations have ended.
 func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
-	applies := q.way.hasPolicies() && q.schedules()
+	applies := q.way.cycles.HasPolicies() && q.schedules()
 	n := q.nominations.Lock()
 	defer q.nominations.Unlock()
 	var inLine sets.Set[types.UID]

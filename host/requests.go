@@ -92,7 +92,7 @@ func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // shared says whether requests take turns.
-func (q *requests) shared() bool { return q.pods != nil && len(q.cycles.Active.Load().Entries) > 0 }
+func (q *requests) shared() bool { return q.pods != nil && q.cycles.HasPolicies() }
 
 // await returns the request to send, when it is its turn.
 func (q *requests) await(r *http.Request) (*http.Request, error) {

@@ -463,3 +463,6 @@ func (c *Cycle) Refuse(cp *CyclePolicy, status *fwk.Status) *fwk.Status {
 	c.Cycles.Refused(c, cp)
 	return status
 }
+
+// HasPolicies says whether there is any policy, whichever pods it matches.
+func (x *Cycles) HasPolicies() bool { return len(x.Active.Load().Entries) > 0 }

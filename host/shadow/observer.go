@@ -109,7 +109,7 @@ func (o *Observer) Reserved(state fwk.CycleState, profile string, pod *v1.Pod, n
 
 // Bound has the policies asked about a pod that is bound. It doesn't wait for them.
 func (o *Observer) Bound(state fwk.CycleState) {
-	if len(o.cycles.Active.Load().Entries) == 0 {
+	if !o.cycles.HasPolicies() {
 		return
 	}
 	d, err := state.Read(stateKey)
