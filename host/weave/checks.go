@@ -113,11 +113,6 @@ func (m *module) constant(r *reader) {
 			r.refType()
 		case opRefFunc:
 			m.checkFunction(r, r.u32())
-		case opVector:
-			if sub := r.subOpcode(); sub != vecConst {
-				r.fail("constant expression: vector instruction %d is not allowed", sub)
-			}
-			r.bytes(16)
 		default:
 			r.fail("constant expression: instruction %#x is not allowed", op)
 		}

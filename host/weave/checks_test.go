@@ -84,8 +84,6 @@ func TestNoMemory(t *testing.T) {
 		"memory.size": v.body("\x3f\x00"),
 		"memory.grow": v.body("\x20\x00\x40\x00"),
 		"memory.fill": v.body("\x41\x00\x41\x00\x41\x00\xfc\x0b\x00\x41\x00"),
-		"v128.load":   v.body("\x20\x00\xfd\x00\x04\x00\x1a\x41\x00"),
-		"lane":        v.body("\x20\x00\xfd\x0c0123456789abcdef\xfd\x54\x00\x00\x00\x1a\x41\x00"),
 		"data":        v.with(secData, vec("\x00\x41\x00\x0b"+str("hi"))),
 		"export":      v.with(secExport, vec(str("memory")+"\x02\x00")),
 	} {
@@ -126,7 +124,10 @@ func TestRefused(t *testing.T) {
 		"call_ref":      {v.body("\x14\x00"), "instruction 0x14 is not allowed"},
 		"atomic":        {v.body("\xfe\x03\x00\x20\x00"), "instruction 0xfe is not allowed"},
 		"gc":            {v.body("\xfb\x00\x00"), "instruction 0xfb is not allowed"},
-		"relaxed":       {v.body("\xfd\x80\x02"), "instruction 0xfd 256 is not allowed"},
+		"simd":          {v.body("\x20\x00\xfd\x11\xfd\x1b\x00"), "instruction 0xfd is not allowed (SIMD is off)"},
+		"v128":          {v.with(secCode, vec(fn(vec("\x01\x7b"), "\x20\x00"))), "v128 is not allowed (SIMD is off)"},
+		"select lies":   {v.body("\x43abcd\x43abcd\x20\x00\x1c\x01\x7f\xbc"), "select: want values of type i32, got f32"},
+		"select of two": {v.body("\x00\x1c\x02\x7f\x7f"), "select: want one type, got 2"},
 		"misc":          {v.body("\xfc\x12\x00"), "instruction 0xfc 18 is not allowed"},
 		"ref.eq":        {v.body("\xd3"), "instruction 0xd3 is not allowed"},
 		"code left":     {v.body("\x20\x00\x0b\x01"), "bytes after the end"},
@@ -164,7 +165,7 @@ func TestHidden(t *testing.T) {
 		"global.set in a constant": {
 			v.body("\x02\x40\x20\x00\x0d\x00\xfd\x0c0123456789abcdef\x41\x00\xfd\x8c\x00" +
 				"\x0b" + fuel + "\x24\x01\x02\x40\x01\x01\x01" + "\x0b\x20\x00"),
-			"instruction 12 in 2 bytes is not allowed",
+			"SIMD is off",
 		},
 		// 65 entries to both; the first is i32.const to the weaver, and ref.func of what it adds to wazero
 		"ref.func in an element": {
@@ -174,15 +175,12 @@ func TestHidden(t *testing.T) {
 			"reference type 0x63 is not allowed",
 		},
 		"long misc":       {v.body("\xfc\x90\x00\x00"), "instruction 16 in 2 bytes is not allowed"},
-		"long constant":   {v.with(secGlobal, vec("\x7b\x00\xfd\x8c\x000123456789abcdef\x0b")), "instruction 12 in 2 bytes is not allowed"},
+		"long constant":   {v.with(secGlobal, vec("\x7b\x00\xfd\x8c\x000123456789abcdef\x0b")), "SIMD is off"},
 		"ref.null":        {v.body("\xd0\x69\x1a\x20\x00"), "reference type 0x69 is not allowed"},
 		"constant null":   {v.with(secGlobal, vec("\x70\x00\xd0\x80\x0b")), "reference type 0x80 is not allowed"},
 		"kind of element": {v.with(secElement, vec("\x01\x70\x01\x01")), "kind 0x70 is not allowed"},
 	} {
 		refused(t, name, tt.s, DefaultLimits(), tt.want)
-	}
-	if _, err := Weave(v.body("\xfd\x0c0123456789abcdef\xfd\x80\x01\x1a\x20\x00").wasm(), DefaultLimits()); err != nil {
-		t.Errorf("an instruction whose shortest form is two bytes: %v", err)
 	}
 }
 

@@ -52,10 +52,14 @@
 // frames in another. While a deep stack shrinks, each 32 KiB of it begin a new slice,
 // for 512 units. Deep is over 64 KiB; with a lower limit than the default, any stack is.
 //
+// # Detours
+//
+// Instructions that an engine is known to compile wrongly are written with others: see detours.go.
+//
 // # What is refused
 //
 // A guest imports functions only and has one memory at most. Exceptions, tail
-// calls, GC types, threads, relaxed SIMD, memory64, multi-memory and extended
+// calls, GC types, threads, SIMD, memory64, multi-memory and extended
 // constant expressions are refused, as are ref.func in a function, the names of the added exports, any
 // index out of range, and whatever exceeds Limits. Custom sections stay, but
 // for those that speak of code offsets and names of anything but functions.

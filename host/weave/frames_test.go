@@ -15,7 +15,6 @@ import (
 // it is made: an engine's own limit, four times as high, is never what ends a call.
 func TestFramesWeighEnough(t *testing.T) {
 	const call = "\x20\x00\x10\x01" // local.get 0, call 1: itself
-	const lanes = "\x21\x00\xfd\x1b\x00\x20\x00\x6a"
 	recursing := func(locals, code string) sections {
 		return valid().without(secImport, secElement, secTable).with(secFunction, vec("\x01", "\x01")).
 			with(secExport, vec(str("run")+"\x00\x01", str("memory")+"\x02\x00")).
@@ -30,14 +29,14 @@ func TestFramesWeighEnough(t *testing.T) {
 				fn("", strings.Repeat("\x10\x00", 1000)+call+"\x21\x00"+strings.Repeat("\x10\x02", 250)+"\x20\x00"), fn("", "")))
 	}
 	tests := map[string]sections{
-		"little":             recursing("", call),
-		"locals":             recursing(vec("\xf4\x03\x7e"), call), // 500
-		"operands":           recursing("", strings.Repeat("\x20\x00", 1000)+call+strings.Repeat("\x6a", 1000)),
-		"sums":               recursing("", strings.Repeat("\x20\x00\x41\x07\x6c", 1000)+call+strings.Repeat("\x6a", 1000)),
-		"vectors":            recursing("", strings.Repeat("\x20\x00\xfd\x11", 1000)+call+strings.Repeat(lanes, 1000)),
-		"sums of pairs":      recursing(vec("\x01\x7b"), strings.Repeat("\x20\x01\x20\x00\xfd\x11\xfd\xae\x01", 500)+call+strings.Repeat(lanes, 500)),
-		"results":            results("\x7e", "\x42\x00"),
-		"results of vectors": results("\x7b", "\xfd\x0c0123456789abcdef"),
+		"little":            recursing("", call),
+		"locals":            recursing(vec("\xf4\x03\x7e"), call), // 500
+		"operands":          recursing("", strings.Repeat("\x20\x00", 1000)+call+strings.Repeat("\x6a", 1000)),
+		"sums":              recursing("", strings.Repeat("\x20\x00\x41\x07\x6c", 1000)+call+strings.Repeat("\x6a", 1000)),
+		"results":           results("\x7e", "\x42\x00"),
+		"results of floats": results("\x7c", "\x4401234567"),
+		"remainders":        recursing("", strings.Repeat("\x20\x00\x41\x07\x6f", 1000)+call+strings.Repeat("\x6f", 1000)),
+		"selects":           recursing("", strings.Repeat("\x20\x00\xb7", 1000)+call+"\xb7"+strings.Repeat("\x20\x00\x1b", 1000)+"\xaa"),
 	}
 	for _, name := range engine.Names {
 		e, err := engine.New(name)
@@ -65,27 +64,27 @@ func TestFramesWeighEnough(t *testing.T) {
 	}
 }
 
-// merging is a function that calls itself n times, and in which many vectors meet at many places.
+// merging is a function that calls itself n times, and in which many values meet at many places.
 func merging() sections {
-	const locals, merges = 64, 100
+	const locals, merges = 128, 100
 	code := "\x20\x00\x04\x40\x20\x00\x41\x01\x6b\x10\x00\x1a\x0b" // if n != 0 { f(n-1) }
 	code += strings.Repeat("\x02\x40", merges)
 	for i := range merges {
 		code += "\x20\x00\x0d" + string(rune(i))
 	}
 	var stores string
-	for l := range locals {
-		code += "\x20\x00\xfd\x00\x00\x00\x21" + string(rune(l+1))
-		stores += "\x20\x00\x20" + string(rune(l+1)) + "\xfd\x0b\x00\x00"
+	for l := range uint32(locals) {
+		code += "\x20\x00\x2b\x00\x00\x21" + uleb(l+1)
+		stores += "\x20\x00\x20" + uleb(l+1) + "\x39\x00\x00"
 	}
-	return recursion(vec(string(rune(locals))+"\x7b"), code+strings.Repeat("\x0b", merges)+stores+"\x20\x00")
+	return recursion(vec(uleb(locals)+"\x7c"), code+strings.Repeat("\x0b", merges)+stores+"\x20\x00")
 }
 
 // Such a frame weighs at least half of what it takes: an engine can't be stopped while it copies a stack.
 func TestMergesWeigh(t *testing.T) {
 	i, meter := instanceOf(t, merging())
 	run, _ := i.Func("run")
-	if err := run.Call([]uint64{2 * StackBytes / (64 * 16 * 100)}); err == nil || !meter.StackExhausted() {
+	if err := run.Call([]uint64{2 * StackBytes / (128 * 8 * 100)}); err == nil || !meter.StackExhausted() {
 		t.Errorf("want the counted stack exhausted, got %v", err)
 	}
 }
@@ -138,14 +137,14 @@ func TestStacksCountAsMemory(t *testing.T) {
 func TestMergesCost(t *testing.T) {
 	const merges = 100
 	spent := func(ends int) int64 {
-		i, meter := instanceOf(t, recursion(vec("\x40\x7b"), strings.Repeat("\x02\x40", ends)+strings.Repeat("\x0b", ends)+"\x20\x00"))
+		i, meter := instanceOf(t, recursion(vec(uleb(128)+"\x7c"), strings.Repeat("\x02\x40", ends)+strings.Repeat("\x0b", ends)+"\x20\x00"))
 		run, _ := i.Func("run")
 		if err := run.Call([]uint64{0}); err != nil {
 			t.Fatal(err)
 		}
 		return meter.Spent()
 	}
-	if got, want := spent(2*merges)-spent(merges), int64(merges*64*16/mergeBytes); got != want {
+	if got, want := spent(2*merges)-spent(merges), int64(merges*128*8/mergeBytes); got != want {
 		t.Errorf("want %d units for %d more ends, got %d", want, merges, got)
 	}
 }

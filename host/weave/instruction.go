@@ -37,25 +37,43 @@ const (
 	opF32Const    byte = 0x43
 	opF64Const    byte = 0x44
 	opNumFirst    byte = 0x45
+	opI32Eq       byte = 0x46
 	opI32LtS      byte = 0x48
 	opI32LtU      byte = 0x49
 	opI32GtU      byte = 0x4b
 	opI32LeU      byte = 0x4d
+	opI64Eq       byte = 0x51
 	opI64LtS      byte = 0x53
 	opI64GtU      byte = 0x56
 	opI32Add      byte = 0x6a
 	opI32Sub      byte = 0x6b
+	opI32Mul      byte = 0x6c
+	opI32RemS     byte = 0x6f
+	opI32RemU     byte = 0x70
 	opI32And      byte = 0x71
 	opI32Or       byte = 0x72
 	opI64Add      byte = 0x7c
 	opI64Sub      byte = 0x7d
 	opI64Mul      byte = 0x7e
+	opI64RemS     byte = 0x81
+	opI64RemU     byte = 0x82
+	opI64And      byte = 0x83
 	opI64Or       byte = 0x84
 	opI64Shl      byte = 0x86
 	opI64ShrU     byte = 0x88
+	opF32Mul      byte = 0x94
 	opF32Copysign byte = 0x98
+	opF64Mul      byte = 0xa2
 	opF64Copysign byte = 0xa6
 	opI64ExtendU  byte = 0xad
+	opF32OfI64S   byte = 0xb4 // these four convert
+	opF32OfI64U   byte = 0xb5
+	opF64OfI64S   byte = 0xb9
+	opF64OfI64U   byte = 0xba
+	opI32FromF32  byte = 0xbc // these four reinterpret
+	opI64FromF64  byte = 0xbd
+	opF32FromI32  byte = 0xbe
+	opF64FromI64  byte = 0xbf
 	opNumLast     byte = 0xc4
 	opRefNull     byte = 0xd0
 	opRefIsNull   byte = 0xd1
@@ -66,7 +84,7 @@ const (
 	blockEmpty byte = 0x40
 )
 
-// Instructions behind opMisc and opVector.
+// Instructions behind opMisc.
 const (
 	miscTruncLast  = 7
 	miscMemoryInit = 8
@@ -79,16 +97,17 @@ const (
 	miscTableGrow  = 15
 	miscTableSize  = 16
 	miscTableFill  = 17
-
-	vecConst = 12
-	vecLast  = 255 // relaxed SIMD, which is not deterministic, begins after it
 )
+
+// noSIMD: wazero compiles many vector instructions as it does those of detours.go.
+const noSIMD = "is not allowed (SIMD is off): build the module without simd128"
 
 // instruction is one decoded instruction; data[start:end] are its bytes.
 type instruction struct {
 	start, end int
 	op         byte
-	sub        uint32   // behind opMisc or opVector
+	sub        uint32   // behind opMisc
+	typ        byte     // of ref.null, or of a select that names it
 	index      uint32   // label, function, type, local, global, table or segment
 	index2     uint32   // second table or memory
 	block      int64    // block type: negative for a value type or none, else a type index
@@ -128,17 +147,19 @@ func (r *reader) next(in *instruction) {
 		in.index = r.u32()
 		in.index2 = r.u32()
 	case op == opSelectType:
-		for _, t := range r.bytes(r.count("select")) {
-			r.valueType(t)
+		if n := r.byte(); n != 1 {
+			r.fail("select: want one type, got %d", n)
 		}
+		in.typ = r.byte()
+		r.valueType(in.typ)
 	case op == opMemorySize || op == opMemoryGrow:
 		in.index = uint32(r.byte())
 	case op == opRefNull:
-		r.refType()
+		in.typ = r.refType()
 	case op == opMisc:
 		r.misc(in)
 	case op == opVector:
-		r.vector(in)
+		r.fail("instruction %#x "+noSIMD, op)
 	default:
 		switch op {
 		case opUnreachable, opNop, opElse, opEnd, opReturn, opDrop, opSelect, opRefIsNull:
@@ -149,9 +170,9 @@ func (r *reader) next(in *instruction) {
 	in.end = r.off
 }
 
-// subOpcode reads the number behind opMisc or opVector. Only its shortest form
-// will do: wazero takes one byte for a vector instruction's and goes on right
-// behind it, so that a longer form would hide code from the weaver.
+// subOpcode reads the number behind opMisc. Only its shortest form
+// will do: if an engine took one byte and went on right behind it,
+// a longer form would hide code from the weaver.
 func (r *reader) subOpcode() uint32 {
 	at := r.off
 	x := r.u32()
@@ -182,27 +203,6 @@ func (r *reader) misc(in *instruction) {
 	}
 }
 
-func (r *reader) vector(in *instruction) {
-	in.sub = r.subOpcode()
-	switch s := in.sub; {
-	case s <= 11 || s == 92 || s == 93: // loads and stores
-		r.memoryArgument()
-	case s == vecConst || s == 13: // v128.const, i8x16.shuffle
-		r.bytes(16)
-	case s >= 21 && s <= 34: // lanes
-		r.byte()
-	case s >= 84 && s <= 91: // loads and stores of a lane
-		r.memoryArgument()
-		r.byte()
-	case s > vecLast:
-		r.fail("instruction 0xfd %d is not allowed (relaxed SIMD is off)", s)
-	}
-}
-
-func (in *instruction) loadsVector() bool {
-	return in.sub <= 10 || in.sub >= 84 && in.sub <= 87 || in.sub == 92 || in.sub == 93
-}
-
 // usesMemory reports whether the instruction reads or writes memory, or asks for its size.
 func (in *instruction) usesMemory() bool {
 	switch {
@@ -210,8 +210,6 @@ func (in *instruction) usesMemory() bool {
 		return true
 	case in.op == opMisc:
 		return in.sub == miscMemoryInit || in.sub == miscMemoryCopy || in.sub == miscMemoryFill
-	case in.op == opVector:
-		return in.sub <= 11 || in.sub >= 84 && in.sub <= 93
 	}
 	return false
 }
@@ -236,7 +234,7 @@ func (in *instruction) bulk() (shift int, ok bool) {
 
 // cost is the instruction's fixed price in units; bulk instructions pay by length as well.
 func (in *instruction) cost() int64 {
-	if in.op >= opLoadFirst && in.op <= opLoadLast || in.op == opVector && in.loadsVector() {
+	if in.op >= opLoadFirst && in.op <= opLoadLast {
 		return loadUnits
 	}
 	switch in.op {

@@ -83,11 +83,9 @@ func (w *rewriter) carry(l uint32) {
 		c.i64(0)
 		c.op(opI64Or)
 	case typeF32:
-		c.local(l)
-		c.local(l, opF32Copysign)
+		c.local(l, opI32FromF32, opF32FromI32)
 	case typeF64:
-		c.local(l)
-		c.local(l, opF64Copysign)
+		c.local(l, opI64FromF64, opF64FromI64)
 	default:
 		return
 	}

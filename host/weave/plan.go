@@ -18,7 +18,9 @@ type plan struct {
 	types     []byte // of these
 	wide      int64  // bytes that its instructions push beyond eight each
 	charges   []charge
-	bulk      bool // has an instruction that pays by length
+	bulk      bool   // has an instruction that pays by length
+	detours   bool   // has an instruction of detours.go
+	selects   []byte // the type of each
 	calls     bool
 	loops     int
 	shape     Shape // of the function alone
@@ -90,6 +92,8 @@ type planner struct {
 	merge   int64 // bytes that an engine may copy where ways meet
 	copied  int64 // the same since the last segment with a price
 
+	operands operands
+
 	blocks, nesting, loopNesting, branchTargets int
 }
 
@@ -142,6 +146,7 @@ func (p *planner) declarations(t funcType) {
 func (p *planner) instructions() {
 	r := p.r
 	p.frames = append(p.frames, frame{op: opBlock})
+	p.operands.blocks = []scope{{}}
 	p.ahead = append(p.ahead, headPays{})
 	p.seg = charge{offset: r.off, check: true}
 	var in instruction
@@ -166,6 +171,10 @@ func (p *planner) step(in *instruction) {
 	if p.indices(in); p.r.err != nil {
 		return
 	}
+	if detours[in.op] != nil {
+		p.planDetour(in)
+	}
+	p.follow(in)
 	p.plan.wide += p.m.wide(in)
 	if p.seg.units > maxPending {
 		p.cut(in.start, false)
@@ -275,27 +284,18 @@ func (m *module) signature(in *instruction) funcType {
 // wide returns how many bytes an instruction, whose indices are in range, may
 // push beyond the eight that its length stands for.
 func (m *module) wide(in *instruction) int64 {
-	var types []byte
 	switch in.op {
 	case opCall, opCallInd:
-		types = m.signature(in).results
+		return max(0, slotBytes(m.signature(in).results)-8)
 	case opBlock, opLoop, opIf:
 		t := m.signature(in)
 		return slotBytes(t.params) + slotBytes(t.results)
-	case opGlobalGet:
-		types = m.globalTypes[in.index : in.index+1]
-	case opVector:
-		return 8
-	default:
-		return 0
 	}
-	return max(0, slotBytes(types)-8)
+	return 0
 }
 
 // slotBytes is what values take in a frame.
-func slotBytes(types []byte) int64 {
-	return 8 * int64(len(types)+bytes.Count(types, []byte{typeV128}))
-}
+func slotBytes(types []byte) int64 { return 8 * int64(len(types)) }
 
 // endLoop hands what is known of a loop to its head's charge and to the loop around it.
 func (p *planner) endLoop(f frame) {

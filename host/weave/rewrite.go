@@ -18,12 +18,14 @@ type rewriter struct {
 	p       *plan
 	out     code
 	charges []charge // still to come
+	selects []byte   // still to come
 	local   bool     // fuel is in a local
 	stack   bool     // stack is accounted for: the function calls
 	weight  int64    // bytes of stack
 	fuel    uint32   // the local with the fuel
 	length  uint32   // the local for a length
 	before  uint32   // the local for the stack as it was before the function took its share
+	scratch uint32   // the first local of scratchGroups
 	depth   uint32   // blocks open within the function or the block around its body
 	frames  []label  // of the blocks that the function itself opens
 }
@@ -37,7 +39,7 @@ type label struct {
 func (m *module) rewrite(i uint32, p *plan, a *added) code {
 	body := m.bodies[i]
 	w := &rewriter{
-		a: a, m: m, p: p, charges: p.charges,
+		a: a, m: m, p: p, charges: p.charges, selects: p.selects,
 		out:    make(code, 0, len(body)+len(body)/4+64),
 		local:  p.keepsLocal(),
 		stack:  p.calls,
@@ -67,9 +69,15 @@ func (w *rewriter) declarations(body []byte) {
 		more = append(more, 1, typeI32)
 		w.before++
 	}
+	w.scratch = w.before
 	if w.stack {
 		groups++
 		more = append(more, 1, typeI32)
+		w.scratch++
+	}
+	if w.p.detours {
+		groups += 2
+		more = append(more, scratchGroups...)
 	}
 	w.out = appendU32(w.out, groups)
 	w.out.op(body[w.p.groupsOff:w.p.code]...)
@@ -195,6 +203,8 @@ func (w *rewriter) instructions(body []byte) {
 		default:
 			if shift, ok := in.bulk(); ok {
 				w.bulk(&in, raw, shift)
+			} else if write := detours[in.op]; write != nil {
+				write(w, raw)
 			} else {
 				c.op(raw...)
 			}

@@ -388,7 +388,7 @@ func TestVersion(t *testing.T) {
 	for seed := range uint64(20) {
 		hash.Write(wovenOf(t, generate(seed), weave.DefaultLimits()))
 	}
-	const version, sum = "berth-weave-8", "66ea81a6f6d00bbe"
+	const version, sum = "berth-weave-9", "27b0af9b3843f685"
 	if got := hex.EncodeToString(hash.Sum(nil))[:16]; weave.Version != version || got != sum {
 		t.Errorf("the output changed: raise Version and record it here: %q, %q", weave.Version, got)
 	}

@@ -54,7 +54,9 @@ func (r *reader) valueTypes(what string, most int) []byte {
 
 func (r *reader) valueType(t byte) {
 	switch t {
-	case typeI32, typeI64, typeF32, typeF64, typeV128, typeFuncref, typeExternref:
+	case typeI32, typeI64, typeF32, typeF64, typeFuncref, typeExternref:
+	case typeV128:
+		r.fail("value type v128 " + noSIMD)
 	default:
 		r.fail("value type %#x is not allowed", t)
 	}
