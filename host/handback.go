@@ -175,8 +175,8 @@ func untried(p *framework.QueueingParams, earlier int) {
 
 // refresh brings a pod up to date, and says whether it is still pending. The queue ignores what happens to a pod that it has handed out.
 func (w *way) refresh(p *framework.QueuedPodInfo) bool {
-	pod := w.current(p.Pod)
-	if pod == nil || pod.Spec.NodeName != p.Pod.Spec.NodeName {
+	pod := w.stillQueued(p.Pod)
+	if pod == nil {
 		return false
 	}
 	if pod.ResourceVersion != p.Pod.ResourceVersion {
@@ -193,6 +193,14 @@ func (w *way) current(pod *v1.Pod) *v1.Pod {
 // pending is a pod as it is now, nil if it is gone or bound.
 func (w *way) pending(pod *v1.Pod) *v1.Pod {
 	if now := w.current(pod); now != nil && now.Spec.NodeName == "" {
+		return now
+	}
+	return nil
+}
+
+// stillQueued is like pending for a pod of the queue, which may also have a node and wait for a resize.
+func (w *way) stillQueued(pod *v1.Pod) *v1.Pod {
+	if now := w.current(pod); now != nil && now.Spec.NodeName == pod.Spec.NodeName {
 		return now
 	}
 	return nil

@@ -41,8 +41,8 @@ func TestKeptEvents(t *testing.T) {
 		{true, keptEvents, false, "activation"}, {true, keptEvents, false, "update"},
 	} {
 		e, pod, logger := runtest.Entry(runtest.Version(t, "p", "", abi.Permit)), hosttest.Pod("p"), klog.Background()
-		h, _, handle := testHost(e)
-		handle.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
+		h, _, _ := testHost(e)
+		h.world.Handle = knowing(pod)
 		event := fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.Add}
 		q := boundQueue(h, upstream.NewTestQueue(t.Context(), (&QueueSort{host: h}).Less,
 			upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{pod.Spec.SchedulerName: {event: {{PluginName: "another"}}}})))
@@ -129,9 +129,6 @@ func TestPassedOver(t *testing.T) {
 			h, b, _ := testHost(e)
 			h.gate.release()
 			q := boundQueue(h, upstreamQueue(t.Context(), t, b, &QueueSort{host: h}, other))
-			handle := lockingHandle{lock: &sync.Mutex{}, queue: q}
-			h.world.Handle = handle
-			go h.desk.Waker.Run(t.Context())
 			pods := map[string]*v1.Pod{}
 			for i := range c.pods {
 				pod := hosttest.Pod(fmt.Sprint("p", i))
@@ -141,6 +138,9 @@ func TestPassedOver(t *testing.T) {
 				}
 				q.Add(t.Context(), pod)
 			}
+			handle := lockingHandle{knowing(q.PodsInActiveQ()...), &sync.Mutex{}, q}
+			h.world.Handle = handle
+			go h.desk.Waker.Run(t.Context())
 			rejectQueued(t, q, func(pod *v1.Pod) { h.desk.Rejections.Add(pod, e) }, c.others...)
 			for _, pod := range pods { // as after the patch of its condition
 				q.Update(t.Context(), pod, pod.DeepCopy())
@@ -179,7 +179,7 @@ func TestErrorKeepsBackOff(t *testing.T) {
 			h.gate.release()
 			late := &claims{}
 			q, pod := boundQueue(h, upstreamQueue(t.Context(), t, b, &QueueSort{host: h}, late)), hosttest.Pod("p")
-			h.world.Handle, pod.Spec.SchedulerName = lockingHandle{lock: &sync.Mutex{}, queue: q}, "berth"
+			h.world.Handle, pod.Spec.SchedulerName = lockingHandle{knowing(pod), &sync.Mutex{}, q}, "berth"
 			go h.desk.Waker.Run(t.Context())
 			q.Add(t.Context(), pod)
 			entity, _ := q.Pop(klog.Background())
@@ -256,6 +256,15 @@ func rejectQueued(t testing.TB, q upstream.SchedulingQueue, turnDown func(*v1.Po
 	}
 }
 
+// knowing is a handle whose informer has some pods.
+func knowing(pods ...*v1.Pod) *hosttest.Handle {
+	factory := informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
+	for _, pod := range pods {
+		_ = factory.Core().V1().Pods().Informer().GetStore().Add(pod)
+	}
+	return &hosttest.Handle{Factory: factory}
+}
+
 // lockingHandle is a framework's handle that waits for the queue's lock, as Activate
 // does.
 type lockingHandle struct {
@@ -295,4 +304,33 @@ func TestCountedBeforeQueued(t *testing.T) {
 		event("deleted pod", pod, nil, 0)
 		event("late update", pod, pod, 0)
 	})
+}
+
+// A pod goes while the scheduler copies it after its attempt. Behind a gate it would stay in the queue for ever.
+func TestDeletedOnTheWayBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		successor func(*v1.Pod)
+		want      int
+	}{
+		"deleted":  {},
+		"bound":    {func(pod *v1.Pod) { pod.Spec.NodeName = "n" }, 0},
+		"replaced": {func(pod *v1.Pod) { pod.UID = "next" }, 1},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "a")
+			p, next := l.next(), l.pods[0].DeepCopy()
+			l.must(l.store.Delete(p.Pod))
+			if l.Delete(klog.Background(), p.Pod); c.successor != nil {
+				c.successor(next)
+				l.must(l.store.Add(next))
+			}
+			l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+			if c.want > 0 {
+				l.Add(t.Context(), next)
+			}
+			if pods, summary := l.PendingPods(); len(pods) != c.want || len(l.InFlightPods()) > 0 {
+				t.Errorf("want %d pods in the queue and none in flight, got %s and %d", c.want, summary, len(l.InFlightPods()))
+			}
+		})
+	}
 }

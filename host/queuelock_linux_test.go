@@ -264,7 +264,6 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	defer stop()
 	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order)}, klog.Background()
 	bounded := boundQueue(x.host, timed)
-	x.host.world.Handle = lockingHandle{&hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}, lock, timed}
 	turnDown := func(pod *v1.Pod) {
 		x.host.desk.BeginAttempt(pod)
 		for _, e := range entries {
@@ -282,6 +281,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 			timed.Add(ctx, pods[i])
 		}
 	}
+	x.host.world.Handle = lockingHandle{knowing(pods...), lock, timed}
 	x.host.cycles.Active.Store(run.NewActiveSet(3, active))
 	row := eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == heldEvents[h.Event] })]
 	locked := func(work func()) time.Duration {
