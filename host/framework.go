@@ -65,8 +65,8 @@ type wrapped struct {
 // none has the first refusal of each, which its event and preemption go by.
 // [measured: throughput_few_nodes_vs_native_5000]
 func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	defer f.cycles.Filtered(state, ni)
 	cs := f.cycles.Current(state)
-	defer cs.Filtered(ni)
 	if cs == nil || !f.filters {
 		return f.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
 	}

@@ -257,6 +257,9 @@ func TestCopiesForNominated(t *testing.T) {
 		t.Fatal(s)
 	}
 	for i, ni := range nodes {
+		if i == 100 { // any policy changes during the attempt
+			x.host.cycles.Swap(x.host.cycles.Active.Load())
+		}
 		if s := profiles["berth"].RunFilterPluginsWithNominatedPods(t.Context(), state, pod, ni); s != nil {
 			t.Fatalf("node %d: %v", i, s)
 		}

@@ -53,7 +53,6 @@ type Cycle struct {
 	apart    int            // the first policy that filters and isn't in the joint
 
 	nominated locked.Value[map[string]*Trial] // by node: see Filtered
-	copies    atomic.Bool                     // there have been any
 
 	Fits     atomic.Bool // some node has passed the filters of all plugins
 	Reserved atomic.Bool // past Reserve: ends with PostBind or Unreserve
@@ -137,6 +136,7 @@ type Cycles struct {
 	last    lastState
 	Scores  scoreStore
 	joints  joints
+	copied  atomic.Bool // for nominated pods, since a cycle last began: else Filtered needn't look for the state
 
 	mu    sync.Mutex
 	stage stage
@@ -198,6 +198,7 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 		state.Write(StateKey, Idle{})
 		return nil
 	}
+	x.copied.Store(false)
 	group := s.turn(state.GetPodGroupSchedulingCycle(), profile, pod, nodes)
 	set := x.Active.Load()
 	if group != nil {

@@ -89,13 +89,17 @@ func (cs *CycleState) noteNominated(node string) {
 		(*trials)[node] = new(Trial)
 	}
 	(*trials)[node].add(cs)
-	cs.copies.Store(true)
+	cs.Cycles.copied.Store(true)
 }
 
 // Filtered says that all plugins are done with a node. The framework copies the state for each node that has
 // nominated pods, in anybody's attempt, and a few hundred copies would fill a policy's memory.
-func (cs *CycleState) Filtered(ni fwk.NodeInfo) {
-	if cs == nil || !cs.copies.Load() {
+func (x *Cycles) Filtered(state fwk.CycleState, ni fwk.NodeInfo) {
+	if !x.copied.Load() {
+		return
+	}
+	cs := x.StateOf(state)
+	if cs == nil {
 		return
 	}
 	trials := *cs.nominated.Lock()
