@@ -152,3 +152,10 @@ func (m *Manager) moduleChanged(configMap string) {
 	}
 	m.change(func(p *policies) effects { return p.again(from) })
 }
+
+// sourceChanged is moduleChanged for the object of a policy, whose module others may use.
+func (m *Manager) sourceChanged(key string) {
+	if name, is := source.ConfigMapOf(key); is {
+		m.moduleChanged(name)
+	}
+}

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
@@ -73,6 +75,11 @@ func TestFetchHoldsUpNobody(t *testing.T) {
 	failed("other", "broken")
 
 	m.moduleChanged("first")
+	wantAsked("first")
+	lender := source.FromConfigMap(&v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "first"}}) // a policy itself
+	m.Set(lender)
+	wantAsked("first")
+	m.Delete(lender.Key)
 	wantAsked("first")
 	m.moduleChanged("another")
 	m.Set(away("second"))

@@ -189,6 +189,7 @@ func (m *Manager) Set(d source.Document) {
 		d.Err = err
 	}
 	m.change(func(p *policies) effects { return p.told(d.Key, &d, m.Scheduler.Waits()) })
+	m.sourceChanged(d.Key)
 	m.tryGate() // it may turn off the policy that pods wait for
 }
 
@@ -196,6 +197,7 @@ func (m *Manager) Set(d source.Document) {
 func (m *Manager) Delete(key string) {
 	m.change(func(p *policies) effects { return p.told(key, nil, false) })
 	m.change(func(p *policies) effects { return p.withdrawn(key) })
+	m.sourceChanged(key)
 }
 
 // synced notes that one source has told its first list.

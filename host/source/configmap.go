@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"path"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -56,6 +57,11 @@ func FromConfigMap(cm *v1.ConfigMap) Document {
 		d.Module, d.ModuleDigest = nil, ""
 	}
 	return d
+}
+
+// ConfigMapOf is the name of the ConfigMap that has a document's key, if it is that of a ConfigMap.
+func ConfigMapOf(key string) (name string, is bool) {
+	return path.Base(key), strings.HasPrefix(key, "configmap/")
 }
 
 // configMapFiles are the keys of a ConfigMap.

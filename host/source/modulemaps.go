@@ -21,8 +21,7 @@ import (
 	"github.com/berth-scheduler/berth/host/policy"
 )
 
-// ModuleMaps fetches modules from ConfigMaps that hold no policy.yaml: those that
-// spec.module.configMap names.
+// ModuleMaps fetches modules from the ConfigMaps that spec.module.configMap names.
 type ModuleMaps struct {
 	client    kubernetes.Interface
 	namespace string
@@ -33,13 +32,13 @@ type ModuleMaps struct {
 var _ Fetcher = (*ModuleMaps)(nil)
 
 // NewModuleMaps returns the fetcher for a namespace. From the first Fetch until ctx ends
-// it calls changed with the name of each ConfigMap that comes, changes or goes.
+// it calls changed with the name of each ConfigMap that comes, changes or goes. It may leave out
+// those that are policies, of which their source tells: see [ConfigMapOf].
 func NewModuleMaps(ctx context.Context, client kubernetes.Interface, namespace string, changed func(name string)) (*ModuleMaps, error) {
 	m := &ModuleMaps{
 		client: client, namespace: namespace,
-		// Those that are policies have a watch of their own.
 		informer: coreinformers.NewFilteredConfigMapInformer(client, namespace, 0, cache.Indexers{},
-			func(o *metav1.ListOptions) { o.LabelSelector = "!" + LabelPolicy }),
+			func(o *metav1.ListOptions) { o.LabelSelector = LabelPolicy + "!=true" }),
 	}
 	m.start = sync.OnceFunc(func() { go m.informer.RunWithContext(ctx) })
 	// Names are all that is kept: modules are large, and read when they are wanted.

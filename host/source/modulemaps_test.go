@@ -11,6 +11,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/berth-scheduler/berth/host/policy"
 )
@@ -89,6 +91,13 @@ func TestModuleMaps(t *testing.T) {
 				t.Errorf("want error %q that may pass: %t, got %v", test.wantErr, test.unread, got.Err)
 			}
 		})
+	}
+
+	watches := client.Actions()[0].(clienttesting.ListAction).GetListRestrictions().Labels
+	for _, set := range []labels.Set{nil, {LabelPolicy: "false"}, {LabelPolicy: "true"}} {
+		if watches.Matches(set) == IsPolicy(set) {
+			t.Errorf("labels %v: want one watch for the ConfigMap, got %q beside that of policies", set, watches)
+		}
 	}
 
 	// Nobody is told of what was there when it was read.
