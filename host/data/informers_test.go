@@ -432,6 +432,11 @@ func TestLost(t *testing.T) {
 	if l.Get(quotaName, "a", "x") == nil {
 		t.Error("want the object as it was")
 	}
+	next, err := in.Acquire(t.Context(), []abi.Resource{{Name: quotaName}}, func(string, *Object, *Object) {})
+	if err != nil || next.Trouble() != l.Trouble() {
+		t.Fatalf("want a new version to load with the same trouble, got %q and %v", next.Trouble(), err)
+	}
+	next.Release()
 	denied.Store(false)
 	eventually(t, "the end of the trouble", func() bool { return l.Trouble() == "" && told.Load() == 2 })
 	if after.Load() != 0 {

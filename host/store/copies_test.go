@@ -88,6 +88,25 @@ func TestUnreadSuccessor(t *testing.T) {
 	}
 }
 
+// Another leader stores a version while this one tries in vain to read its module.
+func TestUnreadSuccessorSparesNewer(t *testing.T) {
+	f := start(t, fake.NewClientset())
+	client := exacting{f.Store.client}
+	f.Store.client = client
+	f.SetLeading(true)
+	f.save(version(keyP, "u", "a"))
+	next := version(keyP, "u", "b")
+	next.Module, next.Read = nil, func(ctx context.Context) ([]byte, error) {
+		_, err := client.Patch(ctx, copyName(stateLastGood, f.options.Owner, keyP), types.MergePatchType, []byte(`{"metadata": {"resourceVersion": "9"}}`), metav1.PatchOptions{})
+		return nil, errors.Join(source.ErrUnread, err)
+	}
+	f.SetLeading(false)
+	f.Save(next)
+	if err := f.writeCopy(f.ctx, keyP); len(f.load()) != 1 {
+		t.Errorf("want the other leader's copy kept, got none and %v", err)
+	}
+}
+
 func TestSaveReplacesInPlace(t *testing.T) {
 	f := start(t, fake.NewClientset())
 	f.SetLeading(true)
@@ -414,12 +433,17 @@ func TestCopyName(t *testing.T) {
 	}
 }
 
-// timely refuses a request whose time is over, as a real client does.
-type timely struct{ corev1.ConfigMapInterface }
+// exacting refuses a deletion whose time is over or whose version is outdated, as a real client and server do.
+type exacting struct{ corev1.ConfigMapInterface }
 
-func (c timely) Delete(ctx context.Context, name string, o metav1.DeleteOptions) error {
+func (c exacting) Delete(ctx context.Context, name string, o metav1.DeleteOptions) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
+	}
+	if cm, err := c.Get(ctx, name, metav1.GetOptions{}); err == nil && o.Preconditions != nil {
+		if want := o.Preconditions.ResourceVersion; want != nil && *want != cm.ResourceVersion {
+			return errors.New("conflict")
+		}
 	}
 	return c.ConfigMapInterface.Delete(ctx, name, o)
 }
@@ -428,7 +452,7 @@ func (c timely) Delete(ctx context.Context, name string, o metav1.DeleteOptions)
 func TestRegistryHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, slow := start(t, fake.NewClientset()), []string{"a", "b", "c", "d"}
-		f.Store.client = timely{f.Store.client}
+		f.Store.client = exacting{f.Store.client}
 		f.SetLeading(true)
 		for _, key := range append(slow, "other") {
 			f.Save(version(key, "1", "old"))
