@@ -11,6 +11,7 @@ SHELL := bash
 # Settings, as `make demo OUTPUT=json`.
 OUTPUT ?= text
 SWAPS ?= 1000
+SEEDS ?= 1-100
 FUZZTIME ?= 20s
 VERSION ?= dev
 IMAGE ?= ghcr.io/berth-scheduler/berth-scheduler
@@ -126,6 +127,11 @@ bench:
 ## soak: two schedulers while everything around them fails, for DURATION (10m; OUTPUT=json; TENANTS=only: nothing else fails)
 soak:
 	@go run ./test/soak -o $(OUTPUT) $(if $(DURATION),-duration $(DURATION)) $(if $(TENANTS),-tenants)
+
+.PHONY: tenants
+## tenants: random pods make a policy fail, and others must not notice; one run for each of SEEDS (1-100)
+tenants:
+	BERTH_SEEDS=$(SEEDS) go test -count=1 -timeout 120m ./test/conformance -run TestWazero/Any_tenant
 
 .PHONY: swaps
 ## swaps: a policy replaced SWAPS (1000) times while pods come

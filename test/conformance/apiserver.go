@@ -10,10 +10,12 @@ import (
 	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
@@ -26,8 +28,10 @@ import (
 func init() { watch.DefaultChanSize = 1 << 13 }
 
 // NewClient is a fake API server that holds objects.
-func NewClient(objects ...runtime.Object) *fake.Clientset {
-	client := fake.NewClientset(objects...)
+func NewClient(objects ...runtime.Object) *fake.Clientset { return servePods(fake.NewClientset(objects...)) }
+
+// servePods has a fake API server treat pods as a real one does.
+func servePods(client *fake.Clientset) *fake.Clientset {
 	bindOnCreate(client)
 	versionOnPatch(client)
 	return client
@@ -56,8 +60,23 @@ func versionOnPatch(client *fake.Clientset) {
 		if err != nil {
 			return true, nil, err
 		}
-		return clienttesting.ObjectReaction(client.Tracker())(action)
+		return clienttesting.ObjectReaction(fixedPods{client.Tracker()})(action)
 	})
+}
+
+// fixedPods refuses patches that change a pod's UID or node. The scheduler uses these fields as preconditions.
+type fixedPods struct{ clienttesting.ObjectTracker }
+
+func (t fixedPods) Patch(pods schema.GroupVersionResource, patched runtime.Object, namespace string, options ...metav1.PatchOptions) error {
+	pod := patched.(*v1.Pod)
+	obj, err := t.Get(pods, namespace, pod.Name)
+	if err != nil {
+		return err
+	}
+	if old := obj.(*v1.Pod); old.UID != pod.UID || old.Spec.NodeName != pod.Spec.NodeName {
+		return apierrors.NewInvalid(schema.GroupKind{Kind: "Pod"}, pod.Name, nil)
+	}
+	return t.ObjectTracker.Patch(pods, pod, namespace, options...)
 }
 
 // bindOnCreate makes the fake API server do what a binding asks for.
@@ -73,6 +92,9 @@ func bindOnCreate(client *fake.Clientset) {
 			return true, nil, err
 		}
 		pod := obj.(*v1.Pod).DeepCopy()
+		if b.UID != "" && b.UID != pod.UID {
+			return true, nil, apierrors.NewConflict(pods.GroupResource(), pod.Name, fmt.Errorf("want UID %s, got %s", b.UID, pod.UID))
+		}
 		if pod.Spec.NodeName != "" {
 			return true, nil, fmt.Errorf("pod %s is already assigned to node %q", pod.Name, pod.Spec.NodeName)
 		}

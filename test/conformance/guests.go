@@ -48,6 +48,7 @@ const (
 	strictBudgets  = "strict-budgets" // examples/strict-budgets
 	toleration     = "toleration"     // examples/preemption-toleration
 	witness        = "witness"
+	brittle        = "brittle"
 	hoarder        = "hoarder"
 	nosy           = "nosy"
 	census         = "census"
@@ -77,6 +78,7 @@ var builds = map[string]func() ([]byte, error){
 	strictBudgets:  buildPackage("examples/strict-budgets", ""),
 	toleration:     buildPackage("examples/preemption-toleration", ""),
 	witness:        buildOnce("witness", ""),
+	brittle:        buildOnce("brittle", ""),
 	hoarder:        buildOnce("hoarder", ""),
 	nosy:           buildOnce("nosy", ""),
 	census:         buildOnce("census", ""),

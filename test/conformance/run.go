@@ -115,6 +115,7 @@ var cases = []struct {
 	{"Objects of a tenant", testTenant},
 	{"A flood of labels, and fair shares", testFairShareFlood},
 	{"Faults of a tenant", testTenantFaults},
+	{"Any tenant", testAnyTenant},
 	{"Reads about several nodes", testReadsInChunks},
 	{"Lists for several nodes", testListsInChunks},
 	{"Errors about all nodes", testErrorsAreAnswers},
