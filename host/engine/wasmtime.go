@@ -75,6 +75,7 @@ func newWasmtimeWith(ownFuel bool) (*Wasmtime, error) {
 	config.SetMaxWasmStack(wasmStack)
 	config.SetConsumeFuel(ownFuel)
 	config.SetWasmThreads(false)
+	config.SetWasmSIMD(false)
 	config.SetWasmRelaxedSIMD(false)
 	config.SetWasmMultiMemory(false)
 	config.SetWasmMemory64(false)

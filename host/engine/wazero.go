@@ -64,7 +64,7 @@ const maxPages = 65536 // 4 GiB
 // memory limit by runtime. A cache, which may be nil, is the module's.
 func compile(ctx context.Context, cache wazero.CompilationCache, wasm []byte, opts CompileOptions) (m *wazeroModule, err error) {
 	config := wazero.NewRuntimeConfig().
-		WithCoreFeatures(api.CoreFeaturesV2).
+		WithCoreFeatures(api.CoreFeaturesV2 &^ api.CoreFeatureSIMD).
 		WithMemoryCapacityFromMax(true).
 		WithDebugInfoEnabled(false)
 	if cache != nil {

@@ -6,7 +6,7 @@ import "math"
 
 // wazero 1.12 compiles some instructions wrongly if registers are short. The result can then come from a register
 // or a stack slot that the module never wrote, and which may hold bytes of the scheduler. These instructions are
-// written with others, for the same fuel. FuzzRegisters shows whether a later wazero still needs that.
+// written with others, for the same fuel. To see whether a later wazero needs a row, remove it and run FuzzRegisters.
 
 // detour is how an instruction is written.
 type detour func(w *rewriter, raw []byte)
@@ -77,7 +77,7 @@ func (w *rewriter) choose(raw []byte) {
 		c.local(condition, opSelect, x.fromBits)
 	case typeI32, typeI64:
 		c.op(raw...)
-		c.with(opLocalTee, second)
+		c.with(opLocalTee, second) // only so that the engine checks the type
 	case typeNone:
 		c.op(opBlock, blockEmpty, opUnreachable, opEnd)
 		c.op(raw...)

@@ -44,6 +44,8 @@ func TestDetours(t *testing.T) {
 		{"\x7f", "\x6f", 32, opI32Mul}, {"\x7f", "\x70", 32, opI32Mul}, {"\x7e", "\x81", 64, opI64Mul}, {"\x7e", "\x82", 64, opI64Mul},
 		{"\x7d", "\x98", 32, opI32Or}, {"\x7c", "\xa6", 64, opI64Or},
 		{"\x7e", "\x7c\xb5\xbc\xad", 64, opF32Mul}, {"\x7e", "\x7c\xba\xbd", 64, opF64Mul}, // the bits of float(a+b)
+		{"\x7f", "\xd0\x70\xd0\x70" + odd + "\x1c\x01\x70\xd1\x0f", 32, opSelectType},                                                               // of references
+		{"\x7c", "\x0f\x1b", 64, opUnreachable}, {"\x7c", "\x0c\x00\x1b", 64, opUnreachable}, {"\x7c", odd + "\x0e\x00\x00\x1b", 64, opUnreachable}, // in dead code
 		{"\x7d", odd + "\x1b", 32, opF32FromI32}, {"\x7d", odd + "\x1c\x01\x7d", 32, opF32FromI32},
 		{"\x7c", odd + "\x1b", 64, opF64FromI64}, {"\x7c", odd + "\x1c\x01\x7c", 64, opF64FromI64},
 	} {
@@ -69,7 +71,7 @@ func TestDetours(t *testing.T) {
 	}
 }
 
-// The type of a select is known behind any instruction. wazero's validation says what each one takes and leaves.
+// The type of a select is known behind any instruction that goes on. wazero's validation says what each one takes and leaves.
 func TestOperands(t *testing.T) {
 	codes := []string{
 		"\x01", "\x1a", "\x20\x00", "\x21\x00", "\x22\x00", "\x23\x00", "\x24\x00", "\x25\x00", "\x26\x00", "\x3f\x00", "\x40\x00",

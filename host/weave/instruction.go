@@ -99,7 +99,7 @@ const (
 	miscTableFill  = 17
 )
 
-// noSIMD: wazero compiles many vector instructions as it does those of detours.go.
+// noSIMD: wazero compiles many vector instructions in the way that goes wrong in detours.go.
 const noSIMD = "is not allowed (SIMD is off): build the module without simd128"
 
 // instruction is one decoded instruction; data[start:end] are its bytes.

@@ -21,8 +21,6 @@ func (t ValueType) String() string {
 		return "f32"
 	case typeF64:
 		return "f64"
-	case typeV128:
-		return "v128"
 	case typeFuncref:
 		return "funcref"
 	case typeExternref:

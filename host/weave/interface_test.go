@@ -58,8 +58,8 @@ func TestParseInterface(t *testing.T) {
 
 func TestSignature(t *testing.T) {
 	all := []ValueType{ValueType(typeI32), ValueType(typeI64), ValueType(typeF32), ValueType(typeF64),
-		ValueType(typeV128), ValueType(typeFuncref), ValueType(typeExternref), 1}
-	if got, want := Signature(all, nil), "(i32 i64 f32 f64 v128 funcref externref 0x1) -> ()"; got != want {
+		ValueType(typeFuncref), ValueType(typeExternref), 1}
+	if got, want := Signature(all, nil), "(i32 i64 f32 f64 funcref externref 0x1) -> ()"; got != want {
 		t.Errorf("want %q, got %q", want, got)
 	}
 	for k, want := range map[Kind]string{KindFunction: "func", KindTable: "table", KindMemory: "memory", KindGlobal: "global", 9: "kind 9"} {

@@ -49,8 +49,9 @@ func TestWeavingMemory(t *testing.T) {
 		{"loops", "\x03\x40\x0b", 500},
 		{"calls", "\x10\x00", 60000},
 		{"growing", "\x41\x00\x40\x00\x1a", 10000},
+		{"detours", "\xa6", 100000},
 	} {
-		for _, part := range []int{1, 3, 64} { // a smaller one may grow more
+		for _, part := range []int{1, 3, 14, 64} { // a smaller one may grow more
 			module := repeated(test.code, test.perFunction, weave.DefaultLimits().ModuleBytes/part)
 			runtime.GC()
 			before := heap()

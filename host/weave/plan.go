@@ -108,7 +108,10 @@ var planners = sync.Pool{New: func() any { return new(planner) }}
 func (m *module) plan(i uint32) (*plan, error) {
 	p := planners.Get().(*planner)
 	defer func() {
-		*p = planner{frames: p.frames[:0], loops: p.loops[:0], targets: p.targets[:0], ahead: p.ahead[:0]}
+		*p = planner{
+			frames: p.frames[:0], loops: p.loops[:0], targets: p.targets[:0], ahead: p.ahead[:0],
+			operands: operands{p.operands.stack[:0], p.operands.blocks[:0]},
+		}
 		planners.Put(p)
 	}()
 	p.m, p.r, p.plan = m, &reader{data: m.bodies[i]}, &plan{}
@@ -146,7 +149,7 @@ func (p *planner) declarations(t funcType) {
 func (p *planner) instructions() {
 	r := p.r
 	p.frames = append(p.frames, frame{op: opBlock})
-	p.operands.blocks = []scope{{}}
+	p.operands.blocks = append(p.operands.blocks, scope{})
 	p.ahead = append(p.ahead, headPays{})
 	p.seg = charge{offset: r.off, check: true}
 	var in instruction

@@ -24,7 +24,7 @@ func FuzzRegisters(f *testing.F) {
 	for op := range ops {
 		f.Add(uint8(op), uint64(0))
 	}
-	// These go wrong without detours: the remainders on arm64, the others on amd64.
+	// These go wrong without detours: the remainders on arm64, the others on amd64. A change of crowded needs new ones.
 	for op, seed := range map[byte]uint64{opI32RemU: 46, opI64RemS: 33, opI64RemU: 46, opF32Copysign: 95, opF64Copysign: 90, opF64OfI64U: 4550} {
 		f.Add(op-opNumFirst, seed)
 	}

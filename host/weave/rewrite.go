@@ -8,7 +8,8 @@ package weave
 //     global before each call and at the exit, and reloaded after each call;
 //   - else in the global itself.
 //
-// The inserted code leaves the operand stack as it found it, so a function is
+// The inserted code leaves the operand stack as it found it, and a detour has
+// the type of its instruction. So a function is
 // valid after weaving if and only if it was before, given that its indices have
 // been compared with the module as given. A block around the body takes the
 // place of the function's label, which makes every way out pass the exit code.
