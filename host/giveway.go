@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -58,6 +59,8 @@ type way struct {
 	events pace.Rates // by namespace
 	times  locked.Value[attemptTimes]
 	writes statusWrites
+
+	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack
 
 	leftovers *leftovers
 	vacated   atomic.Pointer[vacated] // last

@@ -140,7 +140,7 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ah
 			w.keys.keep(p.Pod, true)
 			w.places.returning.Store(&place{p.Pod.UID, p, p.Timestamp})
 		}
-		if err := w.queue.AddUnschedulablePodIfNotPresent(logger, p, w.queue.SchedulingCycle()); err != nil {
+		if err := w.putBack(logger, p, w.queue.SchedulingCycle()); err != nil {
 			utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
 		}
 		return true
@@ -149,6 +149,20 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ah
 	if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
 		w.handBackGroup(logger, group, pending, keepPlace, slower)
 	}
+}
+
+// putBack returns a pod to the queue, unless it is gone or bound. Its callers have checked that, but then parsed the pod,
+// for as long as its owner likes. The queue ignores a deletion meanwhile, and behind a gate the pod would stay for ever.
+func (w *way) putBack(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
+	if w.cycles.HasPolicies() {
+		w.deleting.RLock()
+		defer w.deleting.RUnlock()
+		if w.stillQueued(pod.Pod) == nil {
+			w.queue.Done(pod.Pod.UID)
+			return nil
+		}
+	}
+	return w.queue.AddUnschedulablePodIfNotPresent(logger, pod, cycle)
 }
 
 func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupInfo, pods []*v1.Pod, keepPlace bool, slower int) {

@@ -48,7 +48,6 @@ type boundedQueue struct {
 	flight  locked.Value[flight]
 
 	releases releases
-	deleting sync.RWMutex // a deletion that putBack hasn't seen in the informer comes after it
 
 	nominations locked.Value[nominations] // is locked before the queue
 	schedules   func() bool               // this process does, and knows the policies
@@ -148,21 +147,7 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 	if by := pod.UnschedulablePlugins; len(by) == 1 && by.Has(Name) && len(pod.PendingPlugins) == 0 && !queue.InGroup(pod.Pod) {
 		q.desk.Rejections.WaitsAlone(pod.Pod, pod)
 	}
-	return q.putBack(logger, pod, cycle)
-}
-
-// putBack adds a pod after its attempt, unless it is gone or bound. The scheduler has looked before it copied the pod, which takes as
-// long as the owner likes, and the queue has ignored a deletion meanwhile. Only another attempt would remove the pod, and a gate can prevent that.
-func (q *boundedQueue) putBack(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
-	if q.way.cycles.HasPolicies() {
-		q.deleting.RLock()
-		defer q.deleting.RUnlock()
-		if q.way.stillQueued(pod.Pod) == nil {
-			q.Done(pod.Pod.UID)
-			return nil
-		}
-	}
-	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, pod, cycle)
+	return q.way.putBack(logger, pod, cycle)
 }
 
 // Update leaves such a pod alone, which the queue would take for a new one. The scheduler reads it

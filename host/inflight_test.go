@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -330,6 +331,45 @@ func TestDeletedOnTheWayBack(t *testing.T) {
 			}
 			if pods, summary := l.PendingPods(); len(pods) != c.want || len(l.InFlightPods()) > 0 {
 				t.Errorf("want %d pods in the queue and none in flight, got %s and %d", c.want, summary, len(l.InFlightPods()))
+			}
+		})
+	}
+}
+
+// overtaken is a queue in which something happens just before a pod is added again.
+type overtaken struct {
+	upstream.SchedulingQueue
+	by func()
+}
+
+func (q overtaken) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
+	q.by()
+	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, pod, cycle)
+}
+
+// The deletion comes after the last look at the informer, on each of the two ways back.
+func TestDeletedAtTheLastMoment(t *testing.T) {
+	for name, back := range map[string]func(*street){
+		"after an attempt": func(l *street) { l.reject(nil) },
+		"it gives way":     func(l *street) { l.way.handBack(klog.Background(), l.next(), 0) },
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, deleted := newStreet(t, "a"), make(chan struct{}, 1)
+			l.way.queue = overtaken{l.way.queue, func() {
+				l.must(l.store.Delete(l.pods[0]))
+				go func() {
+					l.Delete(klog.Background(), l.pods[0])
+					deleted <- struct{}{}
+				}()
+				for len(deleted) == 0 && l.way.deleting.TryRLock() { // until it is done, or waits
+					l.way.deleting.RUnlock()
+					runtime.Gosched()
+				}
+			}}
+			back(l)
+			<-deleted
+			if pods, summary := l.PendingPods(); len(pods) > 0 {
+				t.Errorf("want an empty queue, got %s", summary)
 			}
 		})
 	}

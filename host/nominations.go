@@ -145,8 +145,8 @@ func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 	n.drop(q, pod, "")
 	delete(n.ended, pod.UID)
 	q.nominations.Unlock()
-	q.deleting.Lock()
-	defer q.deleting.Unlock()
+	q.way.deleting.Lock()
+	defer q.way.deleting.Unlock()
 	q.SchedulingQueue.Delete(logger, pod)
 }
 

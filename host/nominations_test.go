@@ -155,7 +155,7 @@ func TestUnshownNominationEnds(t *testing.T) {
 		wakes bool
 	}{
 		"deleted":       {func(l *street) { l.Delete(klog.Background(), l.pods[0]) }, true},
-		"gone, unheard": {func(l *street) { l.must(l.store.Delete(l.pods[0])) }, true}, // by the queue
+		"gone first":    {func(l *street) { l.must(l.store.Delete(l.pods[0])) }, true}, // from the informer, before the queue hears of it
 		"cleared":       {again(nominate("")), true},
 		"another node":  {again(nominate("m")), true},
 		"the same node": {again(nominate("n")), false},
