@@ -129,7 +129,7 @@ soak:
 	@go run ./test/soak -o $(OUTPUT) $(if $(DURATION),-duration $(DURATION)) $(if $(TENANTS),-tenants)
 
 .PHONY: tenants
-## tenants: random pods make a policy fail, and others must not notice; one run for each of SEEDS (1-100)
+## tenants: random pods make a policy fail, and its rules must hold for others; one run for each of SEEDS (1-100)
 tenants:
 	BERTH_SEEDS=$(SEEDS) go test -count=1 -timeout 120m ./test/conformance -run TestWazero/Any_tenant
 

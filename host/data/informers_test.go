@@ -433,8 +433,8 @@ func TestLost(t *testing.T) {
 		t.Error("want the object as it was")
 	}
 	next, err := in.Acquire(t.Context(), []abi.Resource{{Name: quotaName}}, func(string, *Object, *Object) {})
-	if err != nil || next.Trouble() != l.Trouble() {
-		t.Fatalf("want a new version to load with the same trouble, got %q and %v", next.Trouble(), err)
+	if err != nil || next.Trouble() != l.Trouble() || next.Get(quotaName, "a", "x") == nil {
+		t.Fatalf("want a new version to load with the same objects and trouble, got %q and %v", next.Trouble(), err)
 	}
 	next.Release()
 	denied.Store(false)

@@ -59,7 +59,7 @@ func FromConfigMap(cm *v1.ConfigMap) Document {
 	return d
 }
 
-// ConfigMapOf is the name of the ConfigMap that has a document's key, if it is that of a ConfigMap.
+// ConfigMapOf is the ConfigMap's name in a document's key. It is false for documents of other sources.
 func ConfigMapOf(key string) (name string, is bool) {
 	return path.Base(key), strings.HasPrefix(key, "configmap/")
 }

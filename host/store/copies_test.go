@@ -102,8 +102,8 @@ func TestUnreadSuccessorSparesNewer(t *testing.T) {
 	}
 	f.SetLeading(false)
 	f.Save(next)
-	if err := f.writeCopy(f.ctx, keyP); len(f.load()) != 1 {
-		t.Errorf("want the other leader's copy kept, got none and %v", err)
+	if err := f.writeCopy(f.ctx, keyP); !apierrors.IsConflict(err) || len(f.load()) != 1 {
+		t.Errorf("want a conflict and the other leader's copy, got %v and %d copies", err, len(f.load()))
 	}
 }
 
@@ -442,7 +442,7 @@ func (c exacting) Delete(ctx context.Context, name string, o metav1.DeleteOption
 	}
 	if cm, err := c.Get(ctx, name, metav1.GetOptions{}); err == nil && o.Preconditions != nil {
 		if want := o.Preconditions.ResourceVersion; want != nil && *want != cm.ResourceVersion {
-			return errors.New("conflict")
+			return apierrors.NewConflict(v1.Resource("configmaps"), name, nil)
 		}
 	}
 	return c.ConfigMapInterface.Delete(ctx, name, o)

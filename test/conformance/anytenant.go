@@ -35,13 +35,23 @@ func testAnyTenant(t *testing.T, e Engine) {
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b := newBrawl(t, e, seed)
+			defer func() {
+				if b.Failed() {
+					b.Log("events:\n" + b.Events.all())
+				}
+			}()
 			for range brawlRounds {
 				b.round()
 			}
 			if !b.poisons {
 				b.checkHonest()
 			}
-			b.leave()
+			if b.leave(); !b.poisons && b.Events.has("honest-", ": PolicyIgnored: ") {
+				t.Error("want all policies asked about honest pods, got one ignored")
+			}
+			if !slices.ContainsFunc(failingPoints, func(p abi.Point) bool { return b.faults(b.Named("brittle"), p.String(), "trap") > 0 }) {
+				t.Error("want crashes of the policy, got none")
+			}
 		})
 	}
 }
@@ -126,7 +136,7 @@ func (b *brawl) newPod(namespace, name string) *st.PodWrapper {
 
 // behave creates an honest pod. Nobody can preempt it.
 func (b *brawl) behave() {
-	p := b.newPod("honest", fmt.Sprint("h", len(b.honest))).Priority(5)
+	p := b.newPod("honest", fmt.Sprint("honest-", len(b.honest))).Priority(5)
 	switch b.random.IntN(5) {
 	case 0, 1:
 		p.Label("veto", oneOf(b, vetoingPoints...).String())
@@ -185,11 +195,6 @@ func (b *brawl) setLabels(p *v1.Pod, labels map[string]string) {
 
 // checkHonest wants the honest pods with labels kept from all nodes so far, and bound once they are allowed.
 func (b *brawl) checkHonest() {
-	defer func() {
-		if b.Failed() {
-			b.Log("events:\n" + b.Events.all())
-		}
-	}()
 	for _, p := range b.honest {
 		if len(p.Labels) == 0 {
 			b.Bound(p)
@@ -208,9 +213,6 @@ func (b *brawl) checkHonest() {
 	for _, p := range b.honest {
 		if node := b.Bound(p); p.Labels["pool"] != "" && node != late {
 			b.Errorf("pod %s: want it in its pool on %s, got %s", p.Name, late, node)
-		}
-		if b.Events.has(p.Name + ": PolicyIgnored: ") {
-			b.Errorf("pod %s: want all its policies asked, got one ignored", p.Name)
 		}
 	}
 }

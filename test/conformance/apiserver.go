@@ -28,7 +28,9 @@ import (
 func init() { watch.DefaultChanSize = 1 << 13 }
 
 // NewClient is a fake API server that holds objects.
-func NewClient(objects ...runtime.Object) *fake.Clientset { return servePods(fake.NewClientset(objects...)) }
+func NewClient(objects ...runtime.Object) *fake.Clientset {
+	return servePods(fake.NewClientset(objects...))
+}
 
 // servePods has a fake API server treat pods as a real one does.
 func servePods(client *fake.Clientset) *fake.Clientset {
