@@ -20,6 +20,8 @@ var detours = [256]detour{
 	opF32OfI64U: width32.ofUnsigned, opF64OfI64U: width64.ofUnsigned,
 	// amd64: the sign is read from a slot that holds its mask.
 	opF32Copysign: width32.copysign, opF64Copysign: width64.copysign,
+	// amd64 without BMI: the operand gets back into a register only if it isn't 0. It may be an address whose bounds were checked.
+	opI32Clz: width32.zeros, opI32Ctz: width32.zeros, opI64Clz: width64.zeros, opI64Ctz: width64.zeros,
 }
 
 // scratchGroups declare the locals of a function with detours, which hold nothing from one to the next.
@@ -27,16 +29,16 @@ var scratchGroups = []byte{2, typeI32, 2, typeI64}
 
 // width is what a detour needs for values of 32 or 64 bits.
 type width struct {
-	scratch uint32 // the first of its two locals
-	sign    int64
+	scratch    uint32 // the first of its two locals
+	bits, sign int64
 
 	constant, eq, sub, mul, and, or   byte // of integers
 	toBits, fromBits, ofSigned, scale byte // of floats
 }
 
 var (
-	width32 = width{0, math.MinInt32, opI32Const, opI32Eq, opI32Sub, opI32Mul, opI32And, opI32Or, opI32FromF32, opF32FromI32, opF32OfI64S, opF32Mul}
-	width64 = width{2, math.MinInt64, opI64Const, opI64Eq, opI64Sub, opI64Mul, opI64And, opI64Or, opI64FromF64, opF64FromI64, opF64OfI64S, opF64Mul}
+	width32 = width{0, 32, math.MinInt32, opI32Const, opI32Eq, opI32Sub, opI32Mul, opI32And, opI32Or, opI32FromF32, opF32FromI32, opF32OfI64S, opF32Mul}
+	width64 = width{2, 64, math.MinInt64, opI64Const, opI64Eq, opI64Sub, opI64Mul, opI64And, opI64Or, opI64FromF64, opF64FromI64, opF64OfI64S, opF64Mul}
 )
 
 func (x width) locals(w *rewriter) (a, b uint32) {
@@ -131,4 +133,35 @@ func (x width) copysign(w *rewriter, _ []byte) {
 	c.op(x.and)
 	x.push(c, x.sign)
 	c.local(b, x.and, x.or, x.fromBits)
+}
+
+// zeros counts leading or trailing zeros with the last bit set, so never those of 0.
+func (x width) zeros(w *rewriter, raw []byte) {
+	c, last := &w.out, int64(1)
+	if raw[0] == opI32Ctz || raw[0] == opI64Ctz {
+		last = x.sign
+	}
+	n, _ := x.locals(w)
+	c.with(opLocalSet, n)
+	x.push(c, x.bits)
+	c.local(n)
+	x.push(c, last)
+	c.op(x.or, raw[0])
+	c.local(n, x.constant, 0, x.eq, opSelect)
+}
+
+// guardComparison comes before each instruction. wazero makes one instruction of an `and`, its comparison with 0 and
+// a branch, which is right for equality only: 0 < a&b is taken for a&b < 0. An `or` with 0 hides the second operand,
+// whichever it is. It is left out where a branch has come since the last `and`, because wazero doesn't look past one.
+func (w *rewriter) guardComparison(op byte) {
+	switch {
+	case op == opI32And || op == opI64And:
+		w.masked = true
+	case op >= opLoop && op <= opReturn:
+		w.masked = false
+	case w.masked && op >= opI32LtS && op <= opI32GeU:
+		w.out.op(opI32Const, 0, opI32Or)
+	case w.masked && op >= opI64LtS && op <= opI64GeU:
+		w.out.op(opI64Const, 0, opI64Or)
+	}
 }

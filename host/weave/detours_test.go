@@ -4,6 +4,9 @@ package weave
 
 import (
 	"math"
+	"os"
+	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -46,6 +49,7 @@ func TestDetours(t *testing.T) {
 		{"\x7e", "\x7c\xb5\xbc\xad", 64, opF32Mul}, {"\x7e", "\x7c\xba\xbd", 64, opF64Mul}, // the bits of float(a+b)
 		{"\x7f", "\xd0\x70\xd0\x70" + odd + "\x1c\x01\x70\xd1\x0f", 32, opSelectType},                                                               // of references
 		{"\x7c", "\x0f\x1b", 64, opUnreachable}, {"\x7c", "\x0c\x00\x1b", 64, opUnreachable}, {"\x7c", odd + "\x0e\x00\x00\x1b", 64, opUnreachable}, // in dead code
+		{"\x7f", "\x67\x6a", 32, opSelect}, {"\x7f", "\x68\x6a", 32, opSelect}, {"\x7e", "\x79\x7c", 64, opSelect}, {"\x7e", "\x7a\x7c", 64, opSelect},
 		{"\x7d", odd + "\x1b", 32, opF32FromI32}, {"\x7d", odd + "\x1c\x01\x7d", 32, opF32FromI32},
 		{"\x7c", odd + "\x1b", 64, opF64FromI64}, {"\x7c", odd + "\x1c\x01\x7c", 64, opF64FromI64},
 	} {
@@ -68,6 +72,72 @@ func TestDetours(t *testing.T) {
 				t.Errorf("%x of %x: want %x and %v, got %x and %v", c.code, params, want, trap, got[0], err)
 			}
 		}
+	}
+}
+
+// A branch on each comparison of a&b with 0, in both orders, and with whatever stands between them.
+func TestMaskedComparisons(t *testing.T) {
+	reference := interpreter(t)
+	for typ, x := range map[string]width{"\x7f": width32, "\x7e": width64} {
+		const comparisons, masked = 10, "\x20\x01"
+		zero, mask := string([]byte{x.constant, 0}), string([]byte{opLocalGet, 0, x.constant, 0x7d, x.and, opLocalSet, 1}) // with -3
+		for op := x.eq; op < x.eq+comparisons; op++ {
+			code := "\x41\x00"
+			for _, between := range []string{"", "\x02\x40\x0b", "\x03\x40\x0b", "\x41\x00\x0d\x00", "\x41\x00\x04\x40\x0b"} {
+				for _, operands := range []string{zero + masked, masked + zero} { // one bit of the result for each
+					code += "\x41\x01\x74" + mask + between + operands + string(op) + "\x04\x7f\x41\x01\x05\x41\x00\x0b\x72"
+				}
+			}
+			s := recursion(vec("\x01"+typ), code).with(secType, vec("\x60\x00\x00", "\x60"+str(typ)+str("\x7f")))
+			plain, err := reference.Instantiate(t.Context(), s.wasm())
+			if err != nil {
+				t.Fatal(err)
+			}
+			woven, _ := instanceOf(t, s)
+			run, _ := woven.Func("run")
+			for _, n := range []uint64{2, 5, 1 << (x.bits - 1)} {
+				want, _ := plain.ExportedFunction("run").Call(t.Context(), n)
+				if got := []uint64{n}; run.Call(got) != nil || uint32(got[0]) != uint32(want[0]) {
+					t.Errorf("%#x of %#x: want %b, got %b", op, n, uint32(want[0]), uint32(got[0]))
+				}
+			}
+		}
+	}
+}
+
+// A 0 stays 0 after its zeros were counted, however many other values there are.
+func TestCountKeepsOperand(t *testing.T) {
+	const merge = "\x20\x00\x04\x40\x05\x0b"
+	for _, op := range []string{"\x67", "\x68"} {
+		for others := uint32(8); others < 22; others++ {
+			var loads, stores string
+			for i := range others {
+				loads += "\x41\x00\x28\x00\x00\x21" + uleb(2+i)
+				stores += "\x41\x10\x20" + uleb(2+i) + "\x36\x00\x00"
+			}
+			for at := 0; at < len(loads); at += len(loads) / int(others) {
+				code := loads[:at] + "\x41\x08\x28\x00\x00\x21\x01" + loads[at:] + merge + // local 1 is the 0
+					strings.Repeat("\x20\x02\x69", 8) + "\x20\x01" + op + strings.Repeat("\x6a", 8) + "\x21\x00" +
+					"\x20\x01\x41\x00\x72" + merge + stores + "\x20\x01\x72"
+				i, _ := instanceOf(t, recursion(vec(uleb(1+others)+"\x7f"), code))
+				run, _ := i.Func("run")
+				if got := []uint64{0}; run.Call(got) != nil || got[0] != 0 {
+					t.Fatalf("%x with %d other values: want 0, got %#x", op, others, got[0])
+				}
+			}
+		}
+	}
+}
+
+// wazero makes other code for a processor without BMI, as many virtual machines show it.
+func TestOlderProcessors(t *testing.T) {
+	if runtime.GOARCH != "amd64" {
+		t.Skip("only amd64 has such code")
+	}
+	tests := exec.CommandContext(t.Context(), os.Args[0], "-test.run=TestDetours|TestCountKeepsOperand")
+	tests.Env = append(os.Environ(), "GODEBUG=cpu.bmi1=off")
+	if out, err := tests.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
 	}
 }
 

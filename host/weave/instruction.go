@@ -42,9 +42,13 @@ const (
 	opI32LtU      byte = 0x49
 	opI32GtU      byte = 0x4b
 	opI32LeU      byte = 0x4d
+	opI32GeU      byte = 0x4f
 	opI64Eq       byte = 0x51
 	opI64LtS      byte = 0x53
 	opI64GtU      byte = 0x56
+	opI64GeU      byte = 0x5a
+	opI32Clz      byte = 0x67
+	opI32Ctz      byte = 0x68
 	opI32Add      byte = 0x6a
 	opI32Sub      byte = 0x6b
 	opI32Mul      byte = 0x6c
@@ -52,6 +56,8 @@ const (
 	opI32RemU     byte = 0x70
 	opI32And      byte = 0x71
 	opI32Or       byte = 0x72
+	opI64Clz      byte = 0x79
+	opI64Ctz      byte = 0x7a
 	opI64Add      byte = 0x7c
 	opI64Sub      byte = 0x7d
 	opI64Mul      byte = 0x7e

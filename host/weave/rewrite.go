@@ -22,6 +22,7 @@ type rewriter struct {
 	selects []byte   // still to come
 	local   bool     // fuel is in a local
 	stack   bool     // stack is accounted for: the function calls
+	masked  bool     // see guardComparison
 	weight  int64    // bytes of stack
 	fuel    uint32   // the local with the fuel
 	length  uint32   // the local for a length
@@ -162,6 +163,7 @@ func (w *rewriter) instructions(body []byte) {
 		}
 		r.next(&in)
 		raw := body[in.start:in.end]
+		w.guardComparison(in.op)
 		switch in.op {
 		case opLoop:
 			w.loop(&in, raw)
