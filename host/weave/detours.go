@@ -51,6 +51,7 @@ func (x width) push(c *code, n int64) { *c = appendS64(append(*c, x.constant), n
 func (p *planner) planDetour(in *instruction) {
 	p.plan.detours = true
 	if in.op != opSelect && in.op != opSelectType {
+		p.plan.wide += 16 // the values in two scratch locals may each get a slot of the frame
 		return
 	}
 	t := p.operands.selected()

@@ -89,6 +89,16 @@ func TestMergesWeigh(t *testing.T) {
 	}
 }
 
+// So does a frame with many detours: two values of each are alive over its division.
+func TestDetoursWeigh(t *testing.T) {
+	const remainders = 1000
+	i, meter := instanceOf(t, recursion("", "\x20\x00\x20\x00\x45\x0d\x00\x41\x01\x6b\x10\x00"+strings.Repeat("\x20\x00\x6f", remainders)))
+	run, _ := i.Func("run")
+	if err := run.Call([]uint64{2 * StackBytes / (16 * remainders)}); err == nil || !meter.StackExhausted() {
+		t.Errorf("want the counted stack exhausted, got %v", err)
+	}
+}
+
 // A safepoint on the way back costs fuel. Instructions that do nothing make a function heavy for free.
 func TestUnwindCosts(t *testing.T) {
 	spent := func(depth uint64) int64 {
