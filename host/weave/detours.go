@@ -6,7 +6,8 @@ import "math"
 
 // wazero 1.12 compiles some instructions wrongly if registers are short. The result can then come from a register
 // or a stack slot that the module never wrote, and which may hold bytes of the scheduler. These instructions are
-// written with others, for the same fuel. To see whether a later wazero needs a row, remove it and run FuzzRegisters.
+// written with others, for the same fuel. To see whether a later wazero needs a row, remove it, and run
+// FuzzRegisters and TestCountKeepsOperand on the processor that the row names: CONTRIBUTING.md says how.
 
 // detour is how an instruction is written.
 type detour func(w *rewriter, raw []byte)
