@@ -11,7 +11,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
-	"k8s.io/client-go/kubernetes/fake"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/apis/scheduling"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
@@ -127,7 +126,7 @@ func TestUncheckedVictims(t *testing.T) {
 	budget.Spec.Selector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
 		{Key: "k", Operator: metav1.LabelSelectorOpIn, Values: make([]string, evictor.MaxComparisons)},
 	}}
-	handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}
+	handle := knowing()
 	if err := handle.Factory.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {
 		t.Fatal(err)
 	}

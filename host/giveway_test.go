@@ -577,7 +577,7 @@ func TestDelaysCount(t *testing.T) {
 func TestDelaysSincePermit(t *testing.T) {
 	x := newCluster(t, settings{wasm: queueingGuest})
 	q, pod, state := boundQueue(x.host, nil), hosttest.ClusterPod("a", "p"), framework.NewCycleState()
-	x.host.world.Handle = &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}
+	x.host.world.Handle = knowing()
 	cs := x.host.cycles.Begin(state, "berth", pod, hosttest.Nodes("n"))
 	cs.Reserved.Store(true)
 	(&wrapped{Framework: permitting{}, cache: &freeing{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")

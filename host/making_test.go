@@ -215,7 +215,7 @@ func TestProtectedDecoy(t *testing.T) {
 			fields: "permissions: [{action: evict}]\n",
 		})
 		x.host.options.Evict = func([]*v1.Pod) {}
-		handle := &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)}
+		handle := knowing()
 		for _, namespace := range []string{"evil", "worse", "third", "fourth"} {
 			budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "b"}}
 			budget.Spec.Selector = &metav1.LabelSelector{}

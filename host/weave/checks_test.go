@@ -124,6 +124,7 @@ func TestRefused(t *testing.T) {
 		"call_ref":      {v.body("\x14\x00"), "instruction 0x14 is not allowed"},
 		"atomic":        {v.body("\xfe\x03\x00\x20\x00"), "instruction 0xfe is not allowed"},
 		"gc":            {v.body("\xfb\x00\x00"), "instruction 0xfb is not allowed"},
+		"relaxed":       {v.body("\xfd\x80\x02"), "instruction 0xfd is not allowed"},
 		"simd":          {v.body("\x20\x00\xfd\x11\xfd\x1b\x00"), "instruction 0xfd is not allowed (SIMD is off)"},
 		"v128":          {v.with(secCode, vec(fn(vec("\x01\x7b"), "\x20\x00"))), "v128 is not allowed (SIMD is off)"},
 		"select lies":   {v.body("\x43abcd\x43abcd\x20\x00\x1c\x01\x7f\xbc"), "select: want values of type i32, got f32"},
@@ -161,6 +162,12 @@ func TestHidden(t *testing.T) {
 		s    sections
 		want string
 	}{
+		// v128.const by the standard; to wazero i16x8.shr_s, unreachable, and the constant is code
+		"global.set in a constant": {
+			v.body("\x02\x40\x20\x00\x0d\x00\xfd\x0c0123456789abcdef\x41\x00\xfd\x8c\x00" +
+				"\x0b" + fuel + "\x24\x01\x02\x40\x01\x01\x01" + "\x0b\x20\x00"),
+			"SIMD is off",
+		},
 		// 65 entries to both; the first is i32.const to the weaver, and ref.func of what it adds to wazero
 		"ref.func in an element": {
 			v.with(secType, vec(types...)).with(secTable, vec("\x70\x00\x50")).
@@ -169,6 +176,7 @@ func TestHidden(t *testing.T) {
 			"reference type 0x63 is not allowed",
 		},
 		"long misc":       {v.body("\xfc\x90\x00\x00"), "instruction 16 in 2 bytes is not allowed"},
+		"long constant":   {v.with(secGlobal, vec("\x7b\x00\xfd\x8c\x000123456789abcdef\x0b")), "SIMD is off"},
 		"ref.null":        {v.body("\xd0\x69\x1a\x20\x00"), "reference type 0x69 is not allowed"},
 		"constant null":   {v.with(secGlobal, vec("\x70\x00\xd0\x80\x0b")), "reference type 0x80 is not allowed"},
 		"kind of element": {v.with(secElement, vec("\x01\x70\x01\x01")), "kind 0x70 is not allowed"},
