@@ -129,6 +129,20 @@ func TestCountKeepsOperand(t *testing.T) {
 	}
 }
 
+// One constant is the first argument on the stack and the last. With one more parameter, this fails on arm64.
+func TestMostParams(t *testing.T) {
+	const constant, inRegisters = "\x20\x01", 6
+	l := DefaultLimits()
+	code := "\x42\x2a\x21\x01" + strings.Repeat("\x42\x01", inRegisters) + constant + strings.Repeat("\x20\x00\xad", l.Params-inRegisters-2) + constant + "\x10\x01\x0f"
+	callee := "\x60" + str(strings.Repeat("\x7e", l.Params)) + str(strings.Repeat("\x7e", l.Results))
+	i, _ := instanceOf(t, recursion("", "").with(secType, vec(callee, "\x60\x01\x7f\x01\x7e")).with(secFunction, vec("\x01", "\x00")).
+		with(secCode, vec(fn(vec("\x01\x7e"), code), fn("", strings.Repeat("\x20"+uleb(inRegisters), l.Results)))))
+	run, _ := i.Func("run")
+	if got := []uint64{7}; run.Call(got) != nil || got[0] != 42 {
+		t.Errorf("want 42, got %#x", got[0])
+	}
+}
+
 // wazero makes other code for a processor without BMI, as many virtual machines show it.
 func TestOlderProcessors(t *testing.T) {
 	if runtime.GOARCH != "amd64" {

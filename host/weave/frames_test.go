@@ -20,23 +20,24 @@ func TestFramesWeighEnough(t *testing.T) {
 			with(secExport, vec(str("run")+"\x00\x01", str("memory")+"\x02\x00")).
 			with(secCode, vec(fn("", "\x20\x00"), fn(locals, code)))
 	}
-	// Two bytes of code leave 16 values, two others take 64.
+	// Two bytes of code leave 16 values, two others take 25.
 	results := func(typ, global string) sections {
 		s := recursing("", "")
-		return s.with(secType, vec("\x60\x00\x10"+strings.Repeat(typ, 16), "\x60\x01\x7f\x01\x7f", "\x60\x40"+strings.Repeat(typ, 64)+"\x00")).
+		return s.with(secType, vec("\x60\x00\x10"+strings.Repeat(typ, 16), "\x60\x01\x7f\x01\x7f", "\x60\x19"+strings.Repeat(typ, 25)+"\x00")).
 			with(secGlobal, vec(typ+"\x01"+global+"\x0b")).with(secFunction, vec("\x00", "\x01", "\x02")).
 			with(secCode, vec(fn("", strings.Repeat("\x23\x00", 16)),
-				fn("", strings.Repeat("\x10\x00", 1000)+call+"\x21\x00"+strings.Repeat("\x10\x02", 250)+"\x20\x00"), fn("", "")))
+				fn("", strings.Repeat("\x10\x00", 1000)+call+"\x21\x00"+strings.Repeat("\x10\x02", 640)+"\x20\x00"), fn("", "")))
 	}
 	tests := map[string]sections{
-		"little":            recursing("", call),
-		"locals":            recursing(vec("\xf4\x03\x7e"), call), // 500
-		"operands":          recursing("", strings.Repeat("\x20\x00", 1000)+call+strings.Repeat("\x6a", 1000)),
-		"sums":              recursing("", strings.Repeat("\x20\x00\x41\x07\x6c", 1000)+call+strings.Repeat("\x6a", 1000)),
-		"results":           results("\x7e", "\x42\x00"),
-		"results of floats": results("\x7c", "\x4401234567"),
-		"remainders":        recursing("", strings.Repeat("\x20\x00\x41\x07\x6f", 1000)+call+strings.Repeat("\x6f", 1000)),
-		"selects":           recursing("", strings.Repeat("\x20\x00\xb7", 1000)+call+"\xb7"+strings.Repeat("\x20\x00\x1b", 1000)+"\xaa"),
+		"branches to a loop": recursing(vec("\x64\x7e"), call+reversing(100, 400)),
+		"little":             recursing("", call),
+		"locals":             recursing(vec("\xf4\x03\x7e"), call), // 500
+		"operands":           recursing("", strings.Repeat("\x20\x00", 1000)+call+strings.Repeat("\x6a", 1000)),
+		"sums":               recursing("", strings.Repeat("\x20\x00\x41\x07\x6c", 1000)+call+strings.Repeat("\x6a", 1000)),
+		"results":            results("\x7e", "\x42\x00"),
+		"results of floats":  results("\x7c", "\x4401234567"),
+		"remainders":         recursing("", strings.Repeat("\x20\x00\x41\x07\x6f", 1000)+call+strings.Repeat("\x6f", 1000)),
+		"selects":            recursing("", strings.Repeat("\x20\x00\xb7", 1000)+call+"\xb7"+strings.Repeat("\x20\x00\x1b", 1000)+"\xaa"),
 	}
 	for _, name := range engine.Names {
 		e, err := engine.New(name)
@@ -62,6 +63,17 @@ func TestFramesWeighEnough(t *testing.T) {
 			}
 		}
 	}
+}
+
+// reversing is a loop in which some locals of 64 bits change places, with many branches back.
+func reversing(locals uint32, branches int) string {
+	var loads, gets, sets string
+	for l := range locals {
+		loads += "\x20\x00\x29\x00\x00\x21" + uleb(l+1)
+		gets += "\x20" + uleb(l+1)
+		sets += "\x21" + uleb(l+1)
+	}
+	return loads + "\x02\x40\x03\x40" + gets + sets + "\x20\x00\x0e" + str(strings.Repeat("\x00", branches)) + "\x01\x0b\x0b"
 }
 
 // merging is a function that calls itself n times, and in which many values meet at many places.
@@ -183,6 +195,25 @@ func TestValuesCost(t *testing.T) {
 		}
 		if err := run.Call([]uint64{2 * StackBytes / (8 * values * times)}); err == nil || !meter.StackExhausted() {
 			t.Errorf("%s: want the counted stack exhausted, got %v", name, err)
+		}
+	}
+}
+
+// And for mutable globals, whether the code that reads them runs or not.
+func TestGlobalsCost(t *testing.T) {
+	const globals, times = 1000, 100
+	for name, code := range map[string]string{"call": "\x10\x01", "block": "\x02\x40\x0b"} {
+		for mutability, want := range map[string]bool{"\x00": false, "\x01": true} {
+			body := "\x20\x00\x04\x40\x20\x00\x41\x01\x6b\x10\x00\x1a\x0b" + strings.Repeat(code, times) + "\x20\x00" // if n != 0 { f(n-1) }
+			i, meter := instanceOf(t, recursion("", "").with(secFunction, vec("\x01", "\x00")).with(secCode, vec(fn("", body), fn("", ""))).
+				with(secGlobal, vec(slices.Repeat([]string{"\x7e" + mutability + "\x42\x00\x0b"}, globals)...)))
+			run, _ := i.Func("run")
+			if err := run.Call([]uint64{0}); err != nil || (meter.Spent() > times*globals*4/mergeBytes) != want {
+				t.Errorf("%s: want the globals paid for: %t, got %d units, %v", name, want, meter.Spent(), err)
+			}
+			if err := run.Call([]uint64{2 * StackBytes / (8 * globals * times)}); meter.StackExhausted() != want {
+				t.Errorf("%s: want the counted stack exhausted: %t, got %v", name, want, err)
+			}
 		}
 	}
 }

@@ -66,7 +66,7 @@ func DefaultLimits() Limits {
 		ModuleBytes:    16 << 20,
 		Sections:       256,
 		Types:          4096,
-		Params:         64,
+		Params:         30, // with more, wazero 1.12 on arm64 passes bytes of its stack in place of constants: TestMostParams
 		Results:        16,
 		Imports:        256,
 		Functions:      32768,
@@ -147,3 +147,6 @@ type Shape struct {
 
 // Charges is the most places in a module that count fuel.
 func (l Limits) Charges() int { return l.ModuleBytes / bytesPerCharge }
+
+// Woven is the most bytes that the functions of a module of some size may take after weaving.
+func (l Limits) Woven(size int) int { return min(maxGrowth*l.ModuleBytes, freeBytes+ownGrowth*size) }

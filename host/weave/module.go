@@ -90,6 +90,7 @@ type module struct {
 	bodies    [][]byte
 
 	globalTypes []byte
+	mutable     int64    // globals
 	moreTypes   [][]byte // results of the block types that rewriting needs
 }
 

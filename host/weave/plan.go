@@ -23,6 +23,7 @@ type plan struct {
 	selects   []byte // the type of each
 	calls     bool
 	loops     int
+	repeats   int   // branches to loops
 	shape     Shape // of the function alone
 }
 
@@ -143,7 +144,7 @@ func (p *planner) declarations(t funcType) {
 	}
 	p.plan.locals = uint32(locals)
 	p.plan.code = r.off
-	p.merge = 8 + slotBytes(p.plan.types)
+	p.merge = 8 + slotBytes(p.plan.types) + p.m.globalBytes()
 }
 
 func (p *planner) instructions() {
@@ -255,6 +256,7 @@ func (p *planner) instruction(in *instruction) {
 	case opCall, opCallInd:
 		p.plan.calls = true
 		p.seg.units += max(0, int64(len(p.m.signature(in).results))-1) // the next call can take them for free
+		p.seg.units += p.m.globalBytes() / mergeBytes
 		if n := len(p.loops); n > 0 {
 			p.frames[p.loops[n-1]].calls = true
 		}
@@ -289,16 +291,22 @@ func (m *module) signature(in *instruction) funcType {
 func (m *module) wide(in *instruction) int64 {
 	switch in.op {
 	case opCall, opCallInd:
-		return max(0, slotBytes(m.signature(in).results)-8)
+		return max(0, slotBytes(m.signature(in).results)-8) + m.globalBytes()
 	case opBlock, opLoop, opIf:
 		t := m.signature(in)
-		return slotBytes(t.params) + slotBytes(t.results)
+		return slotBytes(t.params) + slotBytes(t.results) + m.globalBytes()
 	}
 	return 0
 }
 
 // slotBytes is what values take in a frame.
 func slotBytes(types []byte) int64 { return 8 * int64(len(types)) }
+
+// globalBytes is what mutable globals take there. wazero keeps them like locals, and loads them anew behind each call.
+func (m *module) globalBytes() int64 {
+	const free = 8 // as many as Go has
+	return 8 * max(0, m.mutable-free)
+}
 
 // endLoop hands what is known of a loop to its head's charge and to the loop around it.
 func (p *planner) endLoop(f frame) {
@@ -326,7 +334,11 @@ func (p *planner) branch(label uint32) {
 		p.r.fail("label: want less than %d, got %d", len(p.frames), label)
 		return
 	}
-	p.targets = append(p.targets, len(p.frames)-1-int(label))
+	target := len(p.frames) - 1 - int(label)
+	if p.targets = append(p.targets, target); p.frames[target].op == opLoop { // values that change places get new slots for each branch
+		p.plan.repeats++
+		p.plan.wide += slotBytes(p.operands.blocks[target].params) + p.m.globalBytes()
+	}
 }
 
 // cut ends the current segment before offset and begins the next one; check

@@ -45,7 +45,7 @@ func (m *module) rewrite(i uint32, p *plan, a *added) code {
 		out:    make(code, 0, len(body)+len(body)/4+64),
 		local:  p.keepsLocal(),
 		stack:  p.calls,
-		weight: frameBytes + slotBytes(p.types) + max(2*int64(len(body)), int64(p.shape.Blocks)*slotBytes(p.types)/2) + p.wide,
+		weight: frameBytes + slotBytes(p.types) + max(2*int64(len(body)), int64(p.shape.Blocks+p.repeats)*slotBytes(p.types)/2) + p.wide,
 		fuel:   p.locals,
 		length: p.locals,
 	}

@@ -154,7 +154,8 @@ func (m *module) globalSection(r *reader) {
 		t := r.byte()
 		r.valueType(t)
 		m.globalTypes = append(m.globalTypes, t)
-		if mutable := r.byte(); mutable > 1 {
+		mutable := r.byte()
+		if m.mutable += int64(mutable); mutable > 1 {
 			r.fail("global %d: mutability: want 0 or 1, got %d", m.globals, mutable)
 		}
 		m.constant(r)
