@@ -119,6 +119,8 @@ func (p *gpuShare) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth
 	switch {
 	case want == 0:
 		return nil
+	case want < 0: // an overflow
+		return full
 	case want > p.perGPU && want%p.perGPU != 0:
 		return uneven
 	}

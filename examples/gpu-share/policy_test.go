@@ -52,6 +52,7 @@ func TestFilter(t *testing.T) {
 	}{
 		{"no GPU wanted", 0, node("n", 0), "success"},
 		{"no GPU there", 500, node("n", 0), noRoom},
+		{"a sum that overflows", -1 << 63, node("n", 1), noRoom},
 		{"a part", 500, node("n", 1, on("0", 500)), "success"},
 		{"more than is left", 501, node("n", 1, on("0", 500)), noRoom},
 		{"more than one has, though all have it", 600, node("n", 2, on("0", 500), on("1", 500)), noRoom},

@@ -52,6 +52,7 @@ var (
 	isOwed  = berth.Unschedulable("the room is kept for another namespace's minimum")
 	borrows = berth.UnschedulableAndUnresolvable("the pod loses its nominated node, because it would now borrow")
 	badSpec = berth.UnschedulableAndUnresolvable("the namespace's quota is too large or has an invalid amount")
+	tooMuch = berth.UnschedulableAndUnresolvable("the pod's requests are too large to add up")
 	noQuota = berth.Unschedulable("the namespace has no valid quota")
 	noHelp  = berth.UnschedulableAndUnresolvable("no evictions help within the quotas") // the scheduler's own preemption knows no minimums
 )
@@ -128,6 +129,11 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	}
 	if u.own < 0 {
 		return berth.Skip()
+	}
+	for r := range pod.Resources().All() {
+		if r.Request() < 0 { // the scheduler takes it to fit any node
+			return tooMuch
+		}
 	}
 	if pod.NominatedNode() != "" {
 		u.late = map[berth.ID]bool{}

@@ -248,6 +248,20 @@ func TestOverflow(t *testing.T) {
 	}
 }
 
+// Such a request closes a node for others. It gets none, and loses one that its pod has named.
+func TestOverflowingLoan(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{"evil": spec("1", "2"), "blue": spec("2", "")})
+	huge, taker := pod("evil", "huge").Request("cpu", -1<<63), pod("blue", "new")
+	if got := h.Cycle(huge).PreFilter(node("n")); got.Code != berthtest.UnschedulableAndUnresolvable {
+		t.Errorf("want the pod rejected, got %v", got)
+	}
+	n, c := node("n").Pod(huge), h.Cycle(taker)
+	c.PreFilter(n)
+	if got := c.PostFilter(berthtest.Fits(taker), n); len(got.Victims) != 1 {
+		t.Errorf("want the pod evicted, got %+v", got)
+	}
+}
+
 // A loan is taken back once, whether its pod is seen terminating already or not. A minimum is claimed once.
 func TestLoanTakenOnce(t *testing.T) {
 	for _, test := range []struct {

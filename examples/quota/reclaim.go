@@ -49,7 +49,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 			case u.of(other.Namespace()) != nil:
 				if earlier := evicting.of(c, other.Namespace()); earlier != nil {
 					leaving = leaving || earlier.Get("pods", other.UID()).Exists()
-					lent = loans.giveBack(other, leaving, earlier.Get("requests"), lack)
+					lent = loans.giveBack(other, node, leaving, earlier.Get("requests"), lack)
 				}
 				eligible = lent != nil
 			}
@@ -172,19 +172,19 @@ func (all evictions) of(c *berth.PostFilterCycle, namespace berth.ID) *berth.Obj
 // giveBack takes a pod off its namespace's quota if that has more than its minimum of something
 // that is lacking, and returns these resources. A loan is given back once, so pods that are
 // leaving count only for themselves.
-func (u *usage) giveBack(other berth.NodePod, leaving bool, evicted berth.Object, l *lack) (lent []berth.ID) {
+func (u *usage) giveBack(other berth.NodePod, node berth.Node, leaving bool, evicted berth.Object, l *lack) (lent []berth.ID) {
 	q := u.of(other.Namespace())
 	for _, a := range q.amounts {
 		if !leaving {
 			a.used -= a.leaving + evicted.Get(a.resource.String()).Int()
 		}
-		if l.short[a.resource] > 0 && a.used+a.proven > a.min && other.Requests().Get(a.resource) > 0 {
+		if l.short[a.resource] > 0 && a.used+a.proven > a.min && other.Requests().Get(a.resource) != 0 {
 			lent = append(lent, a.resource)
 		}
 	}
 	if lent != nil && !leaving {
 		for i, a := range q.amounts {
-			q.amounts[i].used -= other.Requests().Get(a.resource)
+			q.amounts[i].add(other.Requests().Get(a.resource), node, -1)
 		}
 	}
 	return lent
@@ -220,7 +220,7 @@ func (l *lack) note(other berth.NodePod, lent []berth.ID, leaving bool) {
 	}
 	f := freed{make([]float64, len(l.own.amounts)), lent}
 	for i, a := range l.own.amounts {
-		f.amounts[i] = float64(other.Requests().Get(a.resource))
+		f.amounts[i] = float64(uint64(other.Requests().Get(a.resource))) // one below 0 has overflowed
 	}
 	l.pods[string([]byte(other.UID()))] = f
 }

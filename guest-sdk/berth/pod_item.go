@@ -41,7 +41,8 @@ func (r PodResource) Name() ID {
 	return item(r).id(abi.PodResourceName)
 }
 
-// Request is what the pod requests in all, overhead included.
+// Request is what the pod requests in all, overhead included. As in the scheduler,
+// a sum of huge requests can overflow: take one below 0 as too large.
 func (r PodResource) Request() int64 { return r.amount(abi.PodResourceRequest) }
 
 // NonZeroRequest is Request with the scheduler's minimum of cpu and memory for
