@@ -89,6 +89,7 @@ func (c *commit) before(state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) fwk.
 // AddAttemptedPodGroupIfNeeded has a group back off if a policy refused a pod of it. After a successful simulation it
 // would be the first in the queue again, at once and without end.
 func (q *boundedQueue) AddAttemptedPodGroupIfNeeded(logger klog.Logger, group *framework.QueuedPodGroupInfo, cycle int64, status *fwk.Status) error {
+	defer q.way.group.returned()
 	if q.commit.end() && status.IsSuccess() {
 		status = fwk.NewStatus(fwk.Unschedulable)
 	}

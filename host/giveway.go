@@ -59,6 +59,7 @@ type way struct {
 	events pace.Rates // by namespace
 	times  locked.Value[attemptTimes]
 	writes statusWrites
+	group  wholeGroup
 
 	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack
 
@@ -104,12 +105,15 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	w.times.Unlock()
 	handedBack := map[string]int{} // pods, by namespace
 	for {
+		w.group.returned()
 		entity, err := w.queue.Pop(logger)
 		if entity == nil || err != nil {
 			return entity, err
 		}
 		if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
-			w.places.returned(group)
+			if w.places.returned(group); w.cycles.HasPolicies() {
+				w.group.popped()
+			}
 		}
 		pods := make([]*v1.Pod, 0, entity.Size())
 		entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import "sync"
+
+// wholeGroup keeps lone pods from returning to the queue while a pod group is out of it. With each of them, the queue
+// of Kubernetes 1.37 forgets which group that is, and splits it: pods that have failed so far stay behind, and the
+// others are tried without them. Policies reject waiting pods all the time, so a gang might never be whole again.
+type wholeGroup struct {
+	lone sync.RWMutex // is read by each pod that returns
+	out  bool         // for the scheduling goroutine
+}
+
+func (g *wholeGroup) popped() {
+	g.lone.Lock()
+	g.out = true
+}
+
+// returned lets the lone pods in, before the next group is popped. It may be called without a group.
+func (g *wholeGroup) returned() {
+	if !g.out {
+		return
+	}
+	g.lone.Unlock()
+	g.lone.Lock()
+	g.out = false
+	g.lone.Unlock()
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuretesting "k8s.io/component-base/featuregate/testing"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/hosttest"
+)
+
+// A pod of another namespace is rejected after its wait, between the failures of a group's two pods.
+func TestGroupStaysWhole(t *testing.T) {
+	inBubble(t, "and the lone pod is up to date", func(t *testing.T) {
+		featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+		l, logger := newStreet(t, "a"), klog.Background()
+		second, lone := l.pods[0].DeepCopy(), hosttest.Pod("lone")
+		second.Name, second.UID, lone.Spec.Priority = "second", "second", new(int32(1))
+		l.must(l.store.Add(second))
+		l.must(l.store.Add(lone))
+		l.Add(t.Context(), second)
+		l.Add(t.Context(), lone)
+		waiting, back := l.next(), make(chan error, 1)
+		entity, err := l.way.next(logger)
+		l.must(err)
+		var members []*framework.QueuedPodInfo
+		entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+			members = append(members, p)
+			return true
+		})
+
+		l.must(l.AddUnschedulablePodIfNotPresent(logger, members[0], 0))
+		go func() { back <- l.AddUnschedulablePodIfNotPresent(logger, waiting, 0) }()
+		for len(back) == 0 && !waitsToRead() {
+			runtime.Gosched()
+		}
+		newer := lone.DeepCopy()
+		newer.ResourceVersion = "newer"
+		l.must(l.store.Update(newer))
+		l.must(l.AddUnschedulablePodIfNotPresent(logger, members[1], 0))
+		l.must(l.AddAttemptedPodGroupIfNeeded(logger, entity.(*framework.QueuedPodGroupInfo), 0, fwk.NewStatus(fwk.Unschedulable)))
+
+		if _, summary := l.PendingPods(); len(l.PodsInBackoffQ()) != 3 {
+			t.Errorf("want all three pods backing off, got %s", summary)
+		}
+		if l.must(<-back); waiting.Pod != newer {
+			t.Error("want the lone pod as it is now, got an older version")
+		}
+	})
+}
+
+// waitsToRead says whether a goroutine waits for a read lock, which synctest doesn't see.
+func waitsToRead() bool {
+	stacks := make([]byte, 1<<20)
+	return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "[sync.RWMutex.RLock")
+}
