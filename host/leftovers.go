@@ -41,6 +41,13 @@ func (l *leftovers) begin(uid types.UID, cohort string) {
 	b.pods[uid] = passed{cohort: cohort}
 }
 
+// has says whether a pod of a policy is past Permit.
+func (l *leftovers) has(uid types.UID) bool {
+	_, known := l.book.RLock().pods[uid]
+	l.book.RUnlock()
+	return known
+}
+
 // gone may be called for any pod, and more than once.
 func (l *leftovers) gone(uid types.UID) {
 	b := l.book.Lock()
@@ -94,8 +101,7 @@ func (f *wrapped) passPermit(pod *v1.Pod) {
 // RejectWaitingPod is called for a deleted pod. With false the scheduler frees its node at once. With true it counts on
 // a quick Unreserve, for which a policy's pod may wait in line for minutes.
 func (f *wrapped) RejectWaitingPod(uid types.UID) bool {
-	_, ofPolicy := f.way.leftovers.book.RLock().pods[uid]
-	f.way.leftovers.book.RUnlock()
+	ofPolicy := f.way.leftovers.has(uid)
 	return f.Framework.RejectWaitingPod(uid) && !ofPolicy
 }
 
@@ -106,10 +112,10 @@ func (f *wrapped) RunPostBindPlugins(ctx context.Context, state fwk.CycleState, 
 }
 
 // AddWaitingPod ends the wait of a pod that was deleted during its attempt. The scheduler does that only for a pod that
-// waits already. This one would count for its policies until its time is over.
+// waits already. This one would count for its policies until its time is over, whichever plugin it waits for.
 func (f *wrapped) AddWaitingPod(pod *v1.Pod, waits map[string]time.Duration) {
 	f.Framework.AddWaitingPod(pod, waits)
-	if _, byPolicy := waits[Name]; byPolicy && deleted(f.way.current(pod)) {
+	if f.way.leftovers.has(pod.UID) && deleted(f.way.current(pod)) {
 		f.RejectWaitingPod(pod.UID)
 	}
 }

@@ -97,21 +97,24 @@ func (r *waitingRoom) RejectWaitingPod(types.UID) bool {
 
 func TestDeletedDuringAttempt(t *testing.T) {
 	for name, c := range map[string]struct {
-		plugin string
-		change func(*v1.Pod)
-		waits  bool
+		ofPolicy bool
+		change   func(*v1.Pod)
+		waits    bool
 	}{
-		"it exists":            {Name, func(*v1.Pod) {}, true},
-		"it is replaced":       {Name, func(p *v1.Pod) { p.UID = "another" }, false},
-		"it has a finalizer":   {Name, func(p *v1.Pod) { p.DeletionTimestamp = &metav1.Time{} }, false},
-		"no policy is holding": {"another", func(p *v1.Pod) { p.UID = "another" }, true},
+		"it exists":            {true, func(*v1.Pod) {}, true},
+		"it is replaced":       {true, func(p *v1.Pod) { p.UID = "another" }, false},
+		"it has a finalizer":   {true, func(p *v1.Pod) { p.DeletionTimestamp = &metav1.Time{} }, false},
+		"no policy matches it": {false, func(p *v1.Pod) { p.UID = "another" }, true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l, room := newStreet(t, "a"), &waitingRoom{}
+			if c.ofPolicy {
+				l.way.leftovers.begin(l.pods[0].UID, "a")
+			}
 			now := l.pods[0].DeepCopy()
 			c.change(now)
 			l.must(l.store.Update(now))
-			if (&wrapped{Framework: room, way: l.way}).AddWaitingPod(l.pods[0], map[string]time.Duration{c.plugin: time.Minute}); room.waits != c.waits {
+			if (&wrapped{Framework: room, way: l.way}).AddWaitingPod(l.pods[0], map[string]time.Duration{"GangScheduling": time.Minute}); room.waits != c.waits {
 				t.Errorf("want waiting %t, got %t", c.waits, room.waits)
 			}
 		})
