@@ -19,6 +19,7 @@ import (
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host"
 )
 
 // testAnyTenant has tenants do random things to a running scheduler whose policy fails wherever they like.
@@ -62,7 +63,7 @@ const (
 )
 
 var (
-	failingPoints = slices.Concat(attemptPoints, []abi.Point{abi.QueueingHint, abi.NormalizeScore})
+	failingPoints = slices.Concat(attemptPoints, otherPoints, []abi.Point{abi.QueueingHint, abi.NormalizeScore})
 	vetoingPoints = []abi.Point{abi.PreEnqueue, abi.PreFilter, abi.Filter, abi.Reserve, abi.Permit, abi.PreBind}
 )
 
@@ -70,7 +71,9 @@ var (
 type brawl struct {
 	*World
 	random  *rand.Rand
+	guest   string
 	fields  string // of the policy
+	groups  bool   // some pods belong to pod groups
 	updates int
 	tenants int
 	// Placed pods make the policy fail, too. That can cost the honest namespace its rules or its nodes
@@ -90,9 +93,18 @@ func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
 	for i := range brawlNodes {
 		nodes = append(nodes, node(fmt.Sprint("n", i), "a", 4))
 	}
-	b := &brawl{random: rand.New(rand.NewPCG(seed, 0)), poisons: seed%4 == 0}
+	b := &brawl{random: rand.New(rand.NewPCG(seed, 0)), poisons: seed%4 == 0, groups: seed%3 == 0}
+	b.guest = oneOf(b, brittle, brittlePure)
 	client := fake.NewSimpleClientset(objects(nodes...)...) // managed fields would take most of the time
-	b.World = e.NewWorld(t, Setting{Run: true, Fit: true, Client: servePods(client)})
+	setting := Setting{Run: true, Fit: true, Sort: b.oneIn(2), Gang: b.groups, Client: servePods(client)}
+	if b.groups {
+		gates(t, features.GenericWorkload)
+	}
+	if b.groups && seed%2 == 1 {
+		gates(t, features.TopologyAwareWorkloadScheduling)
+		setting.Generator = host.PlacementName
+	}
+	b.World = e.NewWorld(t, setting)
 	b.tenants = 1 + b.random.IntN(3)
 	match := inNamespace("honest, tenant-0, tenant-1, tenant-2")
 	b.fields = match + "\npermissions: [{action: bind}]\nfailurePolicy: " + oneOf(b, "Ignore", "Ignore", "Fail")
@@ -110,7 +122,7 @@ func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
 // update loads another version of the policy, with the same rules.
 func (b *brawl) update() {
 	b.updates++
-	b.Load(Policy{Name: "brittle", Module: goGuest(b, brittle), Fields: fmt.Sprint(b.fields, "\nweight: ", b.updates)})
+	b.Load(Policy{Name: "brittle", Module: goGuest(b, b.guest), Fields: fmt.Sprint(b.fields, "\nweight: ", b.updates)})
 }
 
 // round ends when a pod that no policy matches has its node.
@@ -134,7 +146,7 @@ func (b *brawl) newPod(namespace, name string) *st.PodWrapper {
 	return pod(name).Namespace(namespace).UID(nextVersion())
 }
 
-// behave creates an honest pod. Nobody can preempt it.
+// behave creates an honest pod, or a group of two. Nobody can preempt them.
 func (b *brawl) behave() {
 	p := b.newPod("honest", fmt.Sprint("honest-", len(b.honest))).Priority(5)
 	switch b.random.IntN(5) {
@@ -145,8 +157,26 @@ func (b *brawl) behave() {
 	case 3:
 		p.Req(map[v1.ResourceName]string{"cpu": "500m"}) // for which it may have to preempt
 	}
-	b.honest = append(b.honest, p.Obj())
-	b.Create(p.Obj())
+	pods := []*v1.Pod{p.Obj()}
+	if b.groups && b.oneIn(2) {
+		b.newGroup(p, fmt.Sprint("g", len(b.honest)), 2, nil) // tenants have groups of the same names
+		twin := st.PodWrapper{Pod: *p.DeepCopy()}
+		pods = append(pods, twin.Name(p.GetName()+"-twin").UID(nextVersion()).Obj())
+	}
+	b.honest = append(b.honest, pods...)
+	b.Create(pods...)
+}
+
+// newGroup puts a pod into a new group, which replaces one of the same name.
+func (b *brawl) newGroup(p *st.PodWrapper, name string, size int32, labels map[string]string) {
+	group := st.MakePodGroup().Namespace(p.GetNamespace()).Name(name).UID(types.UID(nextVersion())).MinCount(size).Priority(*p.Spec.Priority).Obj()
+	group.Labels = labels
+	groups := b.Client.SchedulingV1beta1().PodGroups(group.Namespace)
+	_ = groups.Delete(b.ctx, name, metav1.DeleteOptions{})
+	if _, err := groups.Create(b.ctx, group, metav1.CreateOptions{}); err != nil {
+		b.Fatal(err)
+	}
+	p.PodGroupName(name)
 }
 
 // misbehave changes, deletes or replaces one of a tenant's few pods.
@@ -159,7 +189,14 @@ func (b *brawl) misbehave() {
 	if b.oneIn(40) {
 		oneOf(b, excesses...).of(p.Obj())
 	}
-	p.Label("fail", oneOf(b, failingPoints...).String()).Label("how", oneOf(b, "panic", "panic", "loop", "memory", "error"))
+	how := oneOf(b, "panic", "panic", "loop", "memory", "error")
+	p.Label("fail", oneOf(b, failingPoints...).String()).Label("how", how)
+	if b.groups && b.oneIn(2) {
+		name := fmt.Sprint("g", *p.Spec.Priority)
+		if p.PodGroupName(name); b.oneIn(2) {
+			b.newGroup(p, name, 1+b.random.Int32N(2), map[string]string{"fail": oneOf(b, groupFailings...).point.String(), "how": how})
+		}
+	}
 	if b.poisons && b.oneIn(4) {
 		p.Label("poison", oneOf(b, failingPoints...).String())
 	}

@@ -49,6 +49,7 @@ const (
 	toleration     = "toleration"     // examples/preemption-toleration
 	witness        = "witness"
 	brittle        = "brittle"
+	brittlePure    = "brittle-pure"
 	hoarder        = "hoarder"
 	nosy           = "nosy"
 	census         = "census"
@@ -79,6 +80,7 @@ var builds = map[string]func() ([]byte, error){
 	toleration:     buildPackage("examples/preemption-toleration", ""),
 	witness:        buildOnce("witness", ""),
 	brittle:        buildOnce("brittle", ""),
+	brittlePure:    buildOnce("brittle", "-X main.pure=yes"),
 	hoarder:        buildOnce("hoarder", ""),
 	nosy:           buildOnce("nosy", ""),
 	census:         buildOnce("census", ""),

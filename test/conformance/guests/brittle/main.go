@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command brittle is a guest for tests: it has every point of a pod's attempt, and the labels of pods
+// Command brittle is a guest for tests: it has every point, and the labels of pods and pod groups
 // say where it fails or rejects them.
 package main
 
@@ -8,11 +8,17 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 
 func main() {}
 
+var pure string // set by the linker
+
 func init() {
+	var plugin any = &impure{}
+	if pure != "" {
+		plugin = &brittle{}
+	}
 	berth.Register(&berth.Policy{
-		Name: "brittle", Version: "1",
+		Name: "brittle", Version: "1", Pure: pure != "",
 		Reads: []berth.Section{berth.PodLabels, berth.PodPorts, berth.NodeLabels, berth.NodePods, berth.NodePorts},
-	}, &brittle{})
+	}, plugin)
 }
 
 var (
@@ -32,24 +38,30 @@ var (
 
 type brittle struct{ hoard [][]byte }
 
+// impure also has the points that a pure policy can't have.
+type impure struct{ brittle }
+
 type labelled interface {
 	Label(berth.Key) (berth.ID, bool)
 }
 
-func says(p labelled, key berth.Symbol, value string) bool {
-	got, ok := p.Label(key)
-	return ok && got.String() == value
+func label(p labelled, key berth.Symbol) string {
+	if value, ok := p.Label(key); ok {
+		return value.String()
+	}
+	return ""
 }
 
-// breaks fails as a pod says.
-func (b *brittle) breaks(p labelled) *berth.Status {
-	if says(p, how, "panic") {
+func says(p labelled, key berth.Symbol, value string) bool { return label(p, key) == value }
+
+func (b *brittle) breaks(how string) *berth.Status {
+	if how == "panic" {
 		panic("told to panic")
 	}
-	for says(p, how, "loop") {
+	for how == "loop" {
 		b.hoard = nil
 	}
-	for says(p, how, "memory") {
+	for how == "memory" {
 		b.hoard = append(b.hoard, make([]byte, 4<<20))
 	}
 	return failed
@@ -58,12 +70,12 @@ func (b *brittle) breaks(p labelled) *berth.Status {
 // at is the answer about a pod at a point.
 func (b *brittle) at(point string, p berth.Pod, nodes ...berth.Node) *berth.Status {
 	if says(p, fail, point) {
-		return b.breaks(p)
+		return b.breaks(label(p, how))
 	}
 	for _, n := range nodes {
 		for other := range n.Pods().All() {
 			if says(other, poison, point) {
-				return b.breaks(other)
+				return b.breaks(label(other, how))
 			}
 		}
 	}
@@ -86,16 +98,25 @@ func (b *brittle) QueueingHint(_ *berth.Cycle, p berth.Pod, _ berth.ClusterEvent
 	return b.at("queueing_hint", p) == nil
 }
 
+func (b *brittle) QueueKey(_ *berth.Cycle, p berth.Pod) int64 {
+	b.at("queue_key", p)
+	return 0
+}
+
+func (b *brittle) SignPod(_ *berth.Cycle, p berth.Pod) (string, *berth.Status) {
+	return "", b.at("sign_pod", p)
+}
+
 func (b *brittle) PreFilter(c *berth.Cycle, p berth.Pod) (*berth.NodeSet, *berth.Status) {
 	c.SetState(state{})
 	return nil, b.at("pre_filter", p)
 }
 
-func (b *brittle) AddPod(_ *berth.Cycle, p, _ berth.Pod, n berth.Node) *berth.Status {
+func (b *impure) AddPod(_ *berth.Cycle, p, _ berth.Pod, n berth.Node) *berth.Status {
 	return b.at("add_pod", p, n)
 }
 
-func (b *brittle) RemovePod(_ *berth.Cycle, p, _ berth.Pod, n berth.Node) *berth.Status {
+func (b *impure) RemovePod(_ *berth.Cycle, p, _ berth.Pod, n berth.Node) *berth.Status {
 	return b.at("remove_pod", p, n)
 }
 
