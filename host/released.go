@@ -70,7 +70,7 @@ func hasUnboundVolumes(h fwk.Handle, pod *v1.Pod) bool {
 		if name == "" {
 			return false
 		}
-		claim, err := h.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace).Get(name)
+		claim, err := volumeClaim(h, pod, name)
 		return err != nil || claim.Spec.VolumeName == ""
 	})
 }

@@ -60,6 +60,7 @@ var cases = []struct {
 	{"Queueing events of large objects", testLargeEvents},
 	{"Queueing events without end", testManyEvents},
 	{"Permit", testPermit},
+	{"Changes while a pod waits", testPremises},
 	{"Binding", testBinding},
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/test/lab"
+)
+
+// A waiting pod gives back what no quota counts any more. Its gang would wait for longer than the test.
+func TestWaitEndsWithPremises(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("premises", 1, cores("4"))})
+	g.load("gang", func(spec map[string]any) { spec["config"].(map[string]any)["timeoutSeconds"] = 600 })
+	waits := func(name string, change ...func(*corev1.Pod)) {
+		g.create(g.gangOf(name, 2, 1, change...)...)
+		g.until(name+" to wait", func() bool {
+			pod, err := cluster.Client.CoreV1().Pods(g.name).Get(g.ctx, name+"-0", metav1.GetOptions{})
+			return err == nil && pod.Status.NominatedNodeName != ""
+		})
+	}
+	claiming := func(p *corev1.Pod) {
+		g.apply(fmt.Sprintf(`{apiVersion: resource.k8s.io/v1, kind: ResourceClaim, metadata: {name: %s, namespace: %s},
+  spec: {devices: {requests: [{name: r, exactly: {deviceClassName: premises}}]}}}`, p.Name, g.name))
+		p.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "c", ResourceClaimName: &p.Name}}
+	}
+	g.apply(`{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: premises}, spec: {}}`)
+	g.apply(`{apiVersion: resource.k8s.io/v1, kind: ResourceSlice, metadata: {name: premises},
+  spec: {driver: example.com, nodeName: premises-000, pool: {name: p, resourceSliceCount: 1}, devices: [{name: gpu}]}}`)
+
+	waits("claims", claiming)
+	g.create(g.pod("needs-device", "1m", claiming))
+	g.says("needs-device", "cannot allocate all claims")
+	g.check(cluster.Client.ResourceV1().ResourceClaims(g.name).Delete(g.ctx, "claims-0", metav1.DeleteOptions{}))
+	g.bound("needs-device")
+	g.delete("claims-0")
+
+	waits("shrinks")
+	g.create(g.pod("needs-room", "3500m"))
+	g.says("needs-room", "Insufficient cpu")
+	smaller := `{"spec": {"containers": [{"name": "main", "resources": {"requests": {"cpu": "1m"}}}]}}`
+	_, err := cluster.Client.CoreV1().Pods(g.name).Patch(g.ctx, "shrinks-0", types.StrategicMergePatchType, []byte(smaller), metav1.PatchOptions{}, "resize")
+	g.check(err)
+	g.bound("needs-room")
+}
