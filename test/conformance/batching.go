@@ -62,6 +62,8 @@ func testBatching(t *testing.T, e Engine) {
 		}
 	})
 	t.Run("a policy's own say", func(t *testing.T) {
+		w := e.NewWorld(t, Setting{}) // among the idle policies above, a new version would rest and answer late
+		sign := func(p *st.PodWrapper) fwk.PodSignature { return w.framework(p.Obj()).SignPod(w.ctx, p.Obj()) }
 		say := func(how, failure string) Policy {
 			return Policy{Name: "signer", Module: goGuest(t, signer), Config: "{how: " + how + "}", Fields: "failurePolicy: " + failure + "\n" + inNamespace("signed")}
 		}
@@ -116,7 +118,6 @@ func testBatching(t *testing.T, e Engine) {
 				w.Eventually("a fault of cause "+c.cause+" is counted", func() bool { return w.faults(name, "sign_pod", c.cause) == before+1 })
 			}
 		}
-		w.Remove("signer")
 	})
 	t.Run("scores of an earlier cycle", func(t *testing.T) {
 		want := w.Evaluate(base("p0").Obj())
