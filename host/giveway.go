@@ -358,7 +358,8 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	}
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
 	if cs := run.StateOf(state); cs.PastPermit() {
-		f.queue.released(pod)
+		f.queue.released(pod, premisesOf(state))
+		f.queue.lostNode(pod, node)
 		cs.Unreserve(pod, state.IsPodGroupSchedulingCycle())
 	}
 	f.requests.victims.Delete(pod.UID)

@@ -38,6 +38,7 @@ type nominations struct {
 	held     map[types.UID]*lease
 	ended    map[types.UID]ended
 	unshown  []*v1.Pod // whose nominations ended before their status showed them: the scheduler wakes nobody for these
+	shown    []*v1.Pod // whose nominations an attempt ended: it wakes others only if the patch of the status succeeds
 	sweeping bool
 }
 
@@ -125,12 +126,24 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	} else if n.ended[pod.UID] == (ended{node: node}) {
 		node = ""
 	}
+	if held := n.held[pod.UID]; held != nil && held.node == written && node != written && q.way.cycles.HasPolicies() {
+		n.shown = append(n.shown, pod)
+	}
 	if n.drop(q, pod, node); node != "" {
 		n.hold(q, pod, node)
 	} else if written != "" && q.way.cycles.HasPolicies() && q.way.pending(pod) != nil { // else no Delete follows
 		n.ended[pod.UID] = ended{node: written}
 	}
 	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
+}
+
+// lostNode notes that a pod's wait is over. The scheduler has written the node into its status, and doesn't
+// take that back if its informer is behind. The update would come as a nomination.
+func (q *boundedQueue) lostNode(pod *v1.Pod, node string) {
+	defer q.nominations.Unlock()
+	if n := q.nominations.Lock(); q.way.pending(pod) != nil { // else no Delete follows
+		n.ended[pod.UID] = ended{node: node}
+	}
 }
 
 // DeleteNominatedPodIfExists is called when a pod gets its node.
@@ -171,7 +184,7 @@ func (q *boundedQueue) sweep() {
 	}
 	n := q.nominations.Lock()
 	defer q.nominations.Unlock()
-	if n.sweeping = len(n.held)+len(n.unshown) > 0 && !q.way.world.Closed.Load(); n.sweeping {
+	if n.sweeping = len(n.held)+len(n.unshown)+len(n.shown) > 0 && !q.way.world.Closed.Load(); n.sweeping {
 		time.AfterFunc(sweepEvery, q.sweep)
 	}
 }
@@ -205,7 +218,12 @@ func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
 			due = append(due, now)
 		}
 	}
-	unshown, n.unshown = n.unshown, nil
+	for _, pod := range n.shown {
+		if now := q.way.pending(pod); now != nil && now.Status.NominatedNodeName == pod.Status.NominatedNodeName {
+			n.unshown = append(n.unshown, pod)
+		}
+	}
+	unshown, n.unshown, n.shown = n.unshown, nil, nil
 	return due, lapsed, unshown
 }
 

@@ -142,12 +142,35 @@ func TestClearedNominationStays(t *testing.T) {
 	})
 }
 
+// The status shows the node of a wait only after the pod has lost it.
+func TestLostNodeIsNoNomination(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l, state := newStreet(t, "a"), framework.NewCycleState()
+		f, pod := l.wrap(permitting{}), l.pods[0]
+		l.gates[Name].(*Berth).host.cycles.Begin(state, "berth", pod, nil)
+		f.RunPermitPlugins(t.Context(), state, pod, "n")
+		f.RunReservePluginsUnreserve(t.Context(), state, pod, "n")
+		l.way.writes.pods.Clear()
+		l.reject(nominate(""))
+		if l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" }); l.nominated() {
+			t.Error("want no nomination, got one")
+		}
+	})
+}
+
 // The owner can make a pod too large for the patch of its status. Its room is for others as soon as the nomination ends.
 func TestUnshownNominationEnds(t *testing.T) {
 	again := func(change *fwk.NominatingInfo) func(*street) {
 		return func(l *street) {
 			l.Activate(klog.Background(), map[string]*v1.Pod{"": l.pods[0]})
 			l.reject(change)
+		}
+	}
+	cleared := func(status string) func(*street) {
+		return func(l *street) {
+			l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+			again(nominate(""))(l)
+			l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = status })
 		}
 	}
 	for name, c := range map[string]struct {
@@ -157,6 +180,8 @@ func TestUnshownNominationEnds(t *testing.T) {
 		"deleted":       {func(l *street) { l.Delete(klog.Background(), l.pods[0]) }, true},
 		"gone first":    {func(l *street) { l.must(l.store.Delete(l.pods[0])) }, true}, // from the informer, before the queue hears of it
 		"cleared":       {again(nominate("")), true},
+		"still shown":   {cleared("n"), true},
+		"patched":       {cleared(""), false}, // the scheduler's handler wakes it
 		"another node":  {again(nominate("m")), true},
 		"the same node": {again(nominate("n")), false},
 		"no policy":     {func(l *street) { l.way.cycles.Active.Store(run.NewActiveSet(1, nil)); again(nominate(""))(l) }, false},

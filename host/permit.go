@@ -37,7 +37,7 @@ func (b *Berth) Permit(_ context.Context, state fwk.CycleState, pod *v1.Pod, nod
 		return fwk.AsStatus(err), 0
 	}
 	h := b.host
-	w := h.holds.Begin(cs.Cycle, b.handle, node, notedClaims(state))
+	w := h.holds.Begin(cs.Cycle, b.handle, node, premisesOf(state).claims)
 	var reasons []string
 	var longest time.Duration
 	for i, cp := range cs.Policies {

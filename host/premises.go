@@ -26,12 +26,21 @@ const (
 	claimGone   = "a claim of the pod was deleted while it waited for approval, so it is tried again"
 )
 
-// claimUIDs are those of a pod's volume claims and resource claims.
-type claimUIDs struct{ sets.Set[types.UID] }
+// premises are a pod's claims as its attempt found them.
+type premises struct {
+	claims  sets.Set[types.UID] // for volumes and for devices
+	unbound bool                // one of them has no volume yet
+}
 
-const claimsKey fwk.StateKey = "berth-claims"
+const premisesKey fwk.StateKey = "berth-premises"
 
-func (c claimUIDs) Clone() fwk.StateData { return c }
+func (p premises) Clone() fwk.StateData { return p }
+
+func premisesOf(state fwk.CycleState) premises {
+	noted, _ := state.Read(premisesKey)
+	p, _ := noted.(premises)
+	return p
+}
 
 // RunPreFilterPlugins notes the claims before any plugin reads them. By Permit, new ones may have their names.
 func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
@@ -40,50 +49,49 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 		assumed := func(name string) (metav1.Object, error) {
 			return f.SharedDRAManager().ResourceClaims().Get(pod.Namespace, name)
 		}
-		if found := claimsOf(f.way.world.Handle, pod, assumed); len(found) > 0 {
-			state.Write(claimsKey, claimUIDs{sets.New(found...)})
+		if p := findPremises(f.way.world.Handle, pod, assumed); p.claims != nil {
+			state.Write(premisesKey, p)
 		}
 	}
 	return f.Framework.RunPreFilterPlugins(ctx, state, pod)
 }
 
-// claimsOf has an empty UID for each claim that is missing.
-func claimsOf(h fwk.Handle, pod *v1.Pod, resourceClaim func(name string) (metav1.Object, error)) (uids []types.UID) {
-	add := func(claim metav1.Object, err error) {
-		if uids = append(uids, ""); err == nil {
-			uids[len(uids)-1] = claim.GetUID()
-		}
-	}
+func findPremises(h fwk.Handle, pod *v1.Pod, resourceClaim func(name string) (metav1.Object, error)) (p premises) {
 	for i := range pod.Spec.Volumes {
 		if name := view.ClaimOf(pod, &pod.Spec.Volumes[i]); name != "" {
-			add(volumeClaim(h, pod, name))
+			claim, err := h.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace).Get(name)
+			p.add(claim, err)
+			p.unbound = p.unbound || err != nil || claim.Spec.VolumeName == ""
 		}
 	}
 	if len(pod.Spec.ResourceClaims) == 0 || h.SharedDRAManager() == nil {
-		return uids
+		return p
 	}
 	for _, c := range pod.Spec.ResourceClaims {
 		if c.ResourceClaimName != nil {
-			add(resourceClaim(*c.ResourceClaimName))
+			p.add(resourceClaim(*c.ResourceClaimName))
 		}
 	}
 	for _, c := range pod.Status.ResourceClaimStatuses { // made from templates
 		if c.ResourceClaimName != nil {
-			add(resourceClaim(*c.ResourceClaimName))
+			p.add(resourceClaim(*c.ResourceClaimName))
 		}
 	}
-	return uids
+	return p
 }
 
-func volumeClaim(h fwk.Handle, pod *v1.Pod, name string) (*v1.PersistentVolumeClaim, error) {
-	return h.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace).Get(name)
-}
+// noClaim stands for a claim that wasn't found. It may have existed just while a plugin looked.
+const noClaim types.UID = "missing"
 
-// notedClaims are those that an attempt began with.
-func notedClaims(state fwk.CycleState) sets.Set[types.UID] {
-	noted, _ := state.Read(claimsKey)
-	c, _ := noted.(claimUIDs)
-	return c.Set
+func (p *premises) add(claim metav1.Object, err error) {
+	if p.claims == nil {
+		p.claims = sets.New[types.UID]()
+	}
+	if err != nil {
+		p.claims.Insert(noClaim)
+	} else {
+		p.claims.Insert(claim.GetUID())
+	}
 }
 
 // checkPremises ends a wait that has just begun, for changes during the attempt. Later ones come as events.
@@ -94,7 +102,7 @@ func (h *Host) checkPremises(pod *v1.Pod, w *hold.Waiting) {
 	}
 	if now := current(informers.Core().V1().Pods().Lister(), pod); !deleted(now) && now.Generation > pod.Generation {
 		h.recallOlder(now)
-	} else if w.Claims != nil && !w.Claims.Equal(sets.New(claimsOf(h.world.Handle, pod, newest)...)) {
+	} else if w.Claims.Has(noClaim) || !findPremises(h.world.Handle, pod, newest).claims.IsSuperset(w.Claims) {
 		h.holds.Recall(claimGone, func(other *hold.Waiting) bool { return other == w })
 	}
 }

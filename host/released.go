@@ -4,7 +4,6 @@ package host
 
 import (
 	"math"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,19 +25,19 @@ const releaseDelay = 100 * time.Millisecond
 var assumables = [...]struct {
 	resource fwk.EventResource
 	object   any // for hints of other plugins, which see no change
-	of       func(fwk.Handle, *v1.Pod) bool
 }{
-	{fwk.ResourceSlice, &resourceapi.ResourceSlice{}, hasDevices},
-	{fwk.PersistentVolume, &v1.PersistentVolume{}, hasUnboundVolumes},
+	{fwk.ResourceSlice, &resourceapi.ResourceSlice{}},
+	{fwk.PersistentVolume, &v1.PersistentVolume{}},
 }
 
 // releases says for each of these whether an event is on its way.
 type releases [len(assumables)]atomic.Bool
 
 // released wakes the pods that may lack what a pod had. Their attempts count: see vacated.go.
-func (q *boundedQueue) released(pod *v1.Pod) {
+func (q *boundedQueue) released(pod *v1.Pod, p premises) {
+	had := [len(assumables)]bool{hasDevices(q.way.world.Handle, pod), p.unbound}
 	for i, a := range assumables {
-		if !a.of(q.way.world.Handle, pod) {
+		if !had[i] {
 			continue
 		}
 		if q.way.vacate(q.way.matching(pod), math.MaxInt32); q.releases[i].Swap(true) {
@@ -62,15 +61,4 @@ func hasDevices(h fwk.Handle, pod *v1.Pod) bool {
 		}
 	}
 	return false
-}
-
-func hasUnboundVolumes(h fwk.Handle, pod *v1.Pod) bool {
-	return slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool {
-		name := view.ClaimOf(pod, &v)
-		if name == "" {
-			return false
-		}
-		claim, err := volumeClaim(h, pod, name)
-		return err != nil || claim.Spec.VolumeName == ""
-	})
 }

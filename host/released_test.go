@@ -60,17 +60,21 @@ func TestReleasedWakes(t *testing.T) {
 			l := newStreet(t, "aa")
 			f, q := l.wrap(permitting{}), &hearing{SchedulingQueue: l.boundedQueue.SchedulingQueue}
 			l.boundedQueue.SchedulingQueue, l.handle.DRA = q, hosttest.GPUClass{}
-			for name, volume := range map[string]string{"bound": "v", "unbound": ""} {
+			bind := func(name, volume string) {
 				claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}, Spec: v1.PersistentVolumeClaimSpec{VolumeName: volume}}
 				l.must(l.handle.Factory.Core().V1().PersistentVolumeClaims().Informer().GetStore().Add(claim))
 			}
 			for _, pod := range l.pods {
-				state := framework.NewCycleState()
+				state, placed := framework.NewCycleState(), &v1.Pod{ObjectMeta: pod.ObjectMeta, Spec: c.spec}
+				bind("bound", "v")
+				bind("unbound", "")
+				state.Write(premisesKey, findPremises(l.handle, placed, nil))
+				bind("unbound", "chosen by its owner meanwhile")
 				if !c.noPolicy {
 					l.gates[Name].(*Berth).host.cycles.Begin(state, "berth", pod, nil)
 				}
 				f.RunPermitPlugins(t.Context(), state, pod, "n")
-				f.RunReservePluginsUnreserve(t.Context(), state, &v1.Pod{ObjectMeta: pod.ObjectMeta, Spec: c.spec}, "n")
+				f.RunReservePluginsUnreserve(t.Context(), state, placed, "n")
 			}
 			time.Sleep(releaseDelay)
 			synctest.Wait()

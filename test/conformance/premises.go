@@ -80,6 +80,16 @@ func testPremises(t *testing.T, e Engine) {
 	}
 }
 
+// testOldWait starts a scheduler with a pod that was waiting on a node, doesn't fit any more, and never preempts.
+func testOldWait(t *testing.T, e Engine) {
+	old := pod("old").Req(cpus(3)).PreemptionPolicy(v1.PreemptNever).NominatedNodeName("n1").Obj()
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: append(objects(node("n1", "a", 2)), old), First: []Policy{binding(t, "default", "{}", "")}})
+	w.Pending(old)
+	other := pod("other").Namespace("other").Req(cpus(1)).Obj()
+	w.Create(other)
+	w.Bound(other)
+}
+
 // put and remove return when the scheduler's informer has the change.
 func (w *World) put(o apiObject)    { w.setVersion(o, nextVersion()) }
 func (w *World) remove(o apiObject) { w.setVersion(o, "") }

@@ -61,6 +61,7 @@ var cases = []struct {
 	{"Queueing events without end", testManyEvents},
 	{"Permit", testPermit},
 	{"Changes while a pod waits", testPremises},
+	{"A wait from before a restart", testOldWait},
 	{"Binding", testBinding},
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},
