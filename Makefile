@@ -27,6 +27,9 @@ RACE_PKGS ?= ./host/answers ./host/engine/... ./host/guest/... ./host/weave/...
 # Tests that give the compiler's process less memory than the race detector takes by itself.
 NOT_RACE := ^TestCompileMemory$$|^TestShare$$|^TestBombs$$/^memory$$
 
+# Tests that take minutes under the race detector. `make test` runs them without it, and `make race` with it.
+SLOW_RACE := ^(TestWeavingMemory|TestCollectorGetsIn|TestMutatedGoModule|FuzzRegisters)$$
+
 # What is built for the engine wasmtime, too.
 WASMTIME := -tags netgo,osusergo,wasmtime $(RACE_PKGS) ./host/codecache ./host/module ./test/conformance ./test/bench/eval
 
@@ -68,7 +71,7 @@ policies: build
 # Without cached results: Go doesn't see the sources of guests and schedulers that tests build.
 test: check
 	time go test -count=1 -timeout 30m ./...
-	time CGO_ENABLED=1 go test -count=1 -timeout 30m -race $(RACE_PKGS)
+	time CGO_ENABLED=1 go test -count=1 -timeout 30m -race -skip '$(SLOW_RACE)' $(RACE_PKGS)
 	time CGO_ENABLED=1 go test -count=1 -timeout 30m -skip TestWazero/. $(WASMTIME)
 
 .PHONY: race

@@ -148,7 +148,7 @@ func TestNominationTakenBack(t *testing.T) {
 			f := newFramework(t, plugins...)
 			var result *fwk.PostFilterResult
 			if c.asked {
-				result, _ = b.noRoom(hosttest.Pod("p"), true)
+				result, _ = b.noRoom(true)
 			} else {
 				state := framework.NewCycleState()
 				state.Write(run.StateKey, run.Idle{})

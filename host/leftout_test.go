@@ -68,7 +68,7 @@ func TestLeftOut(t *testing.T) {
 		}, want: "gate (pre_enqueue: fuel: x)"},
 		"at the gate, too": {entries: []*run.Entry{broken}, play: func(h *Host, _ *run.CycleState) { h.ungated.note("p", run.LeftOut{Policy: "broken", Why: "other"}) }, want: "broken (no version can run: module: truncated)"},
 		"while it waits": {entries: []*run.Entry{runtest.Entry(runtest.Version(t, "a", "failurePolicy: Ignore", abi.Permit))}, play: func(h *Host, cs *run.CycleState) {
-			w := h.holds.Begin(cs.Cycle, h.world.Handle, "n0", nil)
+			w := h.holds.Begin(cs.Cycle, h.world.Handle, "n0")
 			h.holds.Add(w, cs.Policies[0].Entry, time.Minute, "", "")
 			for range run.QuarantineAfter {
 				cs.Policies[0].Health.FaultAt(run.InCycles, hosttest.Now)

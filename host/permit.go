@@ -37,7 +37,7 @@ func (b *Berth) Permit(_ context.Context, state fwk.CycleState, pod *v1.Pod, nod
 		return fwk.AsStatus(err), 0
 	}
 	h := b.host
-	w := h.holds.Begin(cs.Cycle, b.handle, node, premisesOf(state).claims)
+	w := h.holds.Begin(cs.Cycle, b.handle, node)
 	var reasons []string
 	var longest time.Duration
 	for i, cp := range cs.Policies {
@@ -60,7 +60,6 @@ func (b *Berth) Permit(_ context.Context, state fwk.CycleState, pod *v1.Pod, nod
 	case rejected != nil:
 		return fwk.NewStatus(fwk.Unschedulable, rejected.Reason), 0
 	case wait:
-		h.checkPremises(pod, w)
 		return fwk.NewStatus(fwk.Wait, reasons...), longest + graceOfPermit
 	}
 	return nil, 0

@@ -33,7 +33,7 @@ func TestDecidingVersion(t *testing.T) {
 		pod := hosttest.Pod("p")
 		listed := handle.List(pod)
 		cs := h.cycles.Begin(framework.NewCycleState(), "berth", pod, hosttest.Nodes("n0"))
-		w := h.holds.Begin(cs.Cycle, b.handle, "n0", nil)
+		w := h.holds.Begin(cs.Cycle, b.handle, "n0")
 		h.holds.Add(w, cs.Policies[0].Entry, time.Minute, "", "")
 		h.holds.Wait(w)
 		h.cycles.Active.Store(run.NewActiveSet(2, []*run.Entry{runtest.Entry(next)}))

@@ -71,12 +71,12 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	}
 	serves := cs != nil && cs.Implements(abi.PostFilter)
 	if !serves && !b.host.evictor.Knows(pod.UID) { // the policy may be gone, its victims not yet
-		return b.noRoom(pod, false)
+		return b.noRoom(false)
 	}
 	q := &postFilter{room: room{Berth: b, ctx: ctx, cs: cs, point: abi.PostFilter}, state: state, pod: pod, nodes: nodes().NodeInfos()}
 	switch n := q.remaining(m); {
 	case n == 0 && !serves:
-		return b.noRoom(pod, false)
+		return b.noRoom(false)
 	case n > 0:
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}
@@ -94,7 +94,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	slices.SortFunc(q.candidates, func(x, y fwk.NodeInfo) int { return int(index.Place(x)) - int(index.Place(y)) })
 	switch end := q.resume(); {
 	case end.passed:
-		return b.noRoom(pod, true, end.status.Reasons()...)
+		return b.noRoom(true, end.status.Reasons()...)
 	case end.final: // as DefaultPreemption when it finds nothing: a nomination from before is of no use any more
 		return framework.NewPostFilterResultWithNominatedNode(""), end.status
 	case end.plan == nil || len(end.plan.Nodes) == 0:
@@ -120,13 +120,8 @@ func (q *postFilter) hasRoom() bool {
 // taken back, or the pod's requests would count on that node for others: the scheduler does
 // so in a profile without PostFilter plugins, and DefaultPreemption when it finds nothing.
 // asked says that a policy may have nominated the pod; DynamicResources never does.
-//
-// DefaultPreemption would leave a pod that never preempts its nomination for ever. A wait in Permit can give it one.
-func (b *Berth) noRoom(pod *v1.Pod, asked bool, reasons ...string) (*fwk.PostFilterResult, *fwk.Status) {
+func (b *Berth) noRoom(asked bool, reasons ...string) (*fwk.PostFilterResult, *fwk.Status) {
 	status := fwk.NewStatus(fwk.Unschedulable, reasons...)
-	if p := pod.Spec.PreemptionPolicy; p != nil && *p == v1.PreemptNever && b.host.cycles.HasPolicies() {
-		return framework.NewPostFilterResultWithNominatedNode(""), status
-	}
 	plugins := b.enabled()
 	if plugins == nil {
 		return nil, status

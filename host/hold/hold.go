@@ -11,7 +11,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -69,8 +68,6 @@ type holdName struct{ policy, name string }
 // Waiting is a pod from Permit's begin to its cycle's end. The table's lock guards what
 // follows since.
 type Waiting struct {
-	Claims sets.Set[types.UID] // for which the pod has devices and volumes
-
 	cycle  *run.Cycle
 	handle fwk.Handle
 	node   string
@@ -82,9 +79,6 @@ type Waiting struct {
 	settled *Decision           // what the framework is to be told
 	notice  *time.Timer         // until an Event says that the pod waits
 }
-
-// Pod is the pod as its attempt saw it.
-func (w *Waiting) Pod() *v1.Pod { return w.cycle.Pod }
 
 // hold is one policy's wait on a pod.
 type hold struct {
@@ -102,13 +96,11 @@ type Decision struct {
 	Reason string // of a rejection, with the policy's name
 	// ignored is why the policy can't decide any more, if it is to be ignored.
 	ignored string
-	// recalled has the pod return after its back-off, without any event.
-	recalled bool
 }
 
 // Begin notes that Permit begins for a pod.
-func (h *Holds) Begin(c *run.Cycle, handle fwk.Handle, node string, claims sets.Set[types.UID]) *Waiting {
-	w := &Waiting{Claims: claims, cycle: c, handle: handle, node: node, since: h.world.Clock(), by: map[string]*hold{}, early: map[string]Decision{}}
+func (h *Holds) Begin(c *run.Cycle, handle fwk.Handle, node string) *Waiting {
+	w := &Waiting{cycle: c, handle: handle, node: node, since: h.world.Clock(), by: map[string]*hold{}, early: map[string]Decision{}}
 	t := h.table.Lock()
 	defer h.table.Unlock()
 	if t.pods == nil {
@@ -354,23 +346,6 @@ func (h *Holds) Review() {
 	}
 }
 
-// Recall ends all holds on the pods whose attempts are out of date.
-func (h *Holds) Recall(reason string, outdated func(*Waiting) bool) {
-	var settled []*Waiting
-	t := h.table.Lock()
-	for _, w := range t.pods {
-		if w.asked && w.settled == nil && outdated(w) {
-			w.settled = &Decision{Reason: reason, recalled: true}
-			t.stop(w)
-			settled = append(settled, w)
-		}
-	}
-	h.table.Unlock()
-	for _, w := range settled {
-		h.tell(w, firstRetry)
-	}
-}
-
 // settle tells the framework what became of a pod that waited.
 func (h *Holds) settle(w *Waiting) {
 	if d := w.settled; !d.Allow {
@@ -402,12 +377,9 @@ func (h *Holds) tell(w *Waiting, retry time.Duration) {
 		})
 		return
 	}
-	switch {
-	case w.settled.Allow:
+	if w.settled.Allow {
 		wp.Allow(h.plugin)
-	case w.settled.recalled:
-		wp.Preempt(h.plugin, w.settled.Reason)
-	default:
+	} else {
 		wp.Reject(h.plugin, w.settled.Reason)
 	}
 }

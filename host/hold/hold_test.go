@@ -62,7 +62,7 @@ func permitted(h *host, pod *v1.Pod, during func(), timeouts map[string]time.Dur
 	cs := h.cycles.Begin(framework.NewCycleState(), "berth", pod, hosttest.Nodes("n0"))
 	cs.Reserved.Store(true)
 	h.states = append(h.states, cs)
-	w := h.holds.Begin(cs.Cycle, &h.handle, "n0", nil)
+	w := h.holds.Begin(cs.Cycle, &h.handle, "n0")
 	if during != nil {
 		during()
 	}

@@ -67,7 +67,7 @@ func openGallery(t *testing.T, setup gallerySetup) *gallery {
 	g.apply(string(config.RBAC))
 	kubeconfig, err := cluster.ServiceAccountKubeconfig(g.ctx, g.policies(), "berth-scheduler")
 	g.check(err)
-	g.options = lab.SchedulerOptions{ConfigYAML: g.profile(setup.Plugins) + setup.Config, Kubeconfig: kubeconfig, Args: setup.Args}
+	g.options = lab.SchedulerOptions{ConfigYAML: g.profile(setup.Plugins) + setup.Config, Kubeconfig: kubeconfig, Args: append(setup.Args, "--berth-cache-dir="+compiled)}
 	g.scheduler = g.start(g.options)
 	return g
 }
@@ -143,9 +143,14 @@ func (g *gallery) load(example string, edit func(spec map[string]any)) {
 	}
 }
 
-// build builds an example with berth build.
+var builtExamples = map[string][]byte{}
+
+// build builds an example with berth build, once for all tests.
 func (g *gallery) build(example string) []byte {
 	g.t.Helper()
+	if wasm, known := builtExamples[example]; known {
+		return wasm
+	}
 	command, err := berth()
 	g.check(err)
 	file := filepath.Join(g.t.TempDir(), "policy.wasm")
@@ -155,6 +160,7 @@ func (g *gallery) build(example string) []byte {
 	}
 	wasm, err := os.ReadFile(file)
 	g.check(err)
+	builtExamples[example] = wasm
 	return wasm
 }
 

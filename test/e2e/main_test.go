@@ -21,6 +21,7 @@ import (
 var (
 	cluster   *lab.Cluster
 	scheduler string // path of the berth-scheduler binary
+	compiled  string // the code cache of berth, and of the galleries' schedulers
 	// team-pools in two builds: the same source under other versions.
 	modules = map[string][]byte{}
 )
@@ -46,6 +47,10 @@ func run(m *testing.M) (int, error) {
 		return 0, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	compiled = filepath.Join(dir, "compiled")
+	if err := os.Setenv("BERTH_CACHE_DIR", compiled); err != nil {
+		return 0, err
+	}
 	scheduler = filepath.Join(dir, "berth-scheduler")
 	if err := goBuild("-o", scheduler, "../../cmd/berth-scheduler"); err != nil {
 		return 0, err
