@@ -40,7 +40,7 @@
 //   - Time for attempts: run/grouptime.go bounds that of a pod group, and giveway.go lets others go first after slow ones.
 //     handback.go keeps the places of those that give way. run/bindings.go shares an instance with pods past Permit.
 //   - What no plugin can do: framework.go wraps the profiles, inflight.go, released.go, wholegroup.go and nominations.go the queue,
-//     and requests.go the client. premises.go ends the wait of a pod whose spec or claims change.
+//     and requests.go the client. recalls.go ends the wait of a pod whose requests or claims change.
 //
 // The life of a pod, and the function to open for each step:
 //

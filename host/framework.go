@@ -21,7 +21,7 @@ import (
 // scheduler runs.
 func Wrap(h *Host, s *scheduler.Scheduler) {
 	q := boundQueue(h, s.SchedulingQueue)
-	s.SchedulingQueue, s.NextEntity, s.FailureHandler = q, q.way.next, q.way.writes.around(s.FailureHandler)
+	s.SchedulingQueue, s.NextEntity, s.FailureHandler = q, q.way.next, q.way.writes.around(q.clearingNever(s.FailureHandler))
 	assumed := func(pod *v1.Pod) bool {
 		is, _ := s.Cache.IsAssumedPod(pod)
 		return is

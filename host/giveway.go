@@ -64,6 +64,7 @@ type way struct {
 	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack
 
 	leftovers *leftovers
+	recalls   *recalls
 	vacated   atomic.Pointer[vacated] // last
 	highest   *cache.Expiring         // priority of a namespace's slow attempts; see outranks
 	delays    *cache.Expiring         // by class, until they reach slowPriority
@@ -86,13 +87,13 @@ type attemptTimes struct {
 func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	w := &way{
-		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers,
+		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers, recalls: &h.recalls,
 		events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
 		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(),
 	}
-	h.requests.wrote = w.wrote
+	h.requests.wrote, h.requests.recalled = w.wrote, h.recalls.recalled
 	return w
 }
 
@@ -310,7 +311,9 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	if cs := run.StateOf(state); cs != nil {
 		cs.PassPermit()
 		f.queue.placed(pod.UID)
-		f.passPermit(pod)
+		if f.passPermit(pod); status.IsWait() {
+			f.way.recalls.begin(f.way.world.Handle, pod, premisesOf(state))
+		}
 	}
 	t := f.way.times.Lock()
 	defer f.way.times.Unlock()
@@ -364,6 +367,7 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	}
 	f.requests.victims.Delete(pod.UID)
 	f.way.leftovers.end(pod.UID)
+	f.way.recalls.end(pod.UID)
 	if placed, err := state.Read(placingKey); err == nil {
 		f.way.writes.expect(pod)
 		f.way.takeBack(pod, placed.(placing))

@@ -104,6 +104,7 @@ type Host struct {
 	keys       sortKeys
 	places     places
 	leftovers  leftovers
+	recalls    recalls
 	awake      run.Awake
 	shadow     *shadow.Observer
 	ungated    ungated
@@ -205,7 +206,7 @@ func (h *Host) newPlugin(ctx context.Context, obj runtime.Object, handle fwk.Han
 		if _, err := f.Core().V1().Pods().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{UpdateFunc: h.podChanged, DeleteFunc: h.podGone}); err != nil {
 			return nil, fmt.Errorf("watch pods: %w", err)
 		}
-		if err := h.watchClaims(handle); err != nil {
+		if err := h.recalls.watchClaims(handle); err != nil {
 			return nil, err
 		}
 		f.Policy().V1().PodDisruptionBudgets().Informer() // asked for before the factory starts
@@ -266,7 +267,7 @@ func (h *Host) forgetPod(uid types.UID) {
 }
 
 // podChanged forgets a pod that was replaced during a gap in the watch, and the sort key of one that is bound.
-// A new spec ends its wait: see premises.go.
+// A new spec may end its wait.
 func (h *Host) podChanged(before, after any) {
 	old, _ := before.(*v1.Pod)
 	pod, _ := after.(*v1.Pod)
@@ -278,8 +279,8 @@ func (h *Host) podChanged(before, after any) {
 		h.keys.forget(pod.UID)
 		h.desk.Retries.Forget(pod.UID)
 		h.desk.Rejections.Forget(pod.UID) // somebody else may have bound it
-	case pod.Spec.NodeName == "" && old.Generation != pod.Generation && !deleted(pod):
-		h.recallOlder(pod)
+	case old.Generation != pod.Generation:
+		h.recalls.specChanged(pod)
 	}
 }
 

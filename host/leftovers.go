@@ -111,12 +111,14 @@ func (f *wrapped) RunPostBindPlugins(ctx context.Context, state fwk.CycleState, 
 	f.Framework.RunPostBindPlugins(ctx, state, pod, node)
 }
 
-// AddWaitingPod ends the wait of a pod that was deleted during its attempt. The scheduler does that only for a pod that
+// AddWaitingPod ends the wait of a pod that was deleted or recalled during its attempt. The scheduler does that only for a pod that
 // waits already. This one would count for its policies until its time is over, whichever plugin it waits for.
 func (f *wrapped) AddWaitingPod(pod *v1.Pod, waits map[string]time.Duration) {
 	f.Framework.AddWaitingPod(pod, waits)
 	if f.way.leftovers.has(pod.UID) && deleted(f.way.current(pod)) {
 		f.RejectWaitingPod(pod.UID)
+	} else if why := f.way.recalls.recalled(pod.UID); why != nil {
+		f.way.recalls.of(pod.UID).recall(why)
 	}
 }
 

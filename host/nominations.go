@@ -13,6 +13,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/world"
@@ -53,7 +54,8 @@ type lease struct {
 // ended is a nomination that the pod's status may still show.
 type ended struct {
 	node   string
-	lapsed bool // and wasn't ended by an attempt, so the next one may keep it
+	lapsed bool   // and wasn't ended by an attempt, so the next one may keep it
+	lost   string // the node of its last wait, which the status may show later
 }
 
 // hold notes a nomination. One that is known keeps its time.
@@ -97,7 +99,7 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 		}
 		delete(n.held, pod.UID)
 		delete(n.ended, pod.UID)
-	case n.ended[pod.UID].node:
+	case n.ended[pod.UID].node, n.ended[pod.UID].lost:
 		pod = new(*pod)
 		pod.Status.NominatedNodeName = ""
 	default:
@@ -123,7 +125,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	node := written
 	if change.Mode() == fwk.ModeOverride {
 		node = change.NominatedNodeName
-	} else if n.ended[pod.UID] == (ended{node: node}) {
+	} else if e := n.ended[pod.UID]; node == e.lost || node == e.node && !e.lapsed {
 		node = ""
 	}
 	if held := n.held[pod.UID]; held != nil && held.node == written && node != written && q.way.cycles.HasPolicies() {
@@ -132,9 +134,20 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	if n.drop(q, pod, node); node != "" {
 		n.hold(q, pod, node)
 	} else if written != "" && q.way.cycles.HasPolicies() && q.way.pending(pod) != nil { // else no Delete follows
-		n.ended[pod.UID] = ended{node: written}
+		n.ended[pod.UID] = ended{node: written, lost: n.ended[pod.UID].lost}
 	}
 	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
+}
+
+// clearingNever has a failed attempt end the nomination of a pod that never preempts. A wait in Permit can give it
+// one, and DefaultPreemption would leave that for ever.
+func (q *boundedQueue) clearingNever(handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
+	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, change *fwk.NominatingInfo, start time.Time) {
+		if preempts := p.Pod.Spec.PreemptionPolicy; preempts != nil && *preempts == v1.PreemptNever && change.Mode() == fwk.ModeNoop && q.way.cycles.HasPolicies() {
+			change = &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride}
+		}
+		handle(ctx, f, p, status, change, start)
+	}
 }
 
 // lostNode notes that a pod's wait is over. The scheduler has written the node into its status, and doesn't
@@ -142,7 +155,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 func (q *boundedQueue) lostNode(pod *v1.Pod, node string) {
 	defer q.nominations.Unlock()
 	if n := q.nominations.Lock(); q.way.pending(pod) != nil { // else no Delete follows
-		n.ended[pod.UID] = ended{node: node}
+		n.ended[pod.UID] = ended{node: n.ended[pod.UID].node, lost: node}
 	}
 }
 

@@ -146,6 +146,7 @@ func TestClearedNominationStays(t *testing.T) {
 func TestLostNodeIsNoNomination(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
 		l, state := newStreet(t, "a"), framework.NewCycleState()
+		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "earlier" })
 		f, pod := l.wrap(permitting{}), l.pods[0]
 		l.gates[Name].(*Berth).host.cycles.Begin(state, "berth", pod, nil)
 		f.RunPermitPlugins(t.Context(), state, pod, "n")

@@ -43,6 +43,7 @@ type requests struct {
 	victims  *cache.Expiring                // their lanes by UID; see hurry
 	assumed  func(*v1.Pod) bool             // by the scheduler's cache
 	wrote    func(types.UID, time.Duration) // is told how long the API server took for the status of a failed pod
+	recalled func(types.UID) error          // see recalls.go
 	queued   *cache.Expiring                // see queuedCalls
 	clearing sync.Map                       // UIDs of pods that wait to lose their nominations
 }
@@ -111,7 +112,9 @@ func (q *requests) await(r *http.Request) (*http.Request, error) {
 		if to.patch = patch; q.replaced(ctx, to) {
 			return nil, podNotFound(to.name)
 		}
-		r = withUID(r, to)
+		if r = withUID(r, to); q.recalled != nil { // its wait can end only after this request
+			ctx = mootIf(ctx, func() error { return q.recalled(to.pod.UID) })
+		}
 	}
 	if to.losesNomination(ctx) { // each preemptor sends it again, also after it was deleted
 		if _, waits := q.clearing.LoadOrStore(to.pod.UID, nil); waits {

@@ -18,6 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/cache"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
@@ -120,6 +121,19 @@ func TestRequestsEndWithPod(t *testing.T) {
 		}
 		if _, _, err := l.jam().send(http.MethodGet, path); err != nil {
 			t.Errorf("want a pod read that has ended, got %v", err)
+		}
+	})
+}
+
+// A recalled pod keeps its devices until the request for its status ends.
+func TestRequestsEndWithRecall(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "aa")
+		j := l.jam()
+		j.recalled = l.way.recalls.recalled
+		time.AfterFunc(5*time.Second, func() { l.way.recalls.begin(l.handle, l.pods[1], premises{claims: sets.New(noClaim)}) })
+		if _, took, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status"); !errors.Is(err, errClaimGone) || took > 5*time.Second+reviewEvery {
+			t.Errorf("want the request dropped, got %v after %s", err, took)
 		}
 	})
 }

@@ -29,23 +29,26 @@ func testPremises(t *testing.T, e Engine) {
 	w := e.NewWorld(t, Setting{Watch: true, Args: "maxPermitWaitSeconds: 30"})
 	w.AddNodes(node("n1", "a", 4))
 	w.Refresh()
-	w.Load(binding(t, "spec", "{permit: wait}", ""), binding(t, "claim", "{permit: wait}", ""),
+	w.Load(binding(t, "requests", "{permit: wait}", ""), binding(t, "claim", "{permit: wait}", ""),
 		binding(t, "timed", fmt.Sprintf("{permit: wait, timeout: %d}", 300*time.Millisecond), ""))
 	edit := func(o apiObject) { o.SetGeneration(1); w.put(o) }
+	resize := func(o apiObject) { o.(*v1.Pod).Spec.Containers = pod("").Req(cpus(1)).Spec.Containers; edit(o) }
+	limit := func(o apiObject) { o.(*v1.Pod).Spec.ActiveDeadlineSeconds = new(int64(60)); edit(o) }
 	replace := func(o apiObject) { o.SetUID(types.UID(nextVersion())); w.put(o) }
 	for name, c := range map[string]struct {
 		object int
 		change func(apiObject)
 		want   string // a word of why the wait ends, and the pod's namespace
 	}{
-		"new spec":                {thePod, edit, "spec"},
-		"same spec":               {thePod, w.put, "timed"},
-		"volume claim deleted":    {volume, w.remove, "claim"},
-		"volume claim replaced":   {volume, replace, "claim"},
-		"volume claim edited":     {volume, edit, "timed"},
-		"resource claim deleted":  {device, w.remove, "claim"},
-		"resource claim replaced": {fromTemplate, replace, "claim"},
-		"another claim deleted":   {unrelated, w.remove, "timed"},
+		"resized":                    {thePod, resize, "requests"},
+		"a deadline":                 {thePod, limit, "requests"},
+		"another change of its spec": {thePod, edit, "timed"},
+		"volume claim deleted":       {volume, w.remove, "claim"},
+		"volume claim replaced":      {volume, replace, "claim"},
+		"volume claim edited":        {volume, edit, "timed"},
+		"resource claim deleted":     {device, w.remove, "claim"},
+		"resource claim replaced":    {fromTemplate, replace, "claim"},
+		"another claim deleted":      {unrelated, w.remove, "timed"},
 	} {
 		for _, duringAttempt := range []bool{true, false} {
 			id := "p" + nextVersion()

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/view"
+)
+
+// A pod that waits in Permit keeps what its attempt gave it: room for its requests, and devices and volumes for its claims.
+// Quotas count only the objects as they are now. A tenant could shrink the pod or delete its claims, and use its quota
+// again. So such a pod is recalled: its wait ends, and it is tried again after its back-off.
+
+var (
+	errResized   = errors.New("the pod's requests or deadline changed while it waited for approval, so it is tried again")
+	errClaimGone = errors.New("a claim of the pod was deleted while it waited for approval, so it is tried again")
+)
+
+// recalls follows the pods of policies that wait, for whichever plugin. It is safe for concurrent use.
+type recalls struct {
+	pods sync.Map // *recallable by UID
+}
+
+type recallable struct {
+	premises
+	pod    *v1.Pod
+	handle fwk.Handle
+	why    atomic.Pointer[error]
+}
+
+// recall may come before the framework knows that the pod waits: see AddWaitingPod.
+func (w *recallable) recall(why error) {
+	w.why.Store(&why)
+	if waiting := w.handle.GetWaitingPod(w.pod.UID); waiting != nil {
+		waiting.Preempt(Name, why.Error())
+	}
+}
+
+// begin also looks for changes during the attempt. Later ones come as events.
+func (r *recalls) begin(h fwk.Handle, pod *v1.Pod, p premises) {
+	w, informers := &recallable{premises: p, pod: pod, handle: h}, h.SharedInformerFactory()
+	r.pods.Store(pod.UID, w)
+	if now := current(informers.Core().V1().Pods().Lister(), pod); now != nil {
+		r.specChanged(now)
+	}
+	newest := func(name string) (metav1.Object, error) {
+		return informers.Resource().V1().ResourceClaims().Lister().ResourceClaims(pod.Namespace).Get(name)
+	}
+	if p.claims.Has(noClaim) || !findPremises(h, pod, newest).claims.IsSuperset(p.claims) {
+		w.recall(errClaimGone)
+	}
+}
+
+func (r *recalls) end(uid types.UID) { r.pods.Delete(uid) }
+
+// WaitOnPermit returns when the wait is over.
+func (f *wrapped) WaitOnPermit(ctx context.Context, pod *v1.Pod) *fwk.Status {
+	defer f.way.recalls.end(pod.UID)
+	return f.Framework.WaitOnPermit(ctx, pod)
+}
+
+func (r *recalls) of(uid types.UID) *recallable {
+	found, _ := r.pods.Load(uid)
+	w, _ := found.(*recallable)
+	return w
+}
+
+// recalled says why a pod is, nil if it isn't.
+func (r *recalls) recalled(uid types.UID) error {
+	if w := r.of(uid); w != nil && w.why.Load() != nil {
+		return *w.why.Load()
+	}
+	return nil
+}
+
+// specChanged recalls a pod that quotas count differently now. With a deadline it is in another scope.
+func (r *recalls) specChanged(now *v1.Pod) {
+	w := r.of(now.UID)
+	if w == nil || now.Generation <= w.pod.Generation {
+		return
+	}
+	if w.pod.Spec.ActiveDeadlineSeconds == nil && now.Spec.ActiveDeadlineSeconds != nil ||
+		!maps.EqualFunc(view.PodRequests(w.pod), view.PodRequests(now), resource.Quantity.Equal) {
+		w.recall(errResized)
+	}
+}
+
+func (r *recalls) claimDeleted(uid types.UID) {
+	for _, found := range r.pods.Range {
+		if w := found.(*recallable); w.claims.Has(uid) {
+			w.recall(errClaimGone)
+		}
+	}
+}
+
+// watchClaims ends the waits of pods whose claims are deleted.
+func (r *recalls) watchClaims(handle fwk.Handle) error {
+	gone := func(obj any) {
+		if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
+			obj = t.Obj
+		}
+		if claim, ok := obj.(metav1.Object); ok {
+			r.claimDeleted(claim.GetUID())
+		}
+	}
+	changed := func(before, after any) {
+		if before.(metav1.Object).GetUID() != after.(metav1.Object).GetUID() { // during a gap in the watch
+			gone(before)
+		}
+	}
+	informers := []cache.SharedIndexInformer{handle.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Informer()}
+	if handle.SharedDRAManager() != nil {
+		informers = append(informers, handle.SharedInformerFactory().Resource().V1().ResourceClaims().Informer())
+	}
+	for _, informer := range informers {
+		if _, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{UpdateFunc: changed, DeleteFunc: gone}); err != nil {
+			return fmt.Errorf("watch claims: %w", err)
+		}
+	}
+	return nil
+}
