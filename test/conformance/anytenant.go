@@ -14,7 +14,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/kubernetes/pkg/features"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
@@ -95,8 +94,7 @@ func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
 	}
 	b := &brawl{random: rand.New(rand.NewPCG(seed, 0)), poisons: seed%4 == 0, groups: seed%3 == 0}
 	b.guest = oneOf(b, brittle, brittlePure)
-	client := fake.NewSimpleClientset(objects(nodes...)...) // managed fields would take most of the time
-	setting := Setting{Run: true, Fit: true, Sort: b.oneIn(2), Gang: b.groups, Client: servePods(client)}
+	setting := Setting{Run: true, Fit: true, Sort: b.oneIn(2), Gang: b.groups, Objects: objects(nodes...)}
 	if b.groups {
 		gates(t, features.GenericWorkload)
 	}

@@ -27,13 +27,9 @@ import (
 // Some cases write a thousand pods several times.
 func init() { watch.DefaultChanSize = 1 << 13 }
 
-// NewClient is a fake API server that holds objects.
+// NewClient is a fake API server that holds objects, and treats pods as a real one does.
 func NewClient(objects ...runtime.Object) *fake.Clientset {
-	return servePods(fake.NewClientset(objects...))
-}
-
-// servePods has a fake API server treat pods as a real one does.
-func servePods(client *fake.Clientset) *fake.Clientset {
+	client := fake.NewSimpleClientset(objects...) // managed fields would take a fifth of all cases' time
 	bindOnCreate(client)
 	versionOnPatch(client)
 	return client
