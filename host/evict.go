@@ -75,7 +75,7 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 		return nil, refusal{}, nil
 	}
 	for _, pod := range p.Pods {
-		if pod.Spec.PreemptionPolicy != nil && *pod.Spec.PreemptionPolicy == v1.PreemptNever {
+		if neverPreempts(pod) {
 			return nil, refusal{why: "evict: want no victims for a pod with preemptionPolicy Never"}, nil
 		}
 	}

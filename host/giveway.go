@@ -93,7 +93,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(),
 	}
-	h.requests.wrote, h.requests.recalled = w.wrote, h.recalls.recalled
+	h.requests.wrote = w.wrote
 	return w
 }
 

@@ -117,8 +117,8 @@ func (f *wrapped) AddWaitingPod(pod *v1.Pod, waits map[string]time.Duration) {
 	f.Framework.AddWaitingPod(pod, waits)
 	if f.way.leftovers.has(pod.UID) && deleted(f.way.current(pod)) {
 		f.RejectWaitingPod(pod.UID)
-	} else if why := f.way.recalls.recalled(pod.UID); why != nil {
-		f.way.recalls.of(pod.UID).recall(why)
+	} else if w := f.way.recalls.of(pod.UID); w.recalled() != nil {
+		w.tell()
 	}
 }
 

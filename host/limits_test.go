@@ -296,6 +296,6 @@ func shapeTable(t *testing.T, tests string) string {
 	}
 	fmt.Fprintf(&b, "| places that count fuel | %d |\n", weave.DefaultLimits().Charges())
 	woven := weave.DefaultLimits().Woven
-	fmt.Fprintf(&b, "| bytes of functions with the code that Berth adds | %d plus %d per byte of the module, at most %d |\n", woven(0), woven(1)-woven(0), woven(weave.DefaultLimits().ModuleBytes))
+	fmt.Fprintf(&b, "| size of all functions after Berth adds its code, bytes | %d plus %d per byte of the module, at most %d |\n", woven(0), woven(1)-woven(0), woven(weave.DefaultLimits().ModuleBytes))
 	return b.String()
 }

@@ -143,11 +143,15 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 // one, and DefaultPreemption would leave that for ever.
 func (q *boundedQueue) clearingNever(handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
 	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, change *fwk.NominatingInfo, start time.Time) {
-		if preempts := p.Pod.Spec.PreemptionPolicy; preempts != nil && *preempts == v1.PreemptNever && change.Mode() == fwk.ModeNoop && q.way.cycles.HasPolicies() {
+		if neverPreempts(p.Pod) && change.Mode() == fwk.ModeNoop && q.way.cycles.HasPolicies() {
 			change = &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride}
 		}
 		handle(ctx, f, p, status, change, start)
 	}
+}
+
+func neverPreempts(pod *v1.Pod) bool {
+	return pod.Spec.PreemptionPolicy != nil && *pod.Spec.PreemptionPolicy == v1.PreemptNever
 }
 
 // lostNode notes that a pod's wait is over. The scheduler has written the node into its status, and doesn't

@@ -26,7 +26,7 @@ import (
 
 var (
 	errResized   = errors.New("the pod's requests or deadline changed while it waited for approval, so it is tried again")
-	errClaimGone = errors.New("a claim of the pod was deleted while it waited for approval, so it is tried again")
+	errClaimGone = errors.New("a claim of the waiting pod is missing or was replaced, so the pod is tried again")
 )
 
 // recalls follows the pods of policies that wait, for whichever plugin. It is safe for concurrent use.
@@ -41,11 +41,24 @@ type recallable struct {
 	why    atomic.Pointer[error]
 }
 
-// recall may come before the framework knows that the pod waits: see AddWaitingPod.
 func (w *recallable) recall(why error) {
-	w.why.Store(&why)
+	if w.why.CompareAndSwap(nil, &why) {
+		w.tell()
+	}
+}
+
+// recalled returns why a pod was recalled, or nil. w may be nil.
+func (w *recallable) recalled() error {
+	if w == nil || w.why.Load() == nil {
+		return nil
+	}
+	return *w.why.Load()
+}
+
+// tell ends the wait of a recalled pod. If the framework doesn't list it yet, AddWaitingPod calls this again.
+func (w *recallable) tell() {
 	if waiting := w.handle.GetWaitingPod(w.pod.UID); waiting != nil {
-		waiting.Preempt(Name, why.Error())
+		waiting.Preempt(Name, w.recalled().Error())
 	}
 }
 
@@ -78,14 +91,6 @@ func (r *recalls) of(uid types.UID) *recallable {
 	return w
 }
 
-// recalled says why a pod is, nil if it isn't.
-func (r *recalls) recalled(uid types.UID) error {
-	if w := r.of(uid); w != nil && w.why.Load() != nil {
-		return *w.why.Load()
-	}
-	return nil
-}
-
 // specChanged recalls a pod that quotas count differently now. With a deadline it is in another scope.
 func (r *recalls) specChanged(now *v1.Pod) {
 	w := r.of(now.UID)
@@ -93,7 +98,7 @@ func (r *recalls) specChanged(now *v1.Pod) {
 		return
 	}
 	if w.pod.Spec.ActiveDeadlineSeconds == nil && now.Spec.ActiveDeadlineSeconds != nil ||
-		!maps.EqualFunc(view.PodRequests(w.pod), view.PodRequests(now), resource.Quantity.Equal) {
+		!maps.EqualFunc(view.PodRequests(&v1.Pod{Spec: w.pod.Spec}), view.PodRequests(&v1.Pod{Spec: now.Spec}), resource.Quantity.Equal) {
 		w.recall(errResized)
 	}
 }

@@ -34,16 +34,16 @@ import (
 // them in order. But each pod that waits for a policy needs two, again and again, so everybody would wait
 // for a tenant with thousands. It is a transport because client-go doesn't show its limiter the request.
 type requests struct {
-	next   http.RoundTripper
-	lanes  pace.Lanes
-	cycles *run.Cycles
-	pods   corelisters.PodLister
-	prefix string // of all paths, behind a proxy
+	next    http.RoundTripper
+	lanes   pace.Lanes
+	cycles  *run.Cycles
+	recalls *recalls
+	pods    corelisters.PodLister
+	prefix  string // of all paths, behind a proxy
 
 	victims  *cache.Expiring                // their lanes by UID; see hurry
 	assumed  func(*v1.Pod) bool             // by the scheduler's cache
 	wrote    func(types.UID, time.Duration) // is told how long the API server took for the status of a failed pod
-	recalled func(types.UID) error          // see recalls.go
 	queued   *cache.Expiring                // see queuedCalls
 	clearing sync.Map                       // UIDs of pods that wait to lose their nominations
 }
@@ -56,7 +56,7 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 	}
 	config := rest.CopyConfig(handle.KubeConfig())
 	q := &h.requests
-	q.pods = handle.SharedInformerFactory().Core().V1().Pods().Lister()
+	q.pods, q.recalls = handle.SharedInformerFactory().Core().V1().Pods().Lister(), &h.recalls
 	if q.lanes.Rate = flowcontrol.NewFakeAlwaysRateLimiter(); config.QPS > 0 { // otherwise there is no limit
 		q.lanes.Rate = flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
 	}
@@ -112,8 +112,8 @@ func (q *requests) await(r *http.Request) (*http.Request, error) {
 		if to.patch = patch; q.replaced(ctx, to) {
 			return nil, podNotFound(to.name)
 		}
-		if r = withUID(r, to); q.recalled != nil { // its wait can end only after this request
-			ctx = mootIf(ctx, func() error { return q.recalled(to.pod.UID) })
+		if r = withUID(r, to); strings.Contains(string(patch), `"nominatedNodeName":"`) { // a wait can end only after this request
+			ctx = mootIf(ctx, func() error { return q.recalls.of(to.pod.UID).recalled() })
 		}
 	}
 	if to.losesNomination(ctx) { // each preemptor sends it again, also after it was deleted

@@ -61,7 +61,7 @@ type jammed struct {
 
 func (l *street) jam() jammed {
 	j := jammed{&requests{
-		next: echo{}, lanes: pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, cycles: l.way.cycles,
+		next: echo{}, lanes: pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, cycles: l.way.cycles, recalls: l.way.recalls,
 		pods: l.handle.Factory.Core().V1().Pods().Lister(), prefix: proxied, victims: cache.NewExpiring(),
 	}, l.t.Context(), `{"status":{}}`}
 	for range 60 {
@@ -130,10 +130,13 @@ func TestRequestsEndWithRecall(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
 		l := newStreet(t, "aa")
 		j := l.jam()
-		j.recalled = l.way.recalls.recalled
+		j.body = `{"status":{"nominatedNodeName":"n"}}`
 		time.AfterFunc(5*time.Second, func() { l.way.recalls.begin(l.handle, l.pods[1], premises{claims: sets.New(noClaim)}) })
 		if _, took, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status"); !errors.Is(err, errClaimGone) || took > 5*time.Second+reviewEvery {
 			t.Errorf("want the request dropped, got %v after %s", err, took)
+		}
+		if _, _, err := l.jam().send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status"); err != nil {
+			t.Errorf("want other patches sent, such as that of a preemptor, got %v", err)
 		}
 	})
 }

@@ -26,7 +26,7 @@ func (g *wholeGroup) returned() {
 		return
 	}
 	g.lone.Unlock()
-	g.lone.Lock()
+	g.lone.Lock() // waits until they are in
 	g.out = false
 	g.lone.Unlock()
 }
