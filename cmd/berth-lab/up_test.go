@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -18,6 +19,9 @@ import (
 // A closed terminal and an impatient user leave no files, and a second lab doesn't
 // take the kubeconfig of one that runs.
 func TestUpLeavesNothing(t *testing.T) {
+	if signal.Ignored(syscall.SIGHUP) { // as under nohup. The lab would inherit that, but not a handler.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	for name, signals := range map[string][]os.Signal{
 		"hangup": {syscall.SIGHUP},
 		"twice":  {syscall.SIGINT, syscall.SIGTERM}, // two of one kind may arrive as one
