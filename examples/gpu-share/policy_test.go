@@ -21,7 +21,7 @@ const resource = "example.com/gpu-milli"
 
 func pod(name string, cpu, gpu int64) *berthtest.PodBuilder {
 	p := berthtest.Pod("default", name).Request("cpu", cpu)
-	if gpu > 0 {
+	if gpu != 0 {
 		p.Request(resource, gpu)
 	}
 	return p
