@@ -39,7 +39,10 @@ type idleness struct {
 	tenants string // as it was said then
 }
 
-// Add has a version looked after, as one that nobody has asked yet.
+func (x *idleness) idle(v *Version) bool { return x.rounds > 0 && !v.asked.Load() }
+
+// Add has a version looked after. It is idle, unless it follows a version that isn't: an update of a busy
+// policy would else rest at once for the idle policies of others.
 func (a *Awake) Add(v *Version) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -47,7 +50,13 @@ func (a *Awake) Add(v *Version) {
 		a.versions = map[*Version]*idleness{}
 	}
 	_, calls, _ := v.Aside.look()
-	a.versions[v] = &idleness{rounds: 1, calls: calls}
+	added := &idleness{rounds: 1, calls: calls}
+	for other, x := range a.versions {
+		if other.Key == v.Key && !x.idle(other) {
+			added.rounds = 0
+		}
+	}
+	a.versions[v] = added
 }
 
 // Remove forgets a version.
@@ -119,7 +128,7 @@ func (a *Awake) longest() []*Version {
 	defer a.mu.Unlock()
 	var list []*Version
 	for v, x := range a.versions {
-		if x.rounds > 0 && !v.asked.Load() {
+		if x.idle(v) {
 			list = append(list, v)
 		}
 	}

@@ -134,6 +134,33 @@ func TestLargeRestsFirst(t *testing.T) {
 	}
 }
 
+func TestUpdateOfBusyPolicy(t *testing.T) {
+	for name, c := range map[string]struct {
+		key    string
+		rounds int // since the old version's last pod
+		awake  bool
+	}{
+		"just asked":              {"old", 0, true},
+		"asked in the last round": {"old", 1, true},
+		"idle":                    {"old", 2, false},
+		"another policy":          {"other", 0, false},
+	} {
+		x := newCluster(t, settings{nodes: 1, wasm: purePools, memo: 8, policies: 2})
+		old, next, awake := x.versions[0], x.versions[1], &Awake{}
+		old.Key, next.Key = "old", c.key
+		awake.Add(old)
+		old.asked.Store(true)
+		for range c.rounds {
+			awake.round()
+		}
+		next.memo.kept.bytes += restBytes
+		awake.Add(next)
+		if awake.RestIdle(nil); awakeNow(next) != c.awake {
+			t.Errorf("%s: want the new version awake: %t, got %t", name, c.awake, !c.awake)
+		}
+	}
+}
+
 // A policy whose compiled code is gone from the disk is loaded anew. That is no fault
 // of its own.
 func TestCodeLost(t *testing.T) {
