@@ -20,13 +20,13 @@ func TestFramesWeighEnough(t *testing.T) {
 			with(secExport, vec(str("run")+"\x00\x01", str("memory")+"\x02\x00")).
 			with(secCode, vec(fn("", "\x20\x00"), fn(locals, code)))
 	}
-	// Two bytes of code leave 16 values, two others take 25.
+	// Two bytes of code leave 16 values, two others take 30.
 	results := func(typ, global string) sections {
 		s := recursing("", "")
-		return s.with(secType, vec("\x60\x00\x10"+strings.Repeat(typ, 16), "\x60\x01\x7f\x01\x7f", "\x60\x19"+strings.Repeat(typ, 25)+"\x00")).
+		return s.with(secType, vec("\x60\x00\x10"+strings.Repeat(typ, 16), "\x60\x01\x7f\x01\x7f", "\x60\x1e"+strings.Repeat(typ, 30)+"\x00")).
 			with(secGlobal, vec(typ+"\x01"+global+"\x0b")).with(secFunction, vec("\x00", "\x01", "\x02")).
 			with(secCode, vec(fn("", strings.Repeat("\x23\x00", 16)),
-				fn("", strings.Repeat("\x10\x00", 1000)+call+"\x21\x00"+strings.Repeat("\x10\x02", 640)+"\x20\x00"), fn("", "")))
+				fn("", strings.Repeat("\x10\x00", 1005)+call+"\x21\x00"+strings.Repeat("\x10\x02", 536)+"\x20\x00"), fn("", "")))
 	}
 	tests := map[string]sections{
 		"branches to a loop": recursing(vec("\x64\x7e"), call+reversing(100, 400)),

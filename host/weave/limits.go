@@ -66,8 +66,8 @@ func DefaultLimits() Limits {
 		ModuleBytes:    16 << 20,
 		Sections:       256,
 		Types:          4096,
-		Params:         30, // with more, wazero 1.12 on arm64 passes bytes of its stack in place of constants: TestMostParams
-		Results:        16,
+		Params:         30, // with more, wazero 1.12 on arm64 passes bytes of its stack in place of constants
+		Results:        16, // share that room with the parameters: run TestMostParams on arm64 before raising either
 		Imports:        256,
 		Functions:      32768,
 		Globals:        1024,
