@@ -38,12 +38,11 @@ func (q *requests) replaced(ctx context.Context, to target) bool {
 	if uid, ok := ctx.Value(failedPod{}).(types.UID); ok {
 		return uid != to.pod.UID
 	}
-	_, rest, nominates := bytes.Cut(to.patch, []byte(`"nominatedNodeName":"`))
+	node, nominates := to.nominates()
 	if !nominates || q.assumed == nil {
 		return false
 	}
-	node, _, _ := bytes.Cut(rest, []byte(`"`))
-	_, queued := q.queued.Get(nomination{to.pod.UID, string(node)})
+	_, queued := q.queued.Get(nomination{to.pod.UID, node})
 	return !queued && !q.assumed(to.pod) // as it is in a binding cycle
 }
 

@@ -224,12 +224,17 @@ func (h *Host) newPlugin(ctx context.Context, obj runtime.Object, handle fwk.Han
 // handler of its own, and an attempt may be under way: both can note things of a pod that is gone.
 const forgetAgain = time.Minute
 
+// lastKnown is the object of an informer's event about a deletion.
+func lastKnown(obj any) any {
+	if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
+		return t.Obj
+	}
+	return obj
+}
+
 // podGone forgets a deleted pod.
 func (h *Host) podGone(obj any) {
-	if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
-		obj = t.Obj
-	}
-	if pod, ok := obj.(*v1.Pod); ok {
+	if pod, ok := lastKnown(obj).(*v1.Pod); ok {
 		h.desk.Gone(pod)
 		h.evictor.Gone(pod.UID)
 		h.leftovers.gone(pod.UID)

@@ -133,12 +133,11 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 // AddUnschedulablePodIfNotPresent has the queue look for no events that it hasn't kept: a pod that no plugin
 // rejected is tried again anyway. For the pods of a group it never looks.
 func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
-	if lone := &q.way.group.lone; !queue.InGroup(pod.Pod) {
-		if !lone.TryRLock() {
-			lone.RLock()
+	if !queue.InGroup(pod.Pod) {
+		if waited := q.way.group.enter(); waited {
 			q.way.refresh(pod)
 		}
-		defer lone.RUnlock()
+		defer q.way.group.leave()
 	}
 	q.way.failed(pod.Pod.UID, q.way.recurs(pod))
 	if queue.InGroup(pod.Pod) {

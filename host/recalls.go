@@ -114,10 +114,7 @@ func (r *recalls) claimDeleted(uid types.UID) {
 // watchClaims ends the waits of pods whose claims are deleted.
 func (r *recalls) watchClaims(handle fwk.Handle) error {
 	gone := func(obj any) {
-		if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
-			obj = t.Obj
-		}
-		if claim, ok := obj.(metav1.Object); ok {
+		if claim, ok := lastKnown(obj).(metav1.Object); ok {
 			r.claimDeleted(claim.GetUID())
 		}
 	}

@@ -21,32 +21,25 @@ import (
 // releaseDelay gathers the pods of a gang into one event, for which the queue goes through all pods that wait.
 const releaseDelay = 100 * time.Millisecond
 
-// assumables are what plugins assume for a pod, with an event that has them try all their pods again.
-var assumables = [...]struct {
-	resource fwk.EventResource
-	object   any // for hints of other plugins, which see no change
-}{
-	{fwk.ResourceSlice, &resourceapi.ResourceSlice{}},
-	{fwk.PersistentVolume, &v1.PersistentVolume{}},
-}
-
-// releases says for each of these whether an event is on its way.
-type releases [len(assumables)]atomic.Bool
+// releases says whether such an event is on its way.
+type releases struct{ devices, volumes atomic.Bool }
 
 // released wakes the pods that may lack what a pod had. Their attempts count: see vacated.go.
 func (q *boundedQueue) released(pod *v1.Pod, p premises) {
-	had := [len(assumables)]bool{hasDevices(q.way.world.Handle, pod), p.unbound}
-	for i, a := range assumables {
-		if !had[i] {
-			continue
-		}
-		if q.way.vacate(q.way.matching(pod), math.MaxInt32); q.releases[i].Swap(true) {
-			continue
+	wake := func(coming *atomic.Bool, resource fwk.EventResource, unchanged any) { // hints of other plugins need an object
+		if q.way.vacate(q.way.matching(pod), math.MaxInt32); coming.Swap(true) {
+			return
 		}
 		time.AfterFunc(releaseDelay, func() {
-			q.releases[i].Store(false)
-			q.MoveAllToActiveOrBackoffQueue(q.way.world.Logger, fwk.ClusterEvent{Resource: a.resource, ActionType: fwk.Update}, a.object, a.object, nil)
+			coming.Store(false)
+			q.MoveAllToActiveOrBackoffQueue(q.way.world.Logger, fwk.ClusterEvent{Resource: resource, ActionType: fwk.Update}, unchanged, unchanged, nil)
 		})
+	}
+	if hasDevices(q.way.world.Handle, pod) {
+		wake(&q.releases.devices, fwk.ResourceSlice, &resourceapi.ResourceSlice{})
+	}
+	if p.unbound {
+		wake(&q.releases.volumes, fwk.PersistentVolume, &v1.PersistentVolume{})
 	}
 }
 

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -112,7 +113,8 @@ func (q *requests) await(r *http.Request) (*http.Request, error) {
 		if to.patch = patch; q.replaced(ctx, to) {
 			return nil, podNotFound(to.name)
 		}
-		if r = withUID(r, to); strings.Contains(string(patch), `"nominatedNodeName":"`) { // a wait can end only after this request
+		r = withUID(r, to)
+		if _, nominates := to.nominates(); nominates { // a wait can end only after this request
 			ctx = mootIf(ctx, func() error { return q.recalls.of(to.pod.UID).recalled() })
 		}
 	}
@@ -189,6 +191,13 @@ func (q *requests) targetOf(r *http.Request) target {
 }
 
 func podNotFound(name string) error { return apierrors.NewNotFound(v1.Resource("pods"), name) }
+
+// nominates returns the node that the patch writes into the pod's status.
+func (to target) nominates() (string, bool) {
+	_, rest, found := bytes.Cut(to.patch, []byte(`"nominatedNodeName":"`))
+	node, _, _ := bytes.Cut(rest, []byte(`"`))
+	return string(node), found
+}
 
 // losesNomination says whether kube-scheduler's preemption sends the request. It evicts only afterwards.
 func (to target) losesNomination(ctx context.Context) bool {

@@ -15,6 +15,16 @@ type wholeGroup struct {
 	out  bool         // for the scheduling goroutine
 }
 
+// enter waits until no group is out. The pod may then return, until leave.
+func (g *wholeGroup) enter() (waited bool) {
+	if waited = !g.lone.TryRLock(); waited {
+		g.lone.RLock()
+	}
+	return waited
+}
+
+func (g *wholeGroup) leave() { g.lone.RUnlock() }
+
 func (g *wholeGroup) popped() {
 	g.lone.Lock()
 	g.out = true

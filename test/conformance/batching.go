@@ -28,12 +28,11 @@ func testBatching(t *testing.T, e Engine) {
 		Policy{Name: "stateful", Module: goGuest(t, stateful), Fields: inNamespace("stateful")},
 		Policy{Name: "suspended", Module: goGuest(t, stateful), Fields: "suspend: true\n" + inNamespace("suspended")},
 	)
-	sign := func(p *st.PodWrapper) fwk.PodSignature { return w.framework(p.Obj()).SignPod(w.ctx, p.Obj()) }
 	base := func(name string) *st.PodWrapper {
 		return pod(name).Namespace("pure").Label("app", "web").Req(map[v1.ResourceName]string{"cpu": "1"})
 	}
 	t.Run("signatures", func(t *testing.T) {
-		want := sign(base("a"))
+		want := w.sign(base("a"))
 		if want == nil {
 			t.Fatal("want a pod of a pure policy signed")
 		}
@@ -51,19 +50,18 @@ func testBatching(t *testing.T, e Engine) {
 			"priority":             {base("a").Priority(7), false},
 			"namespace":            {base("a").Namespace("elsewhere"), false},
 		} {
-			if got := sign(c.pod); bytes.Equal(got, want) != c.equal {
+			if got := w.sign(c.pod); bytes.Equal(got, want) != c.equal {
 				t.Errorf("%s: want equal %t, got %s and %s", name, c.equal, want, got)
 			}
 		}
 		for ns, signed := range map[string]bool{"impure": false, "stateful": false, "suspended": true, "unmatched": true} {
-			if got := sign(pod("a").Namespace(ns)); (got != nil) != signed {
+			if got := w.sign(pod("a").Namespace(ns)); (got != nil) != signed {
 				t.Errorf("%s: want signed %t, got %q", ns, signed, got)
 			}
 		}
 	})
 	t.Run("a policy's own say", func(t *testing.T) {
 		w := e.NewWorld(t, Setting{}) // among the idle policies above, a new version would rest and answer late
-		sign := func(p *st.PodWrapper) fwk.PodSignature { return w.framework(p.Obj()).SignPod(w.ctx, p.Obj()) }
 		say := func(how, failure string) Policy {
 			return Policy{Name: "signer", Module: goGuest(t, signer), Config: "{how: " + how + "}", Fields: "failurePolicy: " + failure + "\n" + inNamespace("signed")}
 		}
@@ -76,7 +74,7 @@ func testBatching(t *testing.T, e Engine) {
 				order++
 				policy.Fields = fmt.Sprintf("order: %d\n%s", order, policy.Fields) // a new version is asked at once again
 				name = w.Load(policy)
-				signature = sign(p)
+				signature = w.sign(p)
 				return signature != nil
 			})
 			return signature
@@ -94,7 +92,7 @@ func testBatching(t *testing.T, e Engine) {
 		for _, how := range []string{"refuse", "panic"} {
 			for _, failure := range []string{"Fail", "Ignore"} {
 				w.Load(say(how, failure))
-				if got := sign(p); got != nil {
+				if got := w.sign(p); got != nil {
 					t.Errorf("%s, %s: want it not signed, got %q", how, failure, got)
 				}
 			}
@@ -112,7 +110,7 @@ func testBatching(t *testing.T, e Engine) {
 				before := w.faults(name, "sign_pod", c.cause)
 				c.policy.Fields = "failurePolicy: " + failure + "\n" + inNamespace("signed")
 				w.Load(c.policy)
-				if got := sign(long); got != nil {
+				if got := w.sign(long); got != nil {
 					t.Errorf("%s, %s: want it not signed, got %q", c.policy.Config, failure, got)
 				}
 				w.Eventually("a fault of cause "+c.cause+" is counted", func() bool { return w.faults(name, "sign_pod", c.cause) == before+1 })
@@ -241,4 +239,8 @@ func batch(t *testing.T, e Engine, cpus int, want []string) int64 {
 		t.Errorf("-want +got\n%s", diff)
 	}
 	return w.Scheduler.Profiles[profile].(interface{ TotalBatchedPods() int64 }).TotalBatchedPods()
+}
+
+func (w *World) sign(p *st.PodWrapper) fwk.PodSignature {
+	return w.framework(p.Obj()).SignPod(w.ctx, p.Obj())
 }
