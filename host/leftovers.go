@@ -122,5 +122,16 @@ func (f *wrapped) AddWaitingPod(pod *v1.Pod, waits map[string]time.Duration) {
 	}
 }
 
+// RunPreBindPreFlights takes a pod that fails off the framework's list of those that wait. Only WaitOnPermit does that, which
+// the scheduler skips then. The pod would stay in memory for ever, and its next attempt would wait for nobody.
+func (f *wrapped) RunPreBindPreFlights(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
+	status := f.Framework.RunPreBindPreFlights(ctx, state, pod, node)
+	if status.Code() == fwk.Error && f.way.leftovers.has(pod.UID) {
+		f.RejectWaitingPod(pod.UID)
+		f.WaitOnPermit(ctx, pod)
+	}
+	return status
+}
+
 // deleted says whether the newest version of a pod is missing, or waits only for its finalizers.
 func deleted(now *v1.Pod) bool { return now == nil || now.DeletionTimestamp != nil }

@@ -136,3 +136,21 @@ func TestDeletedWhileWaiting(t *testing.T) {
 		})
 	}
 }
+
+// The policy matches the pod, but has no permit.
+func TestRecallFromAnotherWait(t *testing.T) {
+	for letter, want := range map[string]string{"a": "called back: " + errResized.Error(), "u": ""} {
+		inBubble(t, letter, func(t *testing.T) {
+			l := newStreet(t, letter)
+			pod, state, h := l.next().Pod, framework.NewCycleState(), l.gates[Name].(*Berth).host
+			h.cycles.Begin(state, "berth", pod, nil)
+			l.wrap(permitting{}).RunPermitPlugins(t.Context(), state, pod, "n")
+			waiting, now := l.handle.List(pod), pod.DeepCopy()
+			now.Generation, now.Spec.ActiveDeadlineSeconds = 1, new(int64(60))
+			h.podChanged(pod, now)
+			if got := strings.Join(waiting.Heard(), ", "); got != want {
+				t.Errorf("want %q, got %q", want, got)
+			}
+		})
+	}
+}

@@ -34,8 +34,11 @@ func (w *Waiting) Reject(plugin, msg string) bool {
 	return true
 }
 
-// Preempt does nothing.
-func (w *Waiting) Preempt(string, string) bool { return false }
+// Preempt notes why the pod was called back, as if that came too late.
+func (w *Waiting) Preempt(_, msg string) bool {
+	w.note("called back: " + msg)
+	return false
+}
 
 func (w *Waiting) note(s string) {
 	w.mu.Lock()

@@ -3,7 +3,6 @@
 package conformance
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/kubernetes/pkg/features"
@@ -46,10 +44,8 @@ func testAnyTenant(t *testing.T, e Engine) {
 			if !b.poisons {
 				b.checkHonest()
 			}
-			if b.leave(); !b.poisons && b.Events.has("honest-", ": PolicyIgnored: ") {
-				t.Error("want all policies asked about honest pods, got one ignored")
-			}
-			if !slices.ContainsFunc(failingPoints, func(p abi.Point) bool { return b.faults(b.Named("brittle"), p.String(), "trap") > 0 }) {
+			b.leave()
+			if b.end(); !b.crashed {
 				t.Error("want crashes of the policy, got none")
 			}
 		})
@@ -70,9 +66,10 @@ var (
 type brawl struct {
 	*World
 	random  *rand.Rand
-	guest   string
-	fields  string // of the policy
-	groups  bool   // some pods belong to pod groups
+	engine  Engine
+	setting Setting // its first policy is the one that fails
+	crashed bool    // that policy did
+	groups  bool    // some pods belong to pod groups
 	updates int
 	tenants int
 	// Placed pods make the policy fail, too. That can cost the honest namespace its rules or its nodes
@@ -92,48 +89,58 @@ func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
 	for i := range brawlNodes {
 		nodes = append(nodes, node(fmt.Sprint("n", i), "a", 4))
 	}
-	b := &brawl{random: rand.New(rand.NewPCG(seed, 0)), poisons: seed%4 == 0, groups: seed%3 == 0}
-	b.guest = oneOf(b, brittle, brittlePure)
-	setting := Setting{Run: true, Fit: true, Sort: b.oneIn(2), Gang: b.groups, Objects: objects(nodes...)}
+	nodes[0].Labels["pool"] = "first"
+	b := &brawl{random: rand.New(rand.NewPCG(seed, 0)), engine: e, poisons: seed%4 == 0, groups: seed%3 == 0}
+	s := Setting{Run: true, Fit: true, Sort: b.oneIn(2), Gang: b.groups, Client: NewClient(objects(nodes...)...)}
 	if b.groups {
 		gates(t, features.GenericWorkload)
 	}
 	if b.groups && seed%2 == 1 {
 		gates(t, features.TopologyAwareWorkloadScheduling)
-		setting.Generator = host.PlacementName
+		s.Generator = host.PlacementName
 	}
-	b.World = e.NewWorld(t, setting)
 	b.tenants = 1 + b.random.IntN(3)
 	match := inNamespace("honest, tenant-0, tenant-1, tenant-2")
-	b.fields = match + "\npermissions: [{action: bind}]\nfailurePolicy: " + oneOf(b, "Ignore", "Ignore", "Fail")
-	b.fields += oneOf(b, "", "\nlimits: {fuel: {base: 50000000}}") // enough to fill the memory
-	b.update()
+	fields := match + "\npermissions: [{action: bind}]\nfailurePolicy: " + oneOf(b, "Ignore", "Ignore", "Fail")
+	fields += oneOf(b, "", "\nlimits: {fuel: {base: 50000000}}") // enough to fill the memory
+	s.First = []Policy{{Name: "brittle", Module: goGuest(t, oneOf(b, brittle, brittlePure)), Fields: fields}}
 	if b.oneIn(3) {
-		b.Load(Policy{Name: "second", Module: goGuest(t, brittle), Fields: b.fields + oneOf(b, "", "\nmode: Shadow")})
+		s.First = append(s.First, Policy{Name: "second", Module: goGuest(t, brittle), Fields: fields + oneOf(b, "", "\nmode: Shadow")})
 	}
 	if b.oneIn(3) {
-		b.Load(Policy{Name: "evicts", Module: goGuest(t, crossNode), Fields: match + "\npermissions: [{action: evict}]"})
+		s.First = append(s.First, Policy{Name: "evicts", Module: goGuest(t, crossNode), Fields: match + "\npermissions: [{action: evict}]"})
 	}
+	b.setting, b.World = s, e.NewWorld(t, s)
 	return b
 }
 
 // update loads another version of the policy, with the same rules.
 func (b *brawl) update() {
+	p := b.setting.First[0]
 	b.updates++
-	b.Load(Policy{Name: "brittle", Module: goGuest(b, b.guest), Fields: fmt.Sprint(b.fields, "\nweight: ", b.updates)})
+	p.Fields += fmt.Sprint("\nweight: ", 1+b.updates)
+	b.Load(p)
+}
+
+// end stops the scheduler, and checks what it has reported.
+func (b *brawl) end() {
+	b.crashed = b.crashed || slices.ContainsFunc(failingPoints, func(p abi.Point) bool { return b.faults(b.Named("brittle"), p.String(), "trap") > 0 })
+	if b.stop(); !b.poisons && b.Events.has("honest-", ": PolicyIgnored: ") {
+		b.Fatal("want all policies asked about honest pods, got one ignored")
+	}
 }
 
 // round ends when a pod that no policy matches has its node.
 func (b *brawl) round() {
-	for range 1 + b.random.IntN(6) {
-		if b.oneIn(4) {
-			b.behave()
-		} else {
-			b.misbehave()
-		}
+	for range 1 + b.random.IntN(8) {
+		oneOf(b, b.behave, b.misbehave, b.misbehave, b.misbehave, b.meddle)()
 	}
-	if b.oneIn(brawlRounds) {
+	switch b.random.IntN(brawlRounds) {
+	case 0:
 		b.update()
+	case 1:
+		b.end()
+		b.World = b.engine.NewWorld(b.TB, b.setting)
 	}
 	bystander := b.newPod("bystander", "b"+nextVersion()).Priority(5).Obj()
 	b.Create(bystander)
@@ -177,57 +184,6 @@ func (b *brawl) newGroup(p *st.PodWrapper, name string, size int32, labels map[s
 	p.PodGroupName(name)
 }
 
-// misbehave changes, deletes or replaces one of a tenant's few pods.
-func (b *brawl) misbehave() {
-	p := b.newPod(fmt.Sprint("tenant-", b.random.IntN(b.tenants)), fmt.Sprint("t", b.random.IntN(12)))
-	p.Priority(b.random.Int32N(6))
-	if *p.Spec.Priority < 5 {
-		p.Req(map[v1.ResourceName]string{"cpu": oneOf(b, "0", "2", "4", "5")})
-	}
-	if b.oneIn(40) {
-		oneOf(b, excesses...).of(p.Obj())
-	}
-	how := oneOf(b, "panic", "panic", "loop", "memory", "error")
-	p.Label("fail", oneOf(b, failingPoints...).String()).Label("how", how)
-	if b.groups && b.oneIn(2) {
-		name := fmt.Sprint("g", *p.Spec.Priority)
-		if p.PodGroupName(name); b.oneIn(2) {
-			b.newGroup(p, name, 1+b.random.Int32N(2), map[string]string{"fail": oneOf(b, groupFailings...).point.String(), "how": how})
-		}
-	}
-	if b.poisons && b.oneIn(4) {
-		p.Label("poison", oneOf(b, failingPoints...).String())
-	}
-	switch b.random.IntN(6) {
-	case 0:
-		p.Label("veto", oneOf(b, vetoingPoints...).String())
-	case 1:
-		p.Label("wait", "")
-	case 2:
-		p.Node(b.anyNode())
-	}
-	if b.oneIn(4) {
-		b.setLabels(p.Obj(), p.GetLabels())
-		return
-	}
-	if b.drop(p.Obj()); !b.oneIn(6) {
-		b.Create(p.Obj())
-	}
-}
-
-// drop deletes the pod of a name, if it exists.
-func (b *brawl) drop(p *v1.Pod) {
-	_ = b.Client.CoreV1().Pods(p.Namespace).Delete(b.ctx, p.Name, metav1.DeleteOptions{})
-}
-
-// setLabels replaces the labels of a pod, if it exists.
-func (b *brawl) setLabels(p *v1.Pod, labels map[string]string) {
-	patch, _ := json.Marshal([]any{map[string]any{"op": "add", "path": "/metadata/labels", "value": labels}})
-	if _, err := b.Client.CoreV1().Pods(p.Namespace).Patch(b.ctx, p.Name, types.JSONPatchType, patch, metav1.PatchOptions{}); err != nil && !apierrors.IsNotFound(err) {
-		b.Fatal(err)
-	}
-}
-
 // checkHonest wants the honest pods with labels kept from all nodes so far, and bound once they are allowed.
 func (b *brawl) checkHonest() {
 	for _, p := range b.honest {
@@ -264,6 +220,9 @@ func (b *brawl) leave() {
 	b.Eventually("the queue and the cache are empty", func() bool {
 		pending, _ := b.Scheduler.SchedulingQueue.PendingPods()
 		placed, _ := b.Scheduler.Cache.PodCount()
-		return len(pending)+len(b.Scheduler.SchedulingQueue.InFlightPods())+placed == 0
+		for i := range brawlNodes {
+			placed += len(b.Scheduler.SchedulingQueue.NominatedPodsForNode(fmt.Sprint("n", i)))
+		}
+		return len(pending)+len(b.Scheduler.SchedulingQueue.InFlightPods())+placed+b.waitingPods() == 0
 	})
 }

@@ -96,6 +96,9 @@ func bindOnCreate(client *fake.Clientset) {
 		if pod.Spec.NodeName != "" {
 			return true, nil, fmt.Errorf("pod %s is already assigned to node %q", pod.Name, pod.Spec.NodeName)
 		}
+		if pod.DeletionTimestamp != nil {
+			return true, nil, fmt.Errorf("pod %s is being deleted", pod.Name)
+		}
 		pod.Spec.NodeName = b.Target.Name
 		for k, v := range b.Annotations {
 			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, k, v)

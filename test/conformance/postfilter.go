@@ -47,6 +47,18 @@ func testPostFilter(t *testing.T, e Engine) {
 	t.Run("refusals", func(t *testing.T) { refusedEvictions(t, e) })
 	t.Run("chain", func(t *testing.T) { postFilterChain(t, e) })
 	t.Run("after a restart", func(t *testing.T) { victimsOfBefore(t, e) })
+	t.Run("the nominated node has room", func(t *testing.T) {
+		w := e.NewWorld(t, Setting{Fit: true})
+		w.AddNodes(node("n1", "a", 1))
+		w.Load(room(t, "room", "{how: nominate, node: n1}", ""),
+			Policy{Name: "rejects", Module: goGuest(t, stateful), Config: "{answer: unschedulable, at: end}"})
+		for preempts, want := range map[v1.PreemptionPolicy]string{v1.PreemptLowerPriority: "the nominated node has room", v1.PreemptNever: "nominated to node n1"} {
+			p := pod("p" + nextVersion()).NominatedNodeName("n1").PreemptionPolicy(preempts).Obj()
+			if _, _, s := postFiltered(w, p, 0); !strings.Contains(s.Message(), want) {
+				t.Errorf("%s: want %q, got %s", preempts, want, describe(s))
+			}
+		}
+	})
 	t.Run("reads", func(t *testing.T) {
 		w := e.NewWorld(t, Setting{Fit: true})
 		w.AddNodes(node("n1", "a", 1))

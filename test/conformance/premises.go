@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/scheme"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 )
 
@@ -91,6 +92,27 @@ func testOldWait(t *testing.T, e Engine) {
 	other := pod("other").Namespace("other").Req(cpus(1)).Obj()
 	w.Create(other)
 	w.Bound(other)
+}
+
+// testAbandonedWait has a pod fail between Permit and its wait. Its next attempt needs no approval.
+func testAbandonedWait(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Run: true, Objects: objects(node("n1", "a", 2))})
+	w.Load(binding(t, "default", "{permit: wait, flight: error}", "failurePolicy: Fail"))
+	deleted, stays := pod("deleted").Obj(), pod("stays").Obj()
+	w.Create(deleted, stays)
+	w.Eventually("both pods fail", func() bool {
+		return w.Events.has("deleted", "PreBindPreFlight") && w.Events.has("stays", "PreBindPreFlight")
+	})
+	w.remove(deleted)
+	w.Load(binding(t, "default", "{}", ""))
+	w.Bound(stays)
+	w.Eventually("no pod waits", func() bool { return w.waitingPods() == 0 })
+}
+
+// waitingPods counts those in the framework's list.
+func (w *World) waitingPods() (n int) {
+	w.Scheduler.Profiles[profile].IterateOverWaitingPods(func(fwk.WaitingPod) { n++ })
+	return n
 }
 
 // put and remove return when the scheduler's informer has the change.

@@ -62,6 +62,7 @@ var cases = []struct {
 	{"Permit", testPermit},
 	{"Changes while a pod waits", testPremises},
 	{"A wait from before a restart", testOldWait},
+	{"A failure before the wait", testAbandonedWait},
 	{"Binding", testBinding},
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},

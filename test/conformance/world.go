@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -57,6 +58,7 @@ type World struct {
 	snapshot *internalcache.Snapshot
 	loaded   map[string]bool
 	dir      string // of the policies
+	stop     func() // ends the scheduler before the test does
 	suffix   string // of the policies' names: metrics are the process's
 }
 
@@ -170,7 +172,7 @@ func (e Engine) NewWorld(t testing.TB, s Setting) *World {
 		}
 		close(stopped)
 	}
-	t.Cleanup(func() {
+	w.stop = sync.OnceFunc(func() {
 		cancel()
 		<-stopped
 		if w.Host != nil {
@@ -183,6 +185,7 @@ func (e Engine) NewWorld(t testing.TB, s Setting) *World {
 		}
 		w.Informers.Shutdown()
 	})
+	t.Cleanup(w.stop)
 	return w
 }
 
