@@ -67,12 +67,22 @@ policies: build
 	bin/berth build --version demo-v2 -f bin/policies/team-pools-v2.wasm ./examples/team-pools >&2
 
 .PHONY: test
-## test: all that must pass before a change lands (the first time takes some 30 minutes)
+## test: all that must pass before a change lands (the first time takes about 50 minutes on two cores)
 # Without cached results: Go doesn't see the sources of guests and schedulers that tests build.
 test: check
 	time go test -count=1 -timeout 30m ./...
-	time CGO_ENABLED=1 go test -count=1 -timeout 30m -race -skip '$(SLOW_RACE)' $(RACE_PKGS)
+	$(MAKE) -j2 short-race wasmtime
+
+.PHONY: wasmtime
+## wasmtime: the tests of engines and the conformance suite, on wasmtime
+wasmtime:
 	time CGO_ENABLED=1 go test -count=1 -timeout 30m -skip TestWazero/. $(WASMTIME)
+
+.PHONY: short-race
+## short-race: the packages that don't import Kubernetes, under the race detector
+# One package at a time: it runs on the core that wasmtime's conformance suite leaves free.
+short-race:
+	time CGO_ENABLED=1 go test -p 1 -count=1 -timeout 30m -race -skip '$(SLOW_RACE)' $(RACE_PKGS)
 
 .PHONY: race
 ## race: all that runs concurrently, under the race detector (compiles Kubernetes anew)
