@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -21,7 +22,8 @@ import (
 // scheduler runs.
 func Wrap(h *Host, s *scheduler.Scheduler) {
 	q := boundQueue(h, s.SchedulingQueue)
-	s.SchedulingQueue, s.NextEntity, s.FailureHandler = q, q.way.next, q.way.writes.around(q.clearingNever(s.FailureHandler))
+	s.SchedulingQueue, s.NextEntity = q, q.way.next
+	s.FailureHandler = q.way.writes.around(q.tidying(s.Cache, s.FailureHandler))
 	assumed := func(pod *v1.Pod) bool {
 		is, _ := s.Cache.IsAssumedPod(pod)
 		return is
@@ -42,7 +44,25 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		}
 		plugins := f.ListPlugins()
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
-		s.Profiles[name] = &wrapped{Framework: f, cycles: &h.cycles, cache: s.Cache, queue: q, way: q.way, requests: &h.requests, filters: filters && len(f.Extenders()) == 0, signs: filters || scores}
+		s.Profiles[name] = &wrapped{
+			Framework: f, cycles: &h.cycles, cache: s.Cache, queue: q, way: q.way, requests: &h.requests, claims: claimPluginsOf(f),
+			filters: filters && len(f.Extenders()) == 0, signs: filters || scores,
+		}
+	}
+}
+
+// tidying ends what kube-scheduler leaves of a failed attempt, rarely without policies and at a tenant's will with them.
+func (q *boundedQueue) tidying(c cache.Cache, handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
+	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, change *fwk.NominatingInfo, start time.Time) {
+		if q.way.cycles.HasPolicies() {
+			switch now := q.way.current(p.Pod); {
+			case now == nil: // if it was deleted after it got a node, its group would keep it for ever
+				c.RemovePodGroupMember(p.Pod)
+			case change.Mode() == fwk.ModeNoop && nominatedInVain(now, status):
+				change = &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride}
+			}
+		}
+		handle(ctx, f, p, status, change, start)
 	}
 }
 
@@ -54,6 +74,7 @@ type wrapped struct {
 	queue    *boundedQueue
 	way      *way
 	requests *requests
+	claims   claimPlugins
 	filters  bool // policies do, and no extender after them
 	signs    bool // signatures have Berth's part
 

@@ -308,8 +308,12 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	if !status.IsSuccess() && !status.IsWait() {
 		return waits, status
 	}
-	if cs := run.StateOf(state); cs != nil {
+	cs := run.StateOf(state)
+	if cs != nil {
 		cs.PassPermit()
+	}
+	// A pod that no policy matches can wait as long, for a member of its group that a policy rejects.
+	if cs != nil || status.IsWait() && queue.InGroup(pod) && f.cycles.HasPolicies() {
 		f.queue.placed(pod.UID)
 		if f.passPermit(pod); status.IsWait() {
 			f.way.recalls.begin(f.way.world.Handle, pod, premisesOf(state))
@@ -360,9 +364,11 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 		ctx = pace.InLane(ctx, lane.(string))
 	}
 	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
-	if cs := run.StateOf(state); cs.PastPermit() {
+	if f.way.leftovers.has(pod.UID) {
 		f.queue.released(pod, premisesOf(state))
 		f.queue.lostNode(pod, node)
+	}
+	if cs := run.StateOf(state); cs.PastPermit() {
 		cs.Unreserve(pod, state.IsPodGroupSchedulingCycle())
 	}
 	f.requests.victims.Delete(pod.UID)

@@ -41,7 +41,7 @@ func (l *leftovers) begin(uid types.UID, cohort string) {
 	b.pods[uid] = passed{cohort: cohort}
 }
 
-// has says whether a pod of a policy is past Permit.
+// has says whether a pod is past Permit, and policies decide about it or may have made it wait.
 func (l *leftovers) has(uid types.UID) bool {
 	_, known := l.book.RLock().pods[uid]
 	l.book.RUnlock()

@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -13,9 +14,9 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -139,15 +140,17 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
 }
 
-// clearingNever has a failed attempt end the nomination of a pod that never preempts. A wait in Permit can give it
-// one, and DefaultPreemption would leave that for ever.
-func (q *boundedQueue) clearingNever(handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
-	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, change *fwk.NominatingInfo, start time.Time) {
-		if neverPreempts(p.Pod) && change.Mode() == fwk.ModeNoop && q.way.cycles.HasPolicies() {
-			change = &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride}
-		}
-		handle(ctx, f, p, status, change, start)
+// nominatedInVain says whether a failed attempt ends a nomination that no plugin has renewed. Each attempt would else extend its lease.
+//
+// DefaultPreemption never ends that of a pod that doesn't preempt, which has it from a wait in Permit. It does end one
+// to a node where no eviction helps, but the owner can make an earlier plugin fail. For a group, that depends on the other members.
+func nominatedInVain(pod *v1.Pod, status *fwk.Status) bool {
+	if neverPreempts(pod) {
+		return true
 	}
+	node := pod.Status.NominatedNodeName
+	unfit, known := errors.AsType[*framework.FitError](status.AsError())
+	return known && node != "" && !queue.InGroup(pod) && unfit.Diagnosis.NodeToStatus.Get(node).Code() == fwk.UnschedulableAndUnresolvable
 }
 
 func neverPreempts(pod *v1.Pod) bool {

@@ -108,7 +108,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 // hasRoom says whether a pod that pre_filter rejected passes all filters on its nominated node, as the first pods
 // of a gang do. A search would find no victims there, and evict on one node after the other.
 func (q *postFilter) hasRoom() bool {
-	if !q.cs.Rejected || q.pod.Status.NominatedNodeName == "" || neverPreempts(q.pod) { // which has to be nominated again: see clearingNever
+	if !q.cs.Rejected || q.pod.Status.NominatedNodeName == "" || neverPreempts(q.pod) { // which has to be nominated again: see nominatedInVain
 		return false
 	}
 	node, err := q.nodes.Get(q.pod.Status.NominatedNodeName)

@@ -32,16 +32,23 @@ func premisesOf(state fwk.CycleState) premises {
 
 // RunPreFilterPlugins notes the claims before any plugin reads them. By Permit, new ones may have their names.
 func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
+	var p premises
 	if f.cycles.HasPolicies() {
 		// This cache is what the plugin reads, and can be behind the informer.
 		assumed := func(name string) (metav1.Object, error) {
 			return f.SharedDRAManager().ResourceClaims().Get(pod.Namespace, name)
 		}
-		if p := findPremises(f.way.world.Handle, pod, assumed); p.claims != nil {
+		if p = findPremises(f.way.world.Handle, pod, assumed); p.claims != nil {
 			state.Write(premisesKey, p)
 		}
 	}
-	return f.Framework.RunPreFilterPlugins(ctx, state, pod)
+	result, status, plugins := f.Framework.RunPreFilterPlugins(ctx, state, pod)
+	if p.unbound && status.IsSuccess() {
+		if err := f.claims.oneVolumeEach(ctx, state, pod); err != nil { // a claim has just changed
+			return nil, fwk.AsStatus(err), nil
+		}
+	}
+	return result, status, plugins
 }
 
 func findPremises(h fwk.Handle, pod *v1.Pod, resourceClaim func(name string) (metav1.Object, error)) (p premises) {

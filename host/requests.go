@@ -115,7 +115,12 @@ func (q *requests) await(r *http.Request) (*http.Request, error) {
 		}
 		r = withUID(r, to)
 		if _, nominates := to.nominates(); nominates { // a wait can end only after this request
-			ctx = mootIf(ctx, func() error { return q.recalls.of(to.pod.UID).recalled() })
+			ctx = mootIf(ctx, func() error {
+				if deleted(current(q.pods, to.pod)) { // with a finalizer, too
+					return podNotFound(to.name)
+				}
+				return q.recalls.of(to.pod.UID).recalled()
+			})
 		}
 	}
 	if to.losesNomination(ctx) { // each preemptor sends it again, also after it was deleted

@@ -49,7 +49,7 @@ const (
 )
 
 func (l *street) wrap(f permitting) *wrapped {
-	return &wrapped{Framework: f, cache: &freeing{}, queue: l.boundedQueue, way: l.way, requests: &requests{victims: cache.NewExpiring()}}
+	return &wrapped{Framework: f, cycles: l.way.cycles, cache: &freeing{}, queue: l.boundedQueue, way: l.way, requests: &requests{victims: cache.NewExpiring()}}
 }
 
 // jammed is a limit at which the requests for a waiting pod take a minute.
@@ -137,6 +137,15 @@ func TestRequestsEndWithRecall(t *testing.T) {
 		}
 		if _, _, err := l.jam().send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status"); err != nil {
 			t.Errorf("want other patches sent, such as that of a preemptor, got %v", err)
+		}
+	})
+	inBubble(t, "deleted with a finalizer", func(t *testing.T) {
+		l := newStreet(t, "aa")
+		j, now := l.jam(), l.pods[1].DeepCopy()
+		j.body, now.DeletionTimestamp = `{"status":{"nominatedNodeName":"n"}}`, &now.CreationTimestamp
+		time.AfterFunc(5*time.Second, func() { _ = l.store.Update(now) })
+		if _, took, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status"); !apierrors.IsNotFound(err) || took > 5*time.Second+reviewEvery {
+			t.Errorf("want the request dropped, got %v after %s", err, took)
 		}
 	})
 }

@@ -46,7 +46,9 @@ const cycleLane = "scheduling cycle"
 
 // RunPostFilterPlugins may free a pod's claims.
 func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
-	result, status := f.Framework.RunPostFilterPlugins(pace.InLane(ctx, cycleLane), state, pod, nodes)
+	ctx = pace.InLane(ctx, cycleLane)
+	result, status := f.Framework.RunPostFilterPlugins(ctx, state, pod, nodes)
+	f.claims.freeDevices(ctx, state, pod, nodes, status)
 	if status.Code() == fwk.Error {
 		f.way.times.Lock().erred = true
 		f.way.times.Unlock()
@@ -56,5 +58,8 @@ func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState
 
 // RunPodGroupPostFilterPlugins may free a group's claims.
 func (f *wrapped) RunPodGroupPostFilterPlugins(ctx context.Context, state *framework.CycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
-	return f.Framework.RunPodGroupPostFilterPlugins(pace.InLane(ctx, cycleLane), state, group, schedule)
+	ctx = pace.InLane(ctx, cycleLane)
+	result, status := f.Framework.RunPodGroupPostFilterPlugins(ctx, state, group, schedule)
+	f.claims.freeGroupDevices(ctx, state, group, status)
+	return result, status
 }

@@ -5,6 +5,7 @@ package conformance
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -14,7 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 )
 
@@ -85,6 +88,35 @@ func testGroupCommit(t *testing.T, e Engine) {
 		}
 		if len(given) != size {
 			t.Errorf("want a whole GPU for each pod, got %q", sets.List(given))
+		}
+	})
+	t.Run("a member that no policy matches waits for a rejected one", func(t *testing.T) {
+		w := e.NewWorld(t, Setting{Run: true, Gang: true, Objects: append(objects(node("n1", "a", 8)), gang("g", 2))})
+		w.Load(Policy{Name: "no", Module: goGuest(t, brittle), Fields: "permissions: [{action: bind}]\nmatch: {podSelector: {matchLabels: {veto: permit}}}"})
+		pods := members("g", 2)
+		waits, rejected := pods[0], pods[1]
+		rejected.Labels = map[string]string{"veto": "permit"}
+		w.Create(waits, rejected)
+		w.Pending(rejected)
+		w.remove(rejected)
+		w.Eventually("it waits, and the queue keeps no events for it", func() bool {
+			w.relabel("n1", "version", nextVersion())
+			return w.waitingPods() == 1 && len(w.Scheduler.SchedulingQueue.InFlightPods()) == 0
+		})
+		w.remove(waits)
+		w.Eventually("the group is empty", func() bool {
+			group, err := w.Scheduler.Cache.PodGroupStates().Get("default", "g")
+			return err == nil && group.AllPodsCount() == 0
+		})
+	})
+	t.Run("a member is deleted while it loses its node", func(t *testing.T) {
+		w := e.NewWorld(t, Setting{Gang: true, Watch: true})
+		w.Load(binding(t, "default", "{}", ""))
+		info, _ := framework.NewPodInfo(members("g", 1)[0])
+		w.Scheduler.Cache.AddPodGroupMember(info.Pod)
+		w.Scheduler.FailureHandler(w.ctx, w.Scheduler.Profiles[profile], &framework.QueuedPodInfo{PodInfo: info}, fwk.NewStatus(fwk.Unschedulable, "removed"), nil, time.Now())
+		if group, err := w.Scheduler.Cache.PodGroupStates().Get("default", "g"); err == nil {
+			t.Errorf("want the group forgotten, got %d pods in it", group.AllPodsCount())
 		}
 	})
 	t.Run("a rejected group lets others go first", func(t *testing.T) {

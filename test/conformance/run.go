@@ -63,6 +63,7 @@ var cases = []struct {
 	{"Changes while a pod waits", testPremises},
 	{"A wait from before a restart", testOldWait},
 	{"A failure before the wait", testAbandonedWait},
+	{"Volumes and devices", testClaims},
 	{"Binding", testBinding},
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},

@@ -76,6 +76,8 @@ type Setting struct {
 	// Fit adds NodeResourcesFit as a filter, Scorers in-tree scorers.
 	Fit     bool
 	Scorers []config.Plugin
+	// Claims adds VolumeBinding and DynamicResources.
+	Claims bool
 	// Gang adds what schedules pod groups; its feature gate must be on.
 	Gang bool
 	// Sort has the host's plugin order the queue.
@@ -233,6 +235,9 @@ func (w *World) profiles(s Setting) []config.KubeSchedulerProfile {
 		if s.Exact {
 			p.MultiPoint.Enabled = []config.Plugin{{Name: host.Name, Weight: 100}, {Name: host.RemainderName, Weight: 1}}
 		}
+		if s.Claims {
+			p.MultiPoint.Enabled = append(set(names.VolumeBinding, names.DynamicResources).Enabled, p.MultiPoint.Enabled...)
+		}
 		if s.Sort {
 			p.QueueSort, p.PreEnqueue = set(host.SortName), set(host.SortName)
 		}
@@ -259,6 +264,8 @@ func (w *World) profiles(s Setting) []config.KubeSchedulerProfile {
 			PluginConfig: []config.PluginConfig{
 				{Name: host.Name, Args: &runtime.Unknown{Raw: []byte(args), ContentType: runtime.ContentTypeYAML}},
 				{Name: names.DefaultPreemption, Args: &config.DefaultPreemptionArgs{MinCandidateNodesPercentage: 10, MinCandidateNodesAbsolute: 100}},
+				{Name: names.VolumeBinding, Args: &config.VolumeBindingArgs{Shape: []config.UtilizationShapePoint{{Utilization: 0, Score: 10}}}},
+				{Name: names.DynamicResources, Args: &config.DynamicResourcesArgs{}},
 				{Name: names.NodeResourcesFit, Args: &config.NodeResourcesFitArgs{ScoringStrategy: &config.ScoringStrategy{
 					Type: config.LeastAllocated, Resources: []config.ResourceSpec{{Name: "cpu", Weight: 1}},
 				}}},
