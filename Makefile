@@ -80,7 +80,7 @@ wasmtime:
 
 .PHONY: short-race
 ## short-race: the packages that don't import Kubernetes, under the race detector
-# One package at a time: it runs on the core that wasmtime's conformance suite leaves free.
+# One package at a time, because `make test` runs wasmtime's conformance suite meanwhile.
 short-race:
 	time CGO_ENABLED=1 go test -p 1 -count=1 -timeout 30m -race -skip '$(SLOW_RACE)' $(RACE_PKGS)
 

@@ -4,11 +4,11 @@ package host
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -67,22 +67,33 @@ func (c claimPlugins) oneVolumeEach(ctx context.Context, state fwk.CycleState, p
 // without making room, the pod would stay tied to this node and keep the devices from others.
 // The plugin can't simply come first: it ends the chain with an error if its PreFilter didn't run.
 
-func (c claimPlugins) freeDevices(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader, chain *fwk.Status) {
-	if c.devices != nil && endedByPolicy(chain) {
-		if _, status := c.devices.PostFilter(ctx, state, pod, nodes); status.IsError() {
-			klog.FromContext(ctx).Error(status.AsError(), "No devices are freed", "pod", klog.KObj(pod))
-		}
+func (c claimPlugins) freeDevices(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader, chain *fwk.Status) *fwk.Status {
+	if c.devices == nil || !endedByPolicy(chain) {
+		return chain
 	}
+	_, status := c.devices.PostFilter(ctx, state, pod, nodes)
+	return withReasons(chain, status)
 }
 
-func (c claimPlugins) freeGroupDevices(ctx context.Context, state *framework.CycleState, group fwk.PodGroupInfo, chain *fwk.Status) {
-	if c.groupDevices != nil && endedByPolicy(chain) {
-		if _, status := c.groupDevices.PodGroupPostFilter(ctx, state, group, nil); status.IsError() {
-			klog.FromContext(ctx).Error(status.AsError(), "No devices are freed", "podGroup", klog.KObj(group))
-		}
+func (c claimPlugins) freeGroupDevices(ctx context.Context, state *framework.CycleState, group fwk.PodGroupInfo, chain *fwk.Status) *fwk.Status {
+	if c.groupDevices == nil || !endedByPolicy(chain) {
+		return chain
 	}
+	if _, status := c.groupDevices.PodGroupPostFilter(ctx, state, group, nil); status.IsError() { // it reports freed claims even if there are none
+		return withReasons(chain, status)
+	}
+	return chain
 }
 
 func endedByPolicy(chain *fwk.Status) bool {
 	return !chain.IsSuccess() && chain.Code() != fwk.Unschedulable && chain.Plugin() == Name
+}
+
+// withReasons adds what the plugin did or couldn't do, unless its PreFilter didn't run.
+func withReasons(chain, plugin *fwk.Status) *fwk.Status {
+	if plugin.Message() != "" && !errors.Is(plugin.AsError(), fwk.ErrNotFound) {
+		chain = chain.Clone()
+		chain.AppendReason(plugin.Message())
+	}
+	return chain
 }

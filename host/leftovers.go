@@ -77,14 +77,14 @@ func (w *way) piledUp(pods []*v1.Pod) bool {
 	b := w.leftovers.book.RLock()
 	defer w.leftovers.book.RUnlock()
 	for i := 0; i < len(pods) && len(b.deleted) > 0; i++ {
-		if b.deleted[w.cohort(pods[i])] >= maxLeftovers {
+		if b.deleted[w.cohort(pods[i])] >= maxLeftovers && len(w.matching(pods[i])) > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// passPermit notes a pod of a policy that goes on beside the next attempt. It may have been deleted during its own.
+// passPermit notes a pod that goes on beside the next attempt. It may have been deleted during its own.
 func (f *wrapped) passPermit(pod *v1.Pod) {
 	f.way.leftovers.begin(pod.UID, f.way.cohort(pod))
 	now := f.way.current(pod)
@@ -101,8 +101,8 @@ func (f *wrapped) passPermit(pod *v1.Pod) {
 // RejectWaitingPod is called for a deleted pod. With false the scheduler frees its node at once. With true it counts on
 // a quick Unreserve, for which a policy's pod may wait in line for minutes.
 func (f *wrapped) RejectWaitingPod(uid types.UID) bool {
-	ofPolicy := f.way.leftovers.has(uid)
-	return f.Framework.RejectWaitingPod(uid) && !ofPolicy
+	noted := f.way.leftovers.has(uid)
+	return f.Framework.RejectWaitingPod(uid) && !noted
 }
 
 // RunPostBindPlugins is the last that policies hear of a pod that is bound.

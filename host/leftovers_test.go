@@ -154,3 +154,17 @@ func TestRecallFromAnotherWait(t *testing.T) {
 		})
 	}
 }
+
+// Members of groups are noted even if no policy matches them. No policy makes these pile up.
+func TestLeftoversOfNoPolicy(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, strings.Repeat("u", maxLeftovers+1))
+		for _, pod := range l.pods[1:] {
+			l.wrap(permitting{}).passPermit(pod)
+			l.way.leftovers.gone(pod.UID)
+		}
+		if l.way.piledUp(l.pods[:1]) {
+			t.Error("want the pod tried, got it held back")
+		}
+	})
+}

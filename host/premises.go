@@ -43,7 +43,7 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 		}
 	}
 	result, status, plugins := f.Framework.RunPreFilterPlugins(ctx, state, pod)
-	if p.unbound && status.IsSuccess() {
+	if p.unbound && (status.IsSuccess() || status.Code() == fwk.Unschedulable) { // preemption filters, too
 		if err := f.claims.oneVolumeEach(ctx, state, pod); err != nil { // a claim has just changed
 			return nil, fwk.AsStatus(err), nil
 		}

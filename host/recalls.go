@@ -29,7 +29,7 @@ var (
 	errClaimGone = errors.New("a claim of the waiting pod is missing or was replaced, so the pod is tried again")
 )
 
-// recalls follows the pods of policies that wait, for whichever plugin. It is safe for concurrent use.
+// recalls follows the pods that leftovers has while they wait, for whichever plugin. It is safe for concurrent use.
 type recalls struct {
 	pods sync.Map // *recallable by UID
 }

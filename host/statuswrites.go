@@ -48,7 +48,7 @@ const cycleLane = "scheduling cycle"
 func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
 	ctx = pace.InLane(ctx, cycleLane)
 	result, status := f.Framework.RunPostFilterPlugins(ctx, state, pod, nodes)
-	f.claims.freeDevices(ctx, state, pod, nodes, status)
+	status = f.claims.freeDevices(ctx, state, pod, nodes, status)
 	if status.Code() == fwk.Error {
 		f.way.times.Lock().erred = true
 		f.way.times.Unlock()
@@ -60,6 +60,5 @@ func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState
 func (f *wrapped) RunPodGroupPostFilterPlugins(ctx context.Context, state *framework.CycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
 	ctx = pace.InLane(ctx, cycleLane)
 	result, status := f.Framework.RunPodGroupPostFilterPlugins(ctx, state, group, schedule)
-	f.claims.freeGroupDevices(ctx, state, group, status)
-	return result, status
+	return result, f.claims.freeGroupDevices(ctx, state, group, status)
 }

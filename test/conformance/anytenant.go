@@ -10,7 +10,9 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/kubernetes/pkg/features"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
@@ -91,7 +93,7 @@ func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
 	}
 	nodes[0].Labels["pool"] = "first"
 	b := &brawl{random: rand.New(rand.NewPCG(seed, 0)), engine: e, poisons: seed%4 == 0, groups: seed%3 == 0}
-	s := Setting{Run: true, Fit: true, Sort: b.oneIn(2), Gang: b.groups, Client: NewClient(objects(nodes...)...)}
+	s := Setting{Run: true, Fit: true, Sort: b.oneIn(2), Gang: b.groups, Claims: seed%2 == 0, Objects: objects(nodes...)}
 	if b.groups {
 		gates(t, features.GenericWorkload)
 	}
@@ -130,6 +132,24 @@ func (b *brawl) end() {
 	}
 }
 
+// restart gives the next scheduler a copy of the cluster. Goroutines of the last one may still write to the old one.
+func (b *brawl) restart() {
+	b.end()
+	var all []runtime.Object
+	add := func(list runtime.Object, err error) {
+		if err != nil {
+			b.Fatal(err)
+		}
+		items, _ := meta.ExtractList(list)
+		all = append(all, items...)
+	}
+	add(b.Client.CoreV1().Nodes().List(b.Context(), metav1.ListOptions{}))
+	add(b.Client.CoreV1().Pods("").List(b.Context(), metav1.ListOptions{}))
+	add(b.Client.SchedulingV1beta1().PodGroups("").List(b.Context(), metav1.ListOptions{}))
+	b.setting.Objects = all
+	b.World = b.engine.NewWorld(b.TB, b.setting)
+}
+
 // round ends when a pod that no policy matches has its node.
 func (b *brawl) round() {
 	for range 1 + b.random.IntN(8) {
@@ -139,8 +159,7 @@ func (b *brawl) round() {
 	case 0:
 		b.update()
 	case 1:
-		b.end()
-		b.World = b.engine.NewWorld(b.TB, b.setting)
+		b.restart()
 	}
 	bystander := b.newPod("bystander", "b"+nextVersion()).Priority(5).Obj()
 	b.Create(bystander)

@@ -21,7 +21,8 @@ func testClaims(t *testing.T, e Engine) {
 	t.Run("a claim named twice", func(t *testing.T) { repeatedClaim(t, e) })
 	t.Run("a nominated pod without its claim", func(t *testing.T) { missingClaim(t, e) })
 	t.Run("a device on a lost node", func(t *testing.T) {
-		strandedDevice(t, e, pod("p").Obj(), room(t, "room", "{how: unresolvable}", ""))
+		w := strandedDevice(t, e, pod("p").Obj(), room(t, "room", "{how: unresolvable}", ""))
+		w.Eventually("an event has both reasons", func() bool { return w.Events.has("p: ", "told to end it", "deallocation") })
 	})
 	t.Run("a group's device on a lost node", func(t *testing.T) {
 		gates(t, features.GenericWorkload)
@@ -65,7 +66,7 @@ func missingClaim(t *testing.T, e Engine) {
 }
 
 // strandedDevice has a policy end PostFilter for a pod whose claim an earlier attempt has allocated.
-func strandedDevice(t *testing.T, e Engine, p *v1.Pod, policy Policy, groups ...runtime.Object) {
+func strandedDevice(t *testing.T, e Engine, p *v1.Pod, policy Policy, groups ...runtime.Object) *World {
 	claim := &resourceapi.ResourceClaim{ObjectMeta: stored("default", "gpu")}
 	claim.Status.Allocation = &resourceapi.AllocationResult{NodeSelector: st.MakeNodeSelector().In("metadata.name", []string{"lost"}, st.NodeSelectorTypeMatchFields).Obj()}
 	p.Spec.ResourceClaims = []v1.PodResourceClaim{{Name: "gpu", ResourceClaimName: &claim.Name}}
@@ -76,4 +77,5 @@ func strandedDevice(t *testing.T, e Engine, p *v1.Pod, policy Policy, groups ...
 		now, err := w.Client.ResourceV1().ResourceClaims(claim.Namespace).Get(w.ctx, claim.Name, metav1.GetOptions{})
 		return err == nil && (now.Status.Allocation == nil || now.Status.Allocation.NodeSelector == nil)
 	})
+	return w
 }

@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -45,6 +46,9 @@ func (b *brawl) misbehave() {
 	if b.poisons && b.oneIn(4) {
 		p.Label("poison", oneOf(b, failingPoints...).String())
 	}
+	if b.setting.Claims && b.oneIn(10) { // a plugin ends PreFilter before any policy is asked
+		p.PVC("missing")
+	}
 	switch b.random.IntN(6) {
 	case 0:
 		p.Label("veto", oneOf(b, vetoingPoints...).String())
@@ -73,6 +77,7 @@ func (b *brawl) meddle() {
 	)
 	pods, _ := b.Informers.Core().V1().Pods().Lister().Pods(namespace).List(labels.Everything())
 	if pods = slices.DeleteFunc(pods, func(p *v1.Pod) bool { return p.Spec.NodeName != "" }); len(pods) > 0 {
+		slices.SortFunc(pods, func(x, y *v1.Pod) int { return cmp.Compare(x.Name, y.Name) })
 		b.patch(pods[which%len(pods)], types.MergePatchType, []byte(change))
 	}
 }
