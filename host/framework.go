@@ -58,7 +58,7 @@ func (q *boundedQueue) tidying(c cache.Cache, handle scheduler.FailureHandlerFn)
 			switch now := q.way.current(p.Pod); {
 			case now == nil: // if it was deleted after it got a node, its group would keep it for ever
 				c.RemovePodGroupMember(p.Pod)
-			case change.Mode() == fwk.ModeNoop && nominatedInVain(now, status):
+			case change.Mode() == fwk.ModeNoop && q.nominatedInVain(now, status):
 				change = &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride}
 			}
 		}

@@ -54,9 +54,8 @@ type lease struct {
 
 // ended is a nomination that the pod's status may still show.
 type ended struct {
-	node   string
-	lapsed bool   // and wasn't ended by an attempt, so the next one may keep it
-	lost   string // the node of its last wait, which the status may show later
+	node string
+	lost string // the node of its last wait, which the status may show later
 }
 
 // hold notes a nomination. One that is known keeps its time.
@@ -126,7 +125,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	node := written
 	if change.Mode() == fwk.ModeOverride {
 		node = change.NominatedNodeName
-	} else if e := n.ended[pod.UID]; node == e.lost || node == e.node && !e.lapsed {
+	} else if e := n.ended[pod.UID]; node == e.lost || node == e.node {
 		node = ""
 	}
 	if held := n.held[pod.UID]; held != nil && held.node == written && node != written && q.way.cycles.HasPolicies() {
@@ -142,13 +141,14 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 
 // nominatedInVain says whether a failed attempt ends a nomination that no plugin has renewed. Each attempt would else extend its lease.
 //
+// One that has lapsed doesn't come back, because policies may have given its part of a quota to other pods.
 // DefaultPreemption never ends that of a pod that doesn't preempt, which has it from a wait in Permit. It does end one
 // to a node where no eviction helps, but the owner can make an earlier plugin fail. For a group, that depends on the other members.
-func nominatedInVain(pod *v1.Pod, status *fwk.Status) bool {
-	if neverPreempts(pod) {
+func (q *boundedQueue) nominatedInVain(pod *v1.Pod, status *fwk.Status) bool {
+	node, ended := pod.Status.NominatedNodeName, q.nominations.RLock().ended[pod.UID]
+	if q.nominations.RUnlock(); neverPreempts(pod) || node != "" && node == ended.node {
 		return true
 	}
-	node := pod.Status.NominatedNodeName
 	unfit, known := errors.AsType[*framework.FitError](status.AsError())
 	return known && node != "" && !queue.InGroup(pod) && unfit.Diagnosis.NodeToStatus.Get(node).Code() == fwk.UnschedulableAndUnresolvable
 }
@@ -230,7 +230,7 @@ func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
 			held.since, held.called = time.Now(), false
 		case deleted(now) || held.called && idle >= nominationLease:
 			delete(n.held, uid)
-			n.ended[uid] = ended{node: held.node, lapsed: true}
+			n.ended[uid] = ended{node: held.node}
 			q.SchedulingQueue.DeleteNominatedPodIfExists(now)
 			lapsed = append(lapsed, held.shownIn(now))
 		case !held.called && idle >= nominationLease-lastCall:

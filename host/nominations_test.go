@@ -213,8 +213,8 @@ func TestNominationClearedInFlight(t *testing.T) {
 	})
 }
 
-// A preemptor that waits for slow victims leaves its nomination as it is. That counts after a gate, too.
-func TestLapsedNominationReturns(t *testing.T) {
+// A preemptor that waits for slow victims leaves its nomination as it is, and no policy is asked.
+func TestLapsedNominationStaysAway(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
 		l := newStreet(t, "a")
 		l.gates["LockedOut"] = lockedOut(time.Now().Add(2 * nominationLease))
@@ -223,8 +223,11 @@ func TestLapsedNominationReturns(t *testing.T) {
 		time.Sleep(2 * nominationLease)
 		lapsed := !l.nominated()
 		l.Activate(klog.Background(), map[string]*v1.Pod{"": l.pods[0]})
-		if l.reject(nil); !lapsed || !l.nominated() {
-			t.Errorf("want it lapsed and back, got %t and %t", lapsed, l.nominated())
+		if l.reject(nil); !lapsed || l.nominated() {
+			t.Errorf("want it lapsed and not back, got %t and %t", lapsed, !l.nominated())
+		}
+		if !l.nominatedInVain(l.way.current(l.pods[0]), nil) {
+			t.Error("want the node taken out of the pod's status")
 		}
 	})
 }
