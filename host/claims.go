@@ -23,10 +23,14 @@ type claimPlugins struct {
 	volumes      fwk.PreFilterPlugin
 	devices      fwk.PostFilterPlugin
 	groupDevices fwk.PodGroupPostFilterPlugin
+	tracker      fwk.ResourceClaimTracker // for allocations.go
 }
 
 func claimPluginsOf(f framework.Framework) (c claimPlugins) {
 	enabled := f.ListPlugins()
+	if enables(enabled.Reserve, pluginnames.DynamicResources) && f.SharedDRAManager() != nil {
+		c.tracker = f.SharedDRAManager().ResourceClaims()
+	}
 	for _, p := range f.EnqueueExtensions() {
 		if p.Name() == pluginnames.VolumeBinding && enables(enabled.PreFilter, p.Name()) {
 			c.volumes, _ = p.(fwk.PreFilterPlugin)

@@ -315,6 +315,7 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	// A pod that no policy matches can wait as long, for a member of its group that a policy rejects.
 	if cs != nil || status.IsWait() && queue.InGroup(pod) && f.cycles.HasPolicies() {
 		f.queue.placed(pod.UID)
+		f.claims.noteAllocations(state, pod)
 		if f.passPermit(pod); status.IsWait() {
 			f.way.recalls.begin(f.way.world.Handle, pod, premisesOf(state))
 		}

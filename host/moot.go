@@ -71,9 +71,13 @@ func current(pods corelisters.PodLister, pod *v1.Pod) *v1.Pod {
 	return nil
 }
 
-// RunPreBindPlugins ends the requests for a pod's volumes and claims with the pod.
+// RunPreBindPlugins ends the requests for a pod's volumes and claims with the pod, or when its devices are lost.
 func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
-	return f.Framework.RunPreBindPlugins(f.requests.whileExists(ctx, errDeleted, pod), state, pod, node)
+	lost := func() error { return f.claims.checkAllocations(state, pod) }
+	if err := lost(); err != nil {
+		return fwk.AsStatus(err)
+	}
+	return f.Framework.RunPreBindPlugins(f.requests.whileExists(mootIf(ctx, lost), errDeleted, pod), state, pod, node)
 }
 
 // preemptInTurn has the requests of kube-scheduler's own preemption take the turns of the preemptor.

@@ -62,17 +62,24 @@ func findPremises(h fwk.Handle, pod *v1.Pod, resourceClaim func(name string) (me
 	if len(pod.Spec.ResourceClaims) == 0 || h.SharedDRAManager() == nil {
 		return p
 	}
+	for _, name := range resourceClaimsOf(pod) {
+		p.add(resourceClaim(name))
+	}
+	return p
+}
+
+func resourceClaimsOf(pod *v1.Pod) (names []string) {
 	for _, c := range pod.Spec.ResourceClaims {
 		if c.ResourceClaimName != nil {
-			p.add(resourceClaim(*c.ResourceClaimName))
+			names = append(names, *c.ResourceClaimName)
 		}
 	}
 	for _, c := range pod.Status.ResourceClaimStatuses { // made from templates
 		if c.ResourceClaimName != nil {
-			p.add(resourceClaim(*c.ResourceClaimName))
+			names = append(names, *c.ResourceClaimName)
 		}
 	}
-	return p
+	return names
 }
 
 // noClaim stands for a claim that wasn't found. It may have existed just while a plugin looked.

@@ -256,9 +256,9 @@ func TestPreBindEndsWithPod(t *testing.T) {
 		l := newStreet(t, "aa")
 		j := l.jam()
 		f := &wrapped{Framework: claiming{jammed: j}, requests: j.requests}
-		l.must(f.RunPreBindPlugins(j.ctx, nil, l.pods[1], "n").AsError())
+		l.must(f.RunPreBindPlugins(j.ctx, framework.NewCycleState(), l.pods[1], "n").AsError())
 		time.AfterFunc(time.Millisecond, func() { _ = l.store.Delete(l.pods[1]) })
-		if err := f.RunPreBindPlugins(j.ctx, nil, l.pods[1], "n").AsError(); !errors.Is(err, errDeleted) {
+		if err := f.RunPreBindPlugins(j.ctx, framework.NewCycleState(), l.pods[1], "n").AsError(); !errors.Is(err, errDeleted) {
 			t.Errorf("want it dropped, got %v", err)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/kubernetes/pkg/features"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 )
@@ -19,6 +20,18 @@ import (
 // testClaims runs policies together with kube-scheduler's plugins for volumes and devices.
 func testClaims(t *testing.T, e Engine) {
 	t.Run("a claim named twice", func(t *testing.T) { repeatedClaim(t, e) })
+	t.Run("a device is lost during the wait", func(t *testing.T) { lostDevice(t, e) })
+	t.Run("a group has claims", func(t *testing.T) {
+		gates(t, features.GenericWorkload)
+		w := withDevices(t, e, Setting{Gang: true, Objects: []runtime.Object{gang("g", 2)}}, "a", "b")
+		w.Load(binding(t, "default", "{}", ""))
+		pods := members("g", 2)
+		w.Create(claiming(pods[0], "a"), claiming(pods[1], "b"))
+		w.Bound(pods[0])
+		if w.Bound(pods[1]); w.Events.has("", "no longer reserved") {
+			t.Errorf("want no device lost, got %s", w.Events.all())
+		}
+	})
 	t.Run("a nominated pod without its claim", func(t *testing.T) { missingClaim(t, e) })
 	t.Run("a device on a lost node", func(t *testing.T) {
 		w := strandedDevice(t, e, pod("p").Obj(), room(t, "room", "{how: unresolvable}", ""))
@@ -69,13 +82,77 @@ func missingClaim(t *testing.T, e Engine) {
 func strandedDevice(t *testing.T, e Engine, p *v1.Pod, policy Policy, groups ...runtime.Object) *World {
 	claim := &resourceapi.ResourceClaim{ObjectMeta: stored("default", "gpu")}
 	claim.Status.Allocation = &resourceapi.AllocationResult{NodeSelector: st.MakeNodeSelector().In("metadata.name", []string{"lost"}, st.NodeSelectorTypeMatchFields).Obj()}
-	p.Spec.ResourceClaims = []v1.PodResourceClaim{{Name: "gpu", ResourceClaimName: &claim.Name}}
 	w := e.NewWorld(t, Setting{Run: true, Claims: true, Gang: len(groups) > 0, Objects: append(groups, node("n1", "a", 4), claim)})
 	w.Load(policy)
-	w.Create(p)
+	w.Create(claiming(p, claim.Name))
 	w.Eventually("the device is free", func() bool {
-		now, err := w.Client.ResourceV1().ResourceClaims(claim.Namespace).Get(w.ctx, claim.Name, metav1.GetOptions{})
-		return err == nil && (now.Status.Allocation == nil || now.Status.Allocation.NodeSelector == nil)
+		now := w.claim(claim.Name).Status.Allocation
+		return now == nil || now.NodeSelector == nil
 	})
 	return w
+}
+
+// lostDevice has a pod end that found a claim allocated, while another has allocated it anew and waits.
+func lostDevice(t *testing.T, e Engine) {
+	w := withDevices(t, e, Setting{}, "shared", "honest")
+	w.Load(exampleGang(t, "{timeoutSeconds: 600}"))
+	runs, stale, pair := pod("runs").Obj(), workers("default", "stale", 2, 1)[0], workers("default", "pair", 2, 2)
+	w.Create(claiming(runs, "shared"))
+	w.Bound(runs)
+	w.Waiting(claiming(stale, "shared"))
+
+	w.remove(runs)
+	shared, tracker := w.claim("shared"), w.Scheduler.Profiles[profile].SharedDRAManager().ResourceClaims()
+	shared.Status = resourceapi.ResourceClaimStatus{} // as Kubernetes' controller does
+	w.put(shared)
+	allFree := func() bool {
+		taken, err := tracker.ListAllAllocatedDevices()
+		return err == nil && len(taken) == 0
+	}
+	w.Eventually("the claim is deallocated", allFree)
+	w.Waiting(claiming(pair[0], "shared"))
+	w.remove(stale)
+	w.Eventually("kube-scheduler frees the device of the pod that waits; if not, host/allocations.go can go", allFree)
+
+	honest := claiming(pod("honest").Obj(), "honest")
+	w.Create(honest)
+	w.Bound(honest)
+	w.Create(pair[1])
+	w.Bound(pair[0])
+	device := func(claim string) string { return w.claim(claim).Status.Allocation.Devices.Results[0].Device }
+	if device("shared") == device("honest") {
+		t.Errorf("want a device for each claim, got %s for both", device("honest"))
+	}
+}
+
+// withDevices runs a scheduler with some claims for a device, and as many devices.
+func withDevices(t *testing.T, e Engine, s Setting, claims ...string) *World {
+	slice := st.MakeResourceSlice("n1", "example.com")
+	for i, name := range claims {
+		slice.Device(fmt.Sprint("gpu-", i))
+		claim := st.MakeResourceClaim().Request("gpu").Obj()
+		claim.ObjectMeta = stored("default", name)
+		s.Objects = append(s.Objects, claim)
+	}
+	s.Run, s.Claims = true, true
+	s.Objects = append(s.Objects, node("n1", "a", 8), slice.Obj(), &resourceapi.DeviceClass{ObjectMeta: stored("", "gpu")})
+	w := e.NewWorld(t, s)
+	w.react("update", "resourceclaims", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		a.(clienttesting.UpdateAction).GetObject().(apiObject).SetResourceVersion(nextVersion())
+		return false, nil, nil
+	})
+	return w
+}
+
+func claiming(p *v1.Pod, claim string) *v1.Pod {
+	p.Spec.ResourceClaims = []v1.PodResourceClaim{{Name: "gpu", ResourceClaimName: &claim}}
+	return p
+}
+
+func (w *World) claim(name string) *resourceapi.ResourceClaim {
+	claim, err := w.Client.ResourceV1().ResourceClaims("default").Get(w.ctx, name, metav1.GetOptions{})
+	if err != nil {
+		w.Fatal(err)
+	}
+	return claim
 }
