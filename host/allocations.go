@@ -4,10 +4,10 @@ package host
 
 import (
 	"fmt"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
-	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 )
 
@@ -15,52 +15,54 @@ import (
 // pod with this claim frees them, also of one that found the claim allocated long ago. The pod that took them isn't told, and
 // would be bound with devices that others have got meanwhile. A wait in Permit gives a tenant the time to arrange that.
 
-// allocations are those that a pod has yet to write.
-type allocations []allocation
-
-type allocation struct {
-	name   string // of the claim
-	uid    types.UID
-	result *resourceapi.AllocationResult // nil if it is lost already
-}
+// allocations are those of a pod's claims after Reserve, by name. One that was lost already is nil.
+type allocations map[string]*resourceapi.AllocationResult
 
 const allocationsKey fwk.StateKey = "berth-allocations"
 
 func (a allocations) Clone() fwk.StateData { return a }
 
-// noteAllocations is called after Reserve.
+// noteAllocations leaves out claims without devices: a pod can have thousands, and each of its requests checks all.
 func (c claimPlugins) noteAllocations(state fwk.CycleState, pod *v1.Pod) {
 	if c.tracker == nil || len(pod.Spec.ResourceClaims) == 0 {
 		return
 	}
-	var all allocations
+	all := allocations{}
 	for _, name := range resourceClaimsOf(pod) {
-		claim, err := c.tracker.Get(pod.Namespace, name)
-		if err != nil {
-			all = append(all, allocation{name: name})
-		}
-		if err != nil || claim.Status.Allocation != nil {
-			continue
-		}
-		// Claims without devices are left out: a pod can have thousands, and each request checks all.
-		if result := c.tracker.GetPendingAllocation(claim.UID); result == nil || len(result.Devices.Results) > 0 {
-			all = append(all, allocation{name, claim.UID, result})
+		if a := c.allocation(pod.Namespace, name); a == nil || len(a.Devices.Results) > 0 {
+			all[name] = a
 		}
 	}
 	state.Write(allocationsKey, all)
 }
 
-// checkAllocations fails if one is lost. A claim that is allocated by now is safe, because PreBind doesn't overwrite that.
+// checkAllocations fails if a claim doesn't have the same devices any more.
 func (c claimPlugins) checkAllocations(state fwk.CycleState, pod *v1.Pod) error {
 	noted, _ := state.Read(allocationsKey)
 	all, _ := noted.(allocations)
-	for _, a := range all {
-		if a.result != nil && a.result == c.tracker.GetPendingAllocation(a.uid) {
-			continue
-		}
-		if claim, err := c.tracker.Get(pod.Namespace, a.name); err != nil || claim.Status.Allocation == nil {
-			return fmt.Errorf("the devices of claim %s are no longer reserved, so the pod is tried again", a.name)
+	for name, then := range all {
+		if now := c.allocation(pod.Namespace, name); then == nil || now == nil || !slices.EqualFunc(then.Devices.Results, now.Devices.Results, sameDevice) {
+			return fmt.Errorf("the devices of claim %s are no longer reserved, so the pod is tried again", name)
 		}
 	}
 	return nil
+}
+
+// allocation is a claim's, whether it is pending or written. It is nil if there is none.
+func (c claimPlugins) allocation(namespace, name string) *resourceapi.AllocationResult {
+	claim, err := c.tracker.Get(namespace, name)
+	if err != nil {
+		return nil
+	}
+	if pending := c.tracker.GetPendingAllocation(claim.UID); pending != nil {
+		return pending
+	}
+	if claim, err = c.tracker.Get(namespace, name); err != nil { // it may have been written just now
+		return nil
+	}
+	return claim.Status.Allocation
+}
+
+func sameDevice(a, b resourceapi.DeviceRequestAllocationResult) bool {
+	return a.Driver == b.Driver && a.Pool == b.Pool && a.Device == b.Device
 }

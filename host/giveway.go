@@ -304,6 +304,9 @@ func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleS
 
 // RunPermitPlugins notes that a pod has got its node.
 func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) (map[string]time.Duration, *fwk.Status) {
+	if f.way.cycles.HasPolicies() { // the requests of any pod can then wait for long
+		f.claims.noteAllocations(state, pod)
+	}
 	waits, status := f.Framework.RunPermitPlugins(ctx, state, pod, node)
 	if !status.IsSuccess() && !status.IsWait() {
 		return waits, status
@@ -315,7 +318,6 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	// A pod that no policy matches can wait as long, for a member of its group that a policy rejects.
 	if cs != nil || status.IsWait() && queue.InGroup(pod) && f.cycles.HasPolicies() {
 		f.queue.placed(pod.UID)
-		f.claims.noteAllocations(state, pod)
 		if f.passPermit(pod); status.IsWait() {
 			f.way.recalls.begin(f.way.world.Handle, pod, premisesOf(state))
 		}

@@ -95,7 +95,7 @@ func strandedDevice(t *testing.T, e Engine, p *v1.Pod, policy Policy, groups ...
 // lostDevice has a pod end that found a claim allocated, while another has allocated it anew and waits.
 func lostDevice(t *testing.T, e Engine) {
 	w := withDevices(t, e, Setting{}, "shared", "honest")
-	w.Load(exampleGang(t, "{timeoutSeconds: 600}"))
+	w.Load(exampleGang(t, "{timeoutSeconds: 600, pauseSeconds: 1}"))
 	runs, stale, pair := pod("runs").Obj(), workers("default", "stale", 2, 1)[0], workers("default", "pair", 2, 2)
 	w.Create(claiming(runs, "shared"))
 	w.Bound(runs)
