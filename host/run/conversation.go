@@ -82,6 +82,9 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 }
 
 // step makes one call. Of its result the verdict, the reply and the intents stay.
+//
+// A fault is charged before the instance is given back. The next in line would else replace a dead instance
+// that nobody is to blame for, and go on without the policy if that is to be ignored.
 func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, used *uint64) (r guest.Result, _ error) {
 	t := q.talk(q.Point)
 	defer t.end()
@@ -90,11 +93,13 @@ func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, used *uint64
 	}
 	refs, err := t.refs(nodes)
 	if err != nil {
-		return r, err
+		return r, t.fail(err)
 	}
 	call.Nodes, t.intake = refs, &q.kept
 	reading := t.inst.ReadingFuel(&guest.Call{Nodes: refs})
-	err = t.call(call)
+	if err := t.call(call); err != nil {
+		return r, t.fail(err)
+	}
 	*used += t.inst.LastFuel() - min(t.inst.LastFuel(), reading)
-	return guest.Result{Verdict: t.Result.Verdict, Next: t.Result.Next, Reply: t.Result.Reply, Intents: t.Result.Intents}, err
+	return guest.Result{Verdict: t.Result.Verdict, Next: t.Result.Next, Reply: t.Result.Reply, Intents: t.Result.Intents}, nil
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/engine"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -350,5 +351,25 @@ func TestNoFaultAtTheEnd(t *testing.T) {
 	v.World.Closed.Store(true)
 	if got := StateOf(state).Filter(x.nodes[0]); !strings.Contains(got.Message(), ErrClosed.Error()) || v.tenants() != "" {
 		t.Errorf("want %q and nobody isolated, got %v and %q", ErrClosed, got, v.tenants())
+	}
+}
+
+// A pod past Reserve gets the instance right after the step in which another namespace has crashed it.
+func TestCrashInConversation(t *testing.T) {
+	x, honest, evil := neighbourhood(t, "Ignore"), framework.NewCycleState(), framework.NewCycleState()
+	x.plugin.PreFilter(t.Context(), honest, hosttest.PodOn("", "honest", "p", nil), x.nodes)
+	x.plugin.Reserve(t.Context(), honest, nil, "n0")
+	x.plugin.PreFilter(t.Context(), evil, hosttest.PodOn("", "evil", "p", nil), x.nodes)
+	q := Conversation{Part: StateOf(evil).Part(0), Point: abi.PodGroupPostFilter} // the module lacks it, which kills the instance
+	if _, err := q.step(&guest.Call{Phase: abi.Begin}, nil, new(uint64)); err == nil || !x.versions[0].own.inst.Dead() {
+		t.Fatalf("want a crash, got %v", err)
+	}
+	talk := StateOf(honest).Part(0).talk(abi.PreBind)
+	defer talk.end()
+	if err := talk.live("honest"); err != nil || talk.Cp.OnFault(abi.PreBind, talk.lose()) == nil {
+		t.Errorf("want a pod that lost its state tried again, got it bound without the policy (%v)", err)
+	}
+	if got, want := x.versions[0].tenants(), "isolated namespaces: evil"; got != want {
+		t.Errorf("want %q, got %q", want, got)
 	}
 }
