@@ -370,6 +370,7 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	if f.way.leftovers.has(pod.UID) {
 		f.queue.released(pod, premisesOf(state))
 		f.queue.lostNode(pod, node)
+		f.queue.returning(pod)
 	}
 	if cs := run.StateOf(state); cs.PastPermit() {
 		cs.Unreserve(pod, state.IsPodGroupSchedulingCycle())

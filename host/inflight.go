@@ -47,6 +47,7 @@ type boundedQueue struct {
 	events  []eventRow
 	flight  locked.Value[flight]
 
+	members  sync.Mutex // is locked first, while the member of a group returns or is updated
 	releases releases
 
 	nominations locked.Value[nominations] // is locked before the queue
@@ -58,13 +59,27 @@ type boundedQueue struct {
 type flight struct {
 	placed sets.Set[types.UID] // have a node, and wait for pre_bind_pre_flight, their nomination or approval
 	events int                 // since there are any
-	ended  sets.Set[types.UID] // were placed for too long; until their attempts end
+	ended  sets.Set[types.UID] // were placed for too long, or are members that return; until their attempts end
 }
 
 // placed notes that a pod has passed Permit, or waits there.
 func (q *boundedQueue) placed(uid types.UID) {
 	q.flight.Lock().placed.Insert(uid)
 	q.flight.Unlock()
+}
+
+// returning notes that a pod loses its node. After its wait it isn't in flight, so an update would add it to the
+// queue. The queue refuses a second copy of a lone pod, but not of a member.
+func (q *boundedQueue) returning(pod *v1.Pod) {
+	if queue.InGroup(pod) {
+		q.flight.Lock().ended.Insert(pod.UID)
+		q.flight.Unlock()
+	}
+}
+
+func (q *boundedQueue) hasEnded(uid types.UID) bool {
+	defer q.flight.RUnlock()
+	return q.flight.RLock().ended.Has(uid)
 }
 
 func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
@@ -133,7 +148,13 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 // AddUnschedulablePodIfNotPresent has the queue look for no events that it hasn't kept: a pod that no plugin
 // rejected is tried again anyway. For the pods of a group it never looks.
 func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
-	if !queue.InGroup(pod.Pod) {
+	if queue.InGroup(pod.Pod) {
+		q.members.Lock()
+		defer q.members.Unlock()
+		if q.hasEnded(pod.Pod.UID) {
+			q.way.refresh(pod)
+		}
+	} else {
 		if waited := q.way.group.enter(); waited {
 			q.way.refresh(pod)
 		}
@@ -159,8 +180,11 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 // Update leaves such a pod alone, which the queue would take for a new one. The scheduler reads it
 // again before it hands it back.
 func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
-	ended := q.flight.RLock().ended.Has(after.UID)
-	if q.flight.RUnlock(); ended {
+	if queue.InGroup(after) {
+		q.members.Lock()
+		defer q.members.Unlock()
+	}
+	if q.hasEnded(after.UID) {
 		return
 	}
 	if before.Status.NominatedNodeName != "" || after.Status.NominatedNodeName != "" {

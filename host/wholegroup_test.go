@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	v1 "k8s.io/api/core/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
@@ -61,4 +62,27 @@ func TestGroupStaysWhole(t *testing.T) {
 func waitsToRead() bool {
 	stacks := make([]byte, 1<<20)
 	return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "[sync.RWMutex.RLock")
+}
+
+// A member fails in PreBind, where the queue no longer takes it to be in flight. An update comes before it is back.
+func TestMemberReturnsOnce(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "a")
+		f, pod, state := l.wrap(permitting{}), l.pods[0], framework.NewCycleState()
+		group, err := l.Pop(klog.Background())
+		l.must(err)
+		f.RunPermitPlugins(t.Context(), state, pod, "n")
+		l.must(l.SchedulingQueue.AddAttemptedPodGroupIfNeeded(klog.Background(), group.(*framework.QueuedPodGroupInfo), 0, nil))
+		l.Done(pod.UID)
+		f.RunReservePluginsUnreserve(t.Context(), state, pod, "n")
+		l.edit(func(now *v1.Pod) { now.ResourceVersion = "new" })
+		group.ForEachPodInfo(func(member *framework.QueuedPodInfo) bool {
+			l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), member, 0))
+			return true
+		})
+		if pending, _ := l.PendingPods(); len(pending) != 1 || pending[0].ResourceVersion != "new" {
+			t.Errorf("want only the new version queued, got %d pods", len(pending))
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
 	"k8s.io/kubernetes/pkg/features"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
@@ -37,6 +38,8 @@ func testAnyTenant(t *testing.T, e Engine) {
 			b := newBrawl(t, e, seed)
 			defer func() {
 				if b.Failed() {
+					pending, _ := b.Scheduler.SchedulingQueue.PendingPods()
+					b.Log("in the queue:", klog.KObjSlice(pending))
 					b.Log("events:\n" + b.Events.all())
 				}
 			}()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -184,6 +185,13 @@ func (e Engine) NewWorld(t testing.TB, s Setting) *World {
 					t.Errorf("policy %s: want no instance after Close, got %v", name, n)
 				}
 			}
+		}
+		for _, f := range sched.Profiles { // GangScheduling's waits don't end with the scheduler
+			f.IterateOverWaitingPods(func(p fwk.WaitingPod) {
+				if !slices.Contains(p.GetPendingPlugins(), host.Name) {
+					p.Reject("", "the scheduler has stopped")
+				}
+			})
 		}
 		w.Informers.Shutdown()
 	})
