@@ -47,7 +47,7 @@ type boundedQueue struct {
 	events  []eventRow
 	flight  locked.Value[flight]
 
-	members  sync.Mutex // is locked first, while the member of a group returns or is updated
+	members  sync.Mutex // is locked before nominations, while the member of a group returns or is updated
 	releases releases
 
 	nominations locked.Value[nominations] // is locked before the queue

@@ -373,3 +373,14 @@ func TestCrashInConversation(t *testing.T) {
 		t.Errorf("want %q, got %q", want, got)
 	}
 }
+
+// A crash in state_free counts for whom the instance has served last.
+func TestFreeServesOwner(t *testing.T) {
+	x, state := neighbourhood(t, "Ignore"), framework.NewCycleState()
+	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "owner", "p", nil), x.nodes)
+	restarts := &x.versions[0].own.restarts
+	restarts.served = "a pod past Reserve"
+	if StateOf(state).Part(0).free(); restarts.served != "owner" {
+		t.Errorf("want the state's namespace, got %q", restarts.served)
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // Trial is a copy of a cycle's state that is needed for a moment, with the copies that are made of it. One
@@ -116,6 +117,7 @@ func (x Part) free() {
 	t := x.talk(abi.RemovePod)
 	defer t.end()
 	if t.lives(t.turn.gen) {
+		t.restarts.served = world.NamespaceOf(t.scene.About())
 		if err := t.inst.FreeState(*x.state); err != nil {
 			t.fail(err)
 		}
