@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -122,9 +123,36 @@ type trying struct {
 func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) (chosen []*v1.Pod, violations int, status *fwk.Status) {
 	cs := run.StateOf(state)
 	defer cs.Try().End()
+	if cs != nil && cs.PutsBack() {
+		cs.Reprieves(ni)
+	}
 	status = t.host.try(cs, func() *fwk.Status {
 		chosen, violations, status = t.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 		return status
 	})
+	if status.IsError() && errors.Is(status.AsError(), run.ErrUnsteady) { // the change may be the event that the pod would wait for
+		t.host.desk.WakeSpaced(unsteadyPause, pod)
+	}
 	return chosen, violations, status
+}
+
+// unsteadyPause is the time until the next attempt after such a search.
+const unsteadyPause = 5 * time.Second
+
+// reprieving is the simulation of a pod group. kube-scheduler's preemption goes on with the states of its result.
+func (f *wrapped) reprieving(schedule fwk.PodGroupSchedulingFunc) fwk.PodGroupSchedulingFunc {
+	return func(ctx context.Context) (*fwk.PodGroupAssignments, *fwk.Status) {
+		result, status := schedule(ctx)
+		if result == nil {
+			return nil, status
+		}
+		for _, a := range result.ProposedAssignments {
+			if ni, err := f.SnapshotSharedLister().NodeInfos().Get(a.GetNodeName()); err == nil {
+				if cs := run.StateOf(a.GetCycleState()); cs != nil {
+					cs.Reprieves(ni)
+				}
+			}
+		}
+		return result, status
+	}
 }

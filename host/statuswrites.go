@@ -59,6 +59,6 @@ func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState
 // RunPodGroupPostFilterPlugins may free a group's claims.
 func (f *wrapped) RunPodGroupPostFilterPlugins(ctx context.Context, state *framework.CycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
 	ctx = pace.InLane(ctx, cycleLane)
-	result, status := f.Framework.RunPodGroupPostFilterPlugins(ctx, state, group, schedule)
+	result, status := f.Framework.RunPodGroupPostFilterPlugins(ctx, state, group, f.reprieving(schedule))
 	return result, f.claims.freeGroupDevices(ctx, state, group, status)
 }

@@ -69,6 +69,8 @@ type CycleState struct {
 	trial  *Trial      // that it is a copy for, if any
 	whole  *joint      // the cycle's, if it speaks for all policies in this state
 
+	reprieve *reprieve // nil outside kube-scheduler's preemption
+
 	mu       sync.Mutex
 	changed  bool     // by AddPod or RemovePod
 	preempts bool     // it is changed to find victims, and not only for nominated pods, as in any attempt
@@ -114,6 +116,7 @@ func (cs *CycleState) Clone() fwk.StateData {
 	return cs.trial.add(&CycleState{
 		Cycle:    cs.Cycle,
 		origin:   cmp.Or(cs.origin, cs),
+		reprieve: cs.reprieve,
 		changed:  cs.changed,
 		preempts: cs.preempts,
 		states:   slices.Clone(cs.states),

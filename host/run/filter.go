@@ -29,7 +29,9 @@ func (cs *CycleState) Filter(ni fwk.NodeInfo) *fwk.Status {
 		cs.filtered.Add(slot)
 		return nil
 	}
-	return cs.filterByEach(ni, slot, generation, resident && !cs.Simulated() && !cs.changed)
+	status := cs.filterByEach(ni, slot, generation, resident && !cs.Simulated() && !cs.changed)
+	cs.reprieve.filtered(status)
+	return status
 }
 
 // filterByEach goes through the policies, from the first that isn't known to accept the node.

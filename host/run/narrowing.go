@@ -200,5 +200,5 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 			return s
 		}
 	}
-	return nil
+	return cs.reprieve.changed(cs, pod, p == abi.AddPod)
 }

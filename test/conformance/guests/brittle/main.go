@@ -27,6 +27,7 @@ var (
 	how    = berth.NewSymbol("how")    // it fails: panic, loop, memory or error
 	veto   = berth.NewSymbol("veto")   // the point at which it rejects the pod
 	pool   = berth.NewSymbol("pool")   // that the pod's node must have, too
+	turns  = berth.NewSymbol("turns")  // what Filter does for the rest of the first attempt that puts a pod back: reject or error
 	wait   = berth.NewSymbol("wait")   // in permit, in vain
 
 	failed    = berth.Error("told to fail")
@@ -36,7 +37,11 @@ var (
 	waiting   = berth.Wait("told to wait")
 )
 
-type brittle struct{ hoard [][]byte }
+type brittle struct {
+	hoard [][]byte
+
+	turned, steady bool
+}
 
 // impure also has the points that a pure policy can't have.
 type impure struct{ brittle }
@@ -109,10 +114,12 @@ func (b *brittle) SignPod(_ *berth.Cycle, p berth.Pod) (string, *berth.Status) {
 
 func (b *brittle) PreFilter(c *berth.Cycle, p berth.Pod) (*berth.NodeSet, *berth.Status) {
 	c.SetState(state{})
+	b.steady = b.turned
 	return nil, b.at("pre_filter", p)
 }
 
 func (b *impure) AddPod(_ *berth.Cycle, p, _ berth.Pod, n berth.Node) *berth.Status {
+	b.turned = b.turned || p.HasLabel(turns)
 	return b.at("add_pod", p, n)
 }
 
@@ -123,6 +130,12 @@ func (b *impure) RemovePod(_ *berth.Cycle, p, _ berth.Pod, n berth.Node) *berth.
 func (b *brittle) Filter(_ *berth.Cycle, p berth.Pod, n berth.Node) *berth.Status {
 	if want, ok := p.Label(pool); ok && !says(n, pool, want.String()) {
 		return otherPool
+	}
+	if b.turned && !b.steady {
+		if says(p, turns, "reject") {
+			return vetoed
+		}
+		return failed
 	}
 	return b.at("filter", p, n)
 }

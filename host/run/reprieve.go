@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"errors"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+)
+
+// kube-scheduler's preemption takes out all pods that it may evict, and puts them back one by one. If Filter then fails,
+// that pod is a victim and is taken out again. But a policy's data can change during the search. All remaining pods would be
+// evicted then: those of the node, or for a pod group those of the whole cluster. So policies have to accept the node again.
+
+// ErrUnsteady ends a search in which they don't.
+var ErrUnsteady = errors.New("a policy's answer changed during the search for pods to evict")
+
+// reprieve follows such a search. The copies for nominated pods share it, in the same goroutine.
+type reprieve struct {
+	state   *CycleState  // that the search changes
+	node    fwk.NodeInfo // that it filters
+	last    types.UID    // the pod that was put back last. A group's pods are taken out in the same order.
+	refused bool         // by a policy, since then
+}
+
+// Reprieves says that kube-scheduler's preemption goes on with this state and node.
+func (cs *CycleState) Reprieves(node fwk.NodeInfo) { cs.reprieve = &reprieve{state: cs, node: node} }
+
+func (r *reprieve) filtered(status *fwk.Status) {
+	if r != nil && status != nil {
+		r.refused = true
+	}
+}
+
+// changed is called after the policies have heard of a pod that was put back or taken out.
+func (r *reprieve) changed(cs *CycleState, pod *v1.Pod, back bool) *fwk.Status {
+	switch {
+	case r == nil || r.state != cs:
+	case back:
+		r.last, r.refused = pod.UID, false
+	case r.refused && r.last == pod.UID:
+		if status := cs.Filter(r.node); status != nil {
+			return fwk.AsStatus(fmt.Errorf("%w: %s", ErrUnsteady, status.Message()))
+		}
+	}
+	return nil
+}
