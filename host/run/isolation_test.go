@@ -86,6 +86,21 @@ func TestIsolationOfLargeStates(t *testing.T) {
 	}
 }
 
+// The pod of a large state may be small. Then nobody is to blame, and nobody may go on without the policy.
+func TestCollectionWithoutCulprit(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
+	v, victim := x.versions[0], hosttest.ClusterPod("a", "victim")
+	waiting := x.reserve(victim)
+	t.Cleanup(x.reserve(tolerantPod(40_000)).End)
+	clear(v.own.users.states) // as if it were small
+	v.own.cycles = gcEvery
+	x.reserve(victim).End()
+	s := waiting.Ask(0, abi.PreBind, func(t *Talk) (*fwk.Status, error) { return t.About(nil) })
+	if ignored := waiting.leftOut(); s.IsSuccess() || len(ignored) > 0 || v.tenants() != "" {
+		t.Errorf("want the pod tried again and nobody isolated, got %v, ignored %v, and %q", s, ignored, v.tenants())
+	}
+}
+
 // The states of waiting pods may fill the memory, so that the pod of another namespace is the one without room.
 func TestIsolationOfManyStates(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "config: {clones: true}\nfailurePolicy: Ignore"})

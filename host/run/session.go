@@ -226,7 +226,9 @@ func (s *session) startCycle(group uint64, namespace string) error {
 		s.cycles = 0
 		if err := s.inst.GC(); err != nil { // this pod isn't to blame, and a new instance has no garbage
 			s.Log("", abi.LogError, "gc: "+err.Error())
-			s.blameStates(HeavyText, "")
+			if !s.blameStates(HeavyText, "") {
+				s.culprit = "any namespace" // so all that lost states are tried again
+			}
 			return s.live(namespace)
 		}
 		s.measure()
