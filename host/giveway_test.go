@@ -64,7 +64,8 @@ func newStreet(t *testing.T, letters string) *street {
 	schedulermetrics.Register()
 	h, b, handle := testHost(runtest.Entry(runtest.Version(t, "p", "match: {podSelector: {matchLabels: {matched: 'true'}}}", abi.Filter)),
 		runtest.Entry(runtest.Version(t, "q", "match: {podSelector: {matchLabels: {letter: H}}}", abi.Filter)))
-	handle.Factory = informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
+	handle.Client = fake.NewSimpleClientset()
+	handle.Factory = informers.NewSharedInformerFactory(handle.Client, 0)
 	gates := map[string]fwk.PreEnqueuePlugin{Name: b}
 	helps := func(klog.Logger, *v1.Pod, any, any) (fwk.QueueingHint, error) { return fwk.Queue, nil }
 	q := upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
@@ -580,7 +581,7 @@ func TestDelaysSincePermit(t *testing.T) {
 	x.host.world.Handle = knowing()
 	cs := x.host.cycles.Begin(state, "berth", pod, hosttest.Nodes("n"))
 	cs.Reserved.Store(true)
-	(&wrapped{Framework: permitting{}, cache: &freeing{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
+	(&wrapped{Framework: permitting{}, cycles: q.way.cycles, cache: &freeing{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
 	next := x.host.cycles.Begin(framework.NewCycleState(), "berth", hosttest.ClusterPod("a", "next"), hosttest.Nodes("n"))
 	for range 100 { // until an attempt has had to wait
 		var wg sync.WaitGroup

@@ -16,6 +16,8 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -24,7 +26,7 @@ import (
 // without victims, and so does a wait in Permit. The owner could then keep the pod from its next attempt for ever: by a
 // gate, or by deleting it with a finalizer, which even frees its quota. So a nomination lapses if its pod can't be tried.
 //
-// That is kept in memory, because the owner can also make the pod too large for a patch of its status.
+// That is also kept in memory, because the owner can make the pod too large for a patch of its status.
 // It holds for all pods once there is any policy, because the owner can change a pod's labels after its nomination.
 const (
 	nominationLease = time.Minute      // without an attempt
@@ -197,6 +199,7 @@ func (q *boundedQueue) sweep() {
 		if deleted(pod) {
 			continue
 		}
+		go q.clearStatus(pod)
 		if ok, _ := q.way.events.Take(pod.Namespace); ok {
 			q.way.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, lapsedReason, world.EventAction,
 				"node %s is no longer kept free for the pod, because the pod can't enter the scheduling queue", pod.Status.NominatedNodeName)
@@ -206,6 +209,26 @@ func (q *boundedQueue) sweep() {
 	defer q.nominations.Unlock()
 	if n.sweeping = len(n.held)+len(n.unshown)+len(n.shown) > 0 && !q.way.world.Closed.Load(); n.sweeping {
 		time.AfterFunc(sweepEvery, q.sweep)
+	}
+}
+
+var errNominatedAnew = errors.New("the lapsed nomination was replaced")
+
+// clearStatus takes a lapsed nomination out of its pod's status. The next scheduler would take it from
+// there, and so would kube-scheduler's preemption for a pod group.
+func (q *boundedQueue) clearStatus(pod *v1.Pod) {
+	node := pod.Status.NominatedNodeName
+	ctx, cancel := context.WithTimeout(pace.InLane(context.Background(), pod.Namespace+" has lapsed nominations"), nominationLease)
+	defer cancel()
+	ctx = mootIf(ctx, func() error {
+		defer q.nominations.RUnlock()
+		if q.nominations.RLock().ended[pod.UID].node != node {
+			return errNominatedAnew
+		}
+		return nil
+	})
+	if err := evictor.ClearNomination(ctx, q.way.world.Handle, pod, node); err != nil && !errors.Is(err, errNominatedAnew) {
+		q.way.world.Logger.Error(err, "A lapsed nomination stays in the pod's status", "pod", klog.KObj(pod))
 	}
 }
 

@@ -220,8 +220,14 @@ func TestLapsedNominationStaysAway(t *testing.T) {
 		l.gates["LockedOut"] = lockedOut(time.Now().Add(2 * nominationLease))
 		l.reject(nominate("n"))
 		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName, pod.Labels["gated"] = "n", "true" })
+		stored := l.handle.Client.CoreV1().Pods("a")
+		_, err := stored.Create(t.Context(), l.pods[0], metav1.CreateOptions{})
+		l.must(err)
 		time.Sleep(2 * nominationLease)
-		lapsed := !l.nominated()
+		if now, err := stored.Get(t.Context(), l.pods[0].Name, metav1.GetOptions{}); err != nil || now.Status.NominatedNodeName != "" {
+			t.Errorf("want no nomination for the next scheduler, got %q and %v", now.Status.NominatedNodeName, err)
+		}
+		lapsed := !l.nominated() // the informer doesn't show that patch, as if it had failed
 		l.Activate(klog.Background(), map[string]*v1.Pod{"": l.pods[0]})
 		if l.reject(nil); !lapsed || l.nominated() {
 			t.Errorf("want it lapsed and not back, got %t and %t", lapsed, !l.nominated())

@@ -67,9 +67,7 @@ func (c *clearing) run() {
 			if pod.Namespace != c.namespace && c.Reclaims(pod.UID) { // or a pod that requests nothing could have its room lent again
 				continue
 			}
-			if err := clearNomination(ctx, c.handle, pod, node); !apierrors.IsNotFound(err) && !apierrors.IsInvalid(err) {
-				first = cmp.Or(first, err)
-			}
+			first = cmp.Or(first, ClearNomination(ctx, c.handle, pod, node))
 		}
 	}
 	if first != nil {
@@ -77,8 +75,8 @@ func (c *clearing) run() {
 	}
 }
 
-// clearNomination is Invalid if a request of another lane has nominated the pod elsewhere.
-func clearNomination(ctx context.Context, h fwk.Handle, pod *v1.Pod, node string) error {
+// ClearNomination takes a node out of a pod's status. It is no error if the pod is gone, or nominated elsewhere by now.
+func ClearNomination(ctx context.Context, h fwk.Handle, pod *v1.Pod, node string) error {
 	if cacher := h.APICacher(); cacher != nil {
 		_, err := cacher.PatchPodStatus(pod, nil, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride})
 		return err
@@ -92,5 +90,8 @@ func clearNomination(ctx context.Context, h fwk.Handle, pod *v1.Pod, node string
 		return err
 	}
 	_, err = h.ClientSet().CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+	if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) {
+		return nil
+	}
 	return err
 }
