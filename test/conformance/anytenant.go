@@ -115,8 +115,17 @@ func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
 	if b.oneIn(3) {
 		s.First = append(s.First, Policy{Name: "evicts", Module: goGuest(t, crossNode), Fields: match + "\npermissions: [{action: evict}]"})
 	}
-	b.setting, b.World = s, e.NewWorld(t, s)
+	b.setting = s
+	b.begin(t)
 	return b
+}
+
+// begin starts a scheduler, and wants all its policies loaded.
+func (b *brawl) begin(t testing.TB) {
+	b.World = b.engine.NewWorld(t, b.setting)
+	if failed, err := b.Host.Decided(b.ctx); err != nil || len(failed) > 0 {
+		t.Fatalf("want all policies loaded, got %v and %v", failed, err)
+	}
 }
 
 // update loads another version of the policy, with the same rules.
@@ -150,7 +159,7 @@ func (b *brawl) restart() {
 	add(b.Client.CoreV1().Pods("").List(b.Context(), metav1.ListOptions{}))
 	add(b.Client.SchedulingV1beta1().PodGroups("").List(b.Context(), metav1.ListOptions{}))
 	b.setting.Objects = all
-	b.World = b.engine.NewWorld(b.TB, b.setting)
+	b.begin(b.TB)
 }
 
 // round ends when a pod that no policy matches has its node.

@@ -93,10 +93,10 @@ func (b *brawl) setLabels(p *v1.Pod, all map[string]string) {
 	b.patch(p, types.JSONPatchType, patch)
 }
 
-// patch does nothing if the pod is gone, or has another node than the patch names.
+// patch does nothing if the pod is gone, or has another node than a merge patch names.
 func (b *brawl) patch(p *v1.Pod, kind types.PatchType, patch []byte) {
 	_, err := b.Client.CoreV1().Pods(p.Namespace).Patch(b.ctx, p.Name, kind, patch, metav1.PatchOptions{})
-	if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsInvalid(err) {
+	if err != nil && !apierrors.IsNotFound(err) && (kind != types.MergePatchType || !apierrors.IsInvalid(err)) {
 		b.Fatal(err)
 	}
 }
