@@ -26,8 +26,7 @@ type claimPlugins struct {
 	tracker      fwk.ResourceClaimTracker // for allocations.go
 }
 
-func claimPluginsOf(f framework.Framework) (c claimPlugins) {
-	enabled := f.ListPlugins()
+func claimPluginsOf(f framework.Framework, enabled *config.Plugins) (c claimPlugins) {
 	if enables(enabled.Reserve, pluginnames.DynamicResources) && f.SharedDRAManager() != nil {
 		c.tracker = f.SharedDRAManager().ResourceClaims()
 	}

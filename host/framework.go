@@ -46,7 +46,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		plugins := f.ListPlugins()
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
 		s.Profiles[name] = &wrapped{
-			Framework: f, cycles: &h.cycles, cache: s.Cache, queue: q, way: q.way, requests: &h.requests, claims: claimPluginsOf(f),
+			Framework: f, cycles: &h.cycles, cache: s.Cache, queue: q, way: q.way, requests: &h.requests, claims: claimPluginsOf(f, plugins),
 			filters: filters && len(f.Extenders()) == 0, signs: filters || scores,
 		}
 	}

@@ -56,7 +56,7 @@ func TestKeptEvents(t *testing.T) {
 		if c.matched {
 			h.cycles.Begin(state, "berth", pod, nil)
 		}
-		(&wrapped{Framework: permitting{}, cache: &freeing{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
+		(&wrapped{Framework: permitting{}, cycles: q.way.cycles, cache: &freeing{}, queue: q, way: q.way}).RunPermitPlugins(t.Context(), state, pod, "n")
 		for range c.events {
 			switch c.by {
 			case "activation":

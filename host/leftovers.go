@@ -77,7 +77,7 @@ func (w *way) piledUp(pods []*v1.Pod) bool {
 	b := w.leftovers.book.RLock()
 	defer w.leftovers.book.RUnlock()
 	for i := 0; i < len(pods) && len(b.deleted) > 0; i++ {
-		if b.deleted[w.cohort(pods[i])] >= maxLeftovers && len(w.matching(pods[i])) > 0 {
+		if policies := w.matching(pods[i]); len(policies) > 0 && b.deleted[cohortOf(pods[i].Namespace, policies)] >= maxLeftovers {
 			return true
 		}
 	}

@@ -56,15 +56,16 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 		return guest.Verdict{}, abi.Value{}, nil, q.Blame(q.Point, err)
 	}
 	for range abi.MaxSteps {
-		r, err := q.step(call, nodes, &used)
+		r, f := q.step(call, nodes, &used)
 		switch {
-		case err != nil:
-			return fault(err)
+		case f != nil:
+			return guest.Verdict{}, abi.Value{}, nil, f
 		case !r.Next:
 			return r.Verdict, r.Reply, r.Intents, nil
 		case used > most:
 			return fault(&guest.Fault{Cause: guest.Fuel, Long: true, Err: fmt.Errorf("want at most %d units in all steps, got %d", most, used)})
 		}
+		var err error
 		call = &guest.Call{Phase: abi.Step}
 		if nodes, call.Arg, err = q.Answer(ctx, r.Reply, until); err == nil && !time.Now().Before(until) {
 			err = ErrSlow
@@ -85,7 +86,7 @@ func (q *Conversation) Run(ctx context.Context) (said guest.Verdict, reply abi.V
 //
 // A fault is charged before the instance is given back. The next in line would else replace a dead instance
 // that nobody is to blame for, and go on without the policy if that is to be ignored.
-func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, used *uint64) (r guest.Result, _ error) {
+func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, used *uint64) (r guest.Result, _ *guest.Fault) {
 	t := q.talk(q.Point)
 	defer t.end()
 	if f := t.enter(); f != nil {
