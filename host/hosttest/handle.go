@@ -41,6 +41,9 @@ type Handle struct {
 // SharedInformerFactory is Factory.
 func (h *Handle) SharedInformerFactory() informers.SharedInformerFactory { return h.Factory }
 
+// APICacher is nil: requests are sent at once.
+func (h *Handle) APICacher() fwk.APICacher { return nil }
+
 // ClientSet is Client.
 func (h *Handle) ClientSet() clientset.Interface { return h.Client }
 
