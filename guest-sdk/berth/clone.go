@@ -13,7 +13,7 @@ import (
 func (n Node) Clone() Node { return Node{cloneRecord(n.rec)} }
 
 // Size is how many bytes Clone takes. Whoever creates pods on the node decides that, up to a MiB.
-func (n Node) Size() int { return int(u32(n.rec, abi.RecordSizeField)) }
+func (n Node) Size() int { return int(u32(n.load(), abi.RecordSizeField)) }
 
 // Clone is the pod in memory of the policy's own, as Node.Clone is.
 func (p Pod) Clone() Pod { return Pod{cloneRecord(p.rec)} }

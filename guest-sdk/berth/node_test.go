@@ -38,7 +38,7 @@ func TestReadLoad(t *testing.T) {
 			method.Call(args)
 			return false
 		}()
-		if want := panicked && about.Name != "Annotation" || about.Name == "Incomplete"; readLoad != want {
+		if want := panicked && about.Name != "Annotation" || about.Name == "Incomplete" || about.Name == "Size"; readLoad != want {
 			t.Errorf("%s: want the load read %t, got %t", about.Name, want, readLoad)
 		}
 	}

@@ -124,8 +124,8 @@ func Skip() *Status { return skip }
 // reasons makes garbage, but doesn't fill its memory.
 const maxStatuses = 64
 
-// statuses are the kept ones; unkept those that the call in progress made beyond
-// them. Both need lock.
+// statuses are the kept ones; unkept those that the call in progress pushed out, and may have
+// answered with. Both need lock.
 var statuses, unkept []*Status
 
 func newStatus(code Code, reason string) *Status { return chain(code, reason, nil) }
@@ -135,8 +135,11 @@ func chain(code Code, reason string, more *Status) *Status {
 	reason = cut(reason, abi.MaxReasonBytes)
 	lock()
 	defer unlock()
-	for _, s := range statuses {
+	for i, s := range statuses {
 		if s.code == code && s.reason == reason && s.more == more {
+			if i >= frontStatuses {
+				toFront(i, s)
+			}
 			return s
 		}
 	}
@@ -145,9 +148,20 @@ func chain(code Code, reason string, more *Status) *Status {
 	if len(statuses) < maxStatuses {
 		statuses = append(statuses, s)
 	} else {
-		unkept = append(unkept, s)
+		unkept = append(unkept, statuses[maxStatuses-1])
+		toFront(maxStatuses-1, s)
 	}
 	return s
+}
+
+// frontStatuses is how far back a status in use may be. If reasons quote pods, one tenant could
+// else leave long ones with which those of the next are compared for each node.
+const frontStatuses = 8
+
+// toFront makes s the first of the kept statuses, and drops the one at i.
+func toFront(i int, s *Status) {
+	copy(statuses[1:], statuses[:i])
+	statuses[0] = s
 }
 
 // cut is as much of a text as fits n bytes.
