@@ -25,7 +25,7 @@ var NodeSections = []Section{
 	{"node.annotations", NodeAnnotations, 0, &AnnotationStruct, true, "metadata.annotations, sorted by key id"},
 	{"node.taints", NodeTaints, 0, &TaintStruct, true, "spec.taints, in their order"},
 	{"node.conditions", NodeConditions, 0, &ConditionStruct, true, "status.conditions, in their order, without heartbeats"},
-	{"node.resources", NodeResources, 0, &NodeResourceStruct, true, "what the scheduler counts, sorted by name id: cpu, memory, ephemeral-storage and pods always, others where a column isn't 0"},
+	{"node.resources", NodeResources, 0, &NodeResourceStruct, true, "what the scheduler counts, sorted by name id: cpu, memory, ephemeral-storage and pods always, others where a column isn't 0. Each namespace adds up to 16 that the node lacks"},
 	{"node.ports", NodePorts, 0, &PortStruct, true, "host ports in use, sorted by port, protocol id, ip id"},
 	{"node.images", NodeImages, 0, &NodeImageStruct, true, "images on the node, one entry a name, sorted by name id"},
 	{"node.pods", NodePods, 0, &NodePodStruct, true, "pods that are on the node or assumed there, in the order of the node info"},

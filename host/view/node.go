@@ -370,10 +370,9 @@ func (e *Encoder) encodeLists(off uint32, pi fwk.PodInfo, have fwk.Resource) boo
 	few = e.keep(at, off+abi.NodePodRequests, off+abi.NodePodLimits) && few
 	if !few { // what it takes of the node is shown in any case, or it would escape every quota
 		e.owner = ""
-		if needs := fewNeeds(pod, total); needs != nil { // devices may provide them
-			e.addRequested(0, needs, have)
-		} else {
-			e.addOffered(0, total, have)
+		e.addOffered(0, total, have)
+		if needs := fewNeeds(pod, total); needs != nil {
+			e.addStrays(0, needs, have)
 		}
 		e.quantityList(off + abi.NodePodRequests)
 		e.owner = pod.Namespace

@@ -122,9 +122,9 @@ func Sketch(node *v1.Node, images map[string]*fwk.ImageStateSummary, pods []fwk.
 		ni.Requested.Memory += total.Resource.GetMemory()
 		ni.Requested.EphemeralStorage += total.Resource.GetEphemeralStorage()
 		amounts := total.Resource.GetScalarResources()
-		names := amounts
-		if len(names) > MaxPodResources {
-			names = ni.Allocatable.ScalarResources
+		names := ni.Allocatable.ScalarResources
+		if needs := fewNeeds(p.GetPod(), total.Resource); needs != nil {
+			names = needs.GetScalarResources()
 		}
 		for name := range names {
 			ni.Requested.AddScalar(name, amounts[name])

@@ -169,7 +169,9 @@ func (e *Encoder) nodeResources(ni fwk.NodeInfo) {
 	}
 	e.addCounted(allocatable, have, true)
 	e.add(allocatable, v1.ResourcePods, int64(have.GetAllowedPodNumber()), true)
-	e.addRequested(requested, used, have)
+	if e.addOffered(requested, used, have); !e.addStrays(requested, used, have) {
+		e.addStraysByNamespace(requested, ni)
+	}
 	e.add(requested, v1.ResourcePods, int64(len(ni.GetPods())), true)
 	e.addList(capacity, ni.Node().Status.Capacity, have, false)
 	rows := e.merge()
@@ -223,35 +225,6 @@ func (e *Encoder) addOffered(column int, used, have fwk.Resource) {
 	e.add(column, v1.ResourceEphemeralStorage, used.GetEphemeralStorage(), false)
 	for name := range have.GetScalarResources() {
 		e.add(column, name, used.GetScalarResources()[name], false)
-	}
-}
-
-// maxEverRequested is among how many names addRequested looks for such a few. The scheduler keeps the name of
-// each resource that a pod on the node has ever asked for.
-const maxEverRequested = 1024
-
-// addRequested is addCounted of what a node's pods ask for. They may ask for what no node
-// has, under any name, and be bound all the same: a few such names are shown.
-func (e *Encoder) addRequested(column int, used, have fwk.Resource) {
-	e.addOffered(column, used, have)
-	if len(used.GetScalarResources()) > maxEverRequested {
-		return
-	}
-	strays := e.names[:0]
-	for name, v := range used.GetScalarResources() {
-		if _, ok := have.GetScalarResources()[name]; !ok && v != 0 {
-			strays = append(strays, string(name))
-		}
-	}
-	e.names = strays
-	if len(strays) > MaxPodResources {
-		return
-	}
-	slices.Sort(strays)
-	for _, name := range strays {
-		if _, ok := e.strings.IDOf(ofResources, name); ok {
-			e.add(column, v1.ResourceName(name), used.GetScalarResources()[v1.ResourceName(name)], false)
-		}
 	}
 }
 

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
+
+	"github.com/berth-scheduler/berth/abi/dump"
+	"github.com/berth-scheduler/berth/host/intern"
+	"github.com/berth-scheduler/berth/host/view"
+)
+
+// Made-up resources don't hide what another namespace requests on the node, and empty requests hide nothing.
+func TestStraysOfOthers(t *testing.T) {
+	const seat = "example.com/seat"
+	madeUp := func(namespace, uid string, names int, amount, seats string) *v1.Pod {
+		requests := map[v1.ResourceName]string{seat: seats}
+		for i := range names {
+			requests[v1.ResourceName(fmt.Sprint("a.io/", uid, "-", i))] = amount
+		}
+		return st.MakePod().Namespace(namespace).Name(uid).UID(uid).Req(requests).Obj()
+	}
+	for name, c := range map[string]struct {
+		pods, names int
+		amount      string
+		gone, full  bool
+	}{
+		"empty requests": {pods: 1, names: 2000, amount: "0"},
+		"a deleted pod":  {pods: 1, names: 2000, amount: "1", gone: true},
+		"one pod":        {pods: 1, names: 2000, amount: "1"},
+		"many pods":      {pods: 200, names: 15, amount: "1"},
+		"used-up names":  {full: true},
+	} {
+		ni, table := nodeInfo(&v1.Node{}), intern.New(1<<20, 1000)
+		for i := range c.pods {
+			pod := madeUp("evil", fmt.Sprint("e", i), c.names, c.amount, "0")
+			if ni.AddPod(pod); c.gone && ni.RemovePod(klog.Background(), pod) != nil {
+				t.Fatal("want the pod removed")
+			}
+		}
+		for i := 0; c.full && i < table.MaxLen(); i++ {
+			table.IDOf("node.resources", fmt.Sprint(i))
+		}
+		ni.AddPod(madeUp("honest", "h", c.names, "0", "3"))
+		for _, ni := range []fwk.NodeInfo{ni, view.Sketch(ni.Node(), nil, ni.Pods)} {
+			rec, err := view.NewEncoder(table, []string{"node.resources"}).Node(nil, ni)
+			if err != nil || view.Misleads(rec) {
+				t.Fatalf("%s: want the node shown, got %v", name, err)
+			}
+			r, err := dump.View(rec, table.Since(0))
+			if err != nil {
+				t.Fatal(err)
+			}
+			rows := plain(r)["node.resources"]
+			if len(rows) > 2*view.MaxPodResources || !slices.ContainsFunc(rows, func(f fields) bool { return f["name"] == seat && f["requested"] == int64(3) }) {
+				t.Errorf("%s: want a few rows, and 3 seats taken, got %v", name, rows)
+			}
+		}
+	}
+}
