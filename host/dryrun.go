@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -149,7 +150,7 @@ func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status 
 	if s := q.cs.Statuses.Get(name); s.Code() == fwk.UnschedulableAndUnresolvable {
 		return s.Clone()
 	}
-	return q.host.try(q.cs, func() *fwk.Status {
+	return q.trust(q.host.try(q.cs, func() *fwk.Status {
 		t.remove = slices.DeleteFunc(slices.Clone(t.remove), func(p world.PlacedPod) bool { return q.spares(p.Pod.GetPod()) })
 		add, remove := except(d.without, t.remove), except(t.remove, d.without)
 		if !d.serves(t, len(add)+len(remove)) || !q.cs.PutsBack() {
@@ -162,7 +163,7 @@ func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status 
 		}
 		d.without, d.changes = t.remove, d.changes+len(add)+len(remove)
 		return q.handle.RunFilterPluginsWithNominatedPods(q.ctx, d.state, q.pod, d.nodes[name])
-	})
+	}))
 }
 
 // draft is a copy of the cycle's state and of nodes, without some pods. A search for victims asks about nearly the same
@@ -242,6 +243,8 @@ func (h *Host) try(cs *run.CycleState, search func() *fwk.Status) *fwk.Status {
 	status := search()
 	if _, wait := cs.OutOfTime(); wait > 0 {
 		h.desk.WakeSpaced(wait, cs.Pod)
+	} else if run.Foreign(status) || status.IsError() && errors.Is(status.AsError(), run.ErrUnsteady) {
+		h.desk.WakeSpaced(againAfter, cs.Pod)
 	}
 	return status
 }

@@ -4,7 +4,6 @@ package host
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -52,10 +51,16 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 	}
 }
 
+// maxExcused is through how many errors in a row a nomination lasts, if other namespaces cause them. These may have the same owner.
+const maxExcused = 4
+
 // tidying ends what kube-scheduler leaves of a failed attempt, rarely without policies and at a tenant's will with them.
 func (q *boundedQueue) tidying(c cache.Cache, handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
 	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, change *fwk.NominatingInfo, start time.Time) {
 		if q.way.cycles.HasPolicies() {
+			if run.Foreign(status) && p.ConsecutiveErrorsCount < maxExcused && !q.way.writes.has(p.Pod) {
+				change = nil // any error would end the nomination, for which the pod may have evicted others
+			}
 			switch now := q.way.current(p.Pod); {
 			case now == nil: // if it was deleted after it got a node, its group would keep it for ever
 				c.RemovePodGroupMember(p.Pod)
@@ -130,27 +135,26 @@ func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, p
 		chosen, violations, status = t.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 		return status
 	})
-	if status.IsError() && errors.Is(status.AsError(), run.ErrUnsteady) { // the change may be the event that the pod would wait for
-		t.host.desk.WakeSpaced(unsteadyPause, pod)
-	}
 	return chosen, violations, status
 }
-
-// unsteadyPause is the time until the next attempt after such a search.
-const unsteadyPause = 5 * time.Second
 
 // reprieving is the simulation of a pod group. kube-scheduler's preemption goes on with the states of its result.
 func (f *wrapped) reprieving(schedule fwk.PodGroupSchedulingFunc) fwk.PodGroupSchedulingFunc {
 	return func(ctx context.Context) (*fwk.PodGroupAssignments, *fwk.Status) {
 		result, status := schedule(ctx)
-		if result == nil {
-			return nil, status
+		if !status.IsSuccess() {
+			return result, status
 		}
 		for _, a := range result.ProposedAssignments {
+			cs := run.StateOf(a.GetCycleState())
+			if cs == nil {
+				continue
+			}
+			if cut := cs.CutShort(); cut != nil {
+				return nil, cut.Clone()
+			}
 			if ni, err := f.SnapshotSharedLister().NodeInfos().Get(a.GetNodeName()); err == nil {
-				if cs := run.StateOf(a.GetCycleState()); cs != nil {
-					cs.Reprieves(ni)
-				}
+				cs.Reprieves(ni)
 			}
 		}
 		return result, status

@@ -685,7 +685,7 @@ func TestFailuresInPreemption(t *testing.T) {
 				return fwk.NewStatus(code)
 			}}}
 			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
-				f.RunPostFilterPlugins(t.Context(), nil, p.Pod, nil)
+				f.RunPostFilterPlugins(t.Context(), framework.NewCycleState(), p.Pod, nil)
 				p.Attempts, p.UnschedulablePlugins = 2, sets.New("NodePorts")
 				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
 				time.Sleep(ordinaryAttempt)

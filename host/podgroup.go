@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -35,17 +36,29 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 		return nil, status.Clone()
 	}
 	if n := b.remainingOf(cs.Pods, b.handle.SnapshotSharedLister().NodeInfos()); n > 0 && cs.Implements(abi.PodGroupPostFilter) {
-		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
+		return putOff(cs.Pods, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n)))
 	}
-	t := &groupTalk{room: room{Berth: b, ctx: ctx, cs: cs, point: abi.PodGroupPostFilter}, schedule: schedule}
+	t := &groupTalk{room: b.newRoom(ctx, cs, abi.PodGroupPostFilter), schedule: schedule}
+	defer t.stop(nil)
 	end := t.make(t)
-	if end.plan != nil {
+	switch {
+	case end.plan != nil:
 		return &fwk.PodGroupPostFilterResult{NominatingInfos: t.nominated}, nil
-	}
-	if end.passed {
+	case end.later || run.Foreign(end.status):
+		return putOff(cs.Pods, end.status)
+	case end.passed:
 		b.host.cycles.LeaveGroup(cs.Cycle)
 	}
 	return nil, end.status
+}
+
+// putOff ends the chain, and leaves a group's nominations as they are. Without Success, the
+// members whose nodes are free already would lose them.
+func putOff(pods []*v1.Pod, why *fwk.Status) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
+	if !slices.ContainsFunc(pods, func(pod *v1.Pod) bool { return pod.Status.NominatedNodeName != "" }) {
+		return nil, why
+	}
+	return &fwk.PodGroupPostFilterResult{}, fwk.NewStatus(fwk.Success, why.Reasons()...)
 }
 
 // groupTalk is what the policies and the host say to each other about a group.
@@ -159,7 +172,7 @@ func (t *groupTalk) dryRun(ctx context.Context, without []podOnNode) (answer map
 			nodes[string(a.GetPod().UID)] = a.GetNodeName()
 		}
 	}
-	answer = world.StatusTree(s)
+	answer = world.StatusTree(t.trust(s))
 	answer["nodes"] = nodes
 	return answer, nil
 }

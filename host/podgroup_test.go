@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/run"
@@ -40,7 +42,43 @@ func TestNoPreemptionIfCutShort(t *testing.T) {
 			if _, s := x.plugin.PodGroupPostFilter(t.Context(), group, info, nil); s.Code() != want || strings.Contains(s.Message(), "too long") != (took > 0) {
 				t.Errorf("want %v, got %v", want, s)
 			}
+			simulate := (&wrapped{Framework: listing{nodes: handle.SnapshotSharedLister()}}).reprieving(func(context.Context) (*fwk.PodGroupAssignments, *fwk.Status) {
+				return &fwk.PodGroupAssignments{ProposedAssignments: []fwk.ProposedAssignment{proposed{state: state}}}, nil
+			})
+			if _, s := simulate(t.Context()); s.IsRejected() != (took > 0) {
+				t.Errorf("want the simulation of a later plugin rejected only if it was cut short, got %v", s)
+			}
 		})
+	}
+}
+
+type listing struct {
+	framework.Framework
+	nodes fwk.SharedLister
+}
+
+func (l listing) SnapshotSharedLister() fwk.SharedLister { return l.nodes }
+
+type proposed struct {
+	fwk.ProposedAssignment
+	state fwk.CycleState
+}
+
+func (p proposed) GetCycleState() fwk.CycleState { return p.state }
+func (proposed) GetNodeName() string             { return "n0" }
+
+// A group that has to wait for its turn to preempt keeps the nodes that it has freed.
+func TestGroupKeepsNominations(t *testing.T) {
+	for node, want := range map[string]fwk.Code{"": fwk.UnschedulableAndUnresolvable, "n0": fwk.Success} {
+		x, pod := newCluster(t, settings{wasm: queueingGuest}), hosttest.Pod("p")
+		x.plugin.handle, _ = fullNodes(1, 1)
+		x.versions[0].Points[abi.PodGroupPostFilter], pod.Status.NominatedNodeName = true, node
+		x.host.making.Took(pod.Namespace, time.Now(), time.Hour)
+		info := &framework.PodGroupInfo{Namespace: pod.Namespace, Name: "g", PodGroup: st.MakePodGroup().Name("g").Obj(), UnscheduledPods: []*v1.Pod{pod}}
+		result, s := x.plugin.PodGroupPostFilter(t.Context(), framework.NewCycleState(), info, nil)
+		if s.Code() != want || !strings.Contains(s.Message(), "asked again later") || (result != nil) != s.IsSuccess() {
+			t.Errorf("nominated to %q: want %v and the reason, got %v and %v", node, want, s, result)
+		}
 	}
 }
 

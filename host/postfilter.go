@@ -69,23 +69,28 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 		}
 		cs = b.host.cycles.Begin(state, b.profile, pod, list)
 	}
+	if cs != nil {
+		cs.Statuses = m
+	}
 	serves := cs != nil && cs.Implements(abi.PostFilter)
 	if !serves && !b.host.evictor.Knows(pod.UID) { // the policy may be gone, its victims not yet
 		return b.noRoom(false)
 	}
-	q := &postFilter{room: room{Berth: b, ctx: ctx, cs: cs, point: abi.PostFilter}, state: state, pod: pod, nodes: nodes().NodeInfos()}
+	q := &postFilter{room: b.newRoom(ctx, cs, abi.PostFilter), state: state, pod: pod, nodes: nodes().NodeInfos()}
+	defer q.stop(nil)
 	switch n := q.remaining(m); {
 	case n == 0 && !serves:
 		return b.noRoom(false)
 	case n > 0:
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("waiting for %d evicted pods to end", n))
 	}
-	cs.Statuses = m
-	defer func() { cs.Statuses = nil }()
 	if q.hasRoom() {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "the nominated node has room, so no further pods are evicted")
 	}
-	var err error
+	err := context.Cause(q.ctx) // see trust
+	if err != nil {
+		return nil, fwk.AsStatus(err)
+	}
 	if q.candidates, err = m.NodesForStatusCode(q.nodes, fwk.Unschedulable); err != nil {
 		return nil, fwk.AsStatus(err)
 	}

@@ -237,7 +237,7 @@ func TestPostFilterHasOwnLane(t *testing.T) {
 			go c.RunPreBindPlugins(c.ctx, nil, nil, "")
 		}
 		synctest.Wait()
-		if _, s := (&wrapped{Framework: c}).RunPostFilterPlugins(c.ctx, nil, nil, nil); s != nil || time.Since(begun) > 5*time.Second {
+		if _, s := (&wrapped{Framework: c}).RunPostFilterPlugins(c.ctx, framework.NewCycleState(), nil, nil); s != nil || time.Since(begun) > 5*time.Second {
 			t.Errorf("want it sent soon, got %v after %s", s, time.Since(begun))
 		}
 	})

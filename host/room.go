@@ -23,6 +23,7 @@ import (
 type room struct {
 	*Berth
 	ctx   context.Context
+	stop  context.CancelCauseFunc // ends ctx
 	cs    *run.CycleState
 	point abi.Point
 
@@ -31,6 +32,21 @@ type room struct {
 	hurried bool             // it hasn't got all candidates; see searchTime
 
 	uncounted bool // victims were refused for evictions that their budgets don't show yet
+}
+
+// newRoom is good until its stop is called.
+func (b *Berth) newRoom(ctx context.Context, cs *run.CycleState, point abi.Point) room {
+	ctx, stop := context.WithCancelCause(ctx)
+	return room{Berth: b, ctx: ctx, stop: stop, cs: cs, point: point}
+}
+
+// trust returns the status of a dry run. If another namespace made it fail, the search ends without an
+// answer. The policy would take that for a lack of room, and give up the nodes that it has already.
+func (r *room) trust(status *fwk.Status) *fwk.Status {
+	if run.Foreign(status) {
+		r.stop(status.AsError())
+	}
+	return status
 }
 
 // roomTalk is what differs between a pod and a pod group.
@@ -46,6 +62,7 @@ type roomEnd struct {
 	plan   *evictor.Preemption // under way; nil if no policy made room
 	status *fwk.Status
 	passed bool // all left it to the next plugin, for the reasons of status
+	later  bool // no policy was asked
 	final  bool // a policy says that nobody can make room
 }
 
@@ -56,7 +73,7 @@ func (r *room) make(t roomTalk) roomEnd {
 	if first := slices.IndexFunc(r.cs.Policies, makes); first >= 0 {
 		cp := r.cs.Policies[first]
 		if wait := r.host.makesRoomLater(cp, r.cs.About()); wait != nil {
-			return roomEnd{status: r.cs.Refuse(cp, wait)} // which costs nothing, or many such attempts would use up everybody's time
+			return roomEnd{status: r.cs.Refuse(cp, wait), later: true} // which costs nothing, or many such attempts would use up everybody's time
 		}
 		defer r.host.making.TookSince(r.cs.About().Namespace, time.Now()) // with the check of victims: tenants write the budgets
 	}
@@ -78,7 +95,7 @@ func (r *room) make(t roomTalk) roomEnd {
 		}
 		switch {
 		case r.ctx.Err() != nil:
-			return roomEnd{status: fwk.AsStatus(r.ctx.Err())}
+			return roomEnd{status: fwk.AsStatus(context.Cause(r.ctx))}
 		case f != nil:
 			if f.Foreign {
 				r.host.desk.WakeSpaced(againAfter, r.cs.About())

@@ -13,6 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // statusWrites are those for pods that have failed after Permit. Such a pod is back in the queue before its status is
@@ -48,6 +49,9 @@ const cycleLane = "scheduling cycle"
 func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
 	ctx = pace.InLane(ctx, cycleLane)
 	result, status := f.Framework.RunPostFilterPlugins(ctx, state, pod, nodes)
+	if cs := run.StateOf(state); cs != nil {
+		cs.Statuses = nil // each idle policy keeps its last cycle
+	}
 	status = f.claims.freeDevices(ctx, state, pod, nodes, status)
 	if status.Code() == fwk.Error {
 		f.way.times.Lock().erred = true

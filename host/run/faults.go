@@ -142,11 +142,27 @@ func (cp *CyclePolicy) OnFault(p abi.Point, f *guest.Fault) *fwk.Status {
 		return nil
 	}
 	why, ignored := cp.Failure(p, guest.Verdict{}, f)
-	if !ignored {
+	switch {
+	case f.Foreign:
+		return fwk.AsStatus(foreignError(cp.Name + ": " + why))
+	case !ignored:
 		return fwk.NewStatus(fwk.Error, cp.Name+": "+why)
 	}
 	cp.leave(why)
 	return nil
+}
+
+type foreignError string
+
+func (e foreignError) Error() string { return string(e) }
+
+// Foreign says whether a status stems from a fault that another namespace caused. That may cost a pod one attempt, and nothing else.
+func Foreign(status *fwk.Status) bool {
+	if !status.IsError() {
+		return false
+	}
+	_, is := errors.AsType[foreignError](status.AsError())
+	return is
 }
 
 // ForgivesError says whether a verdict is an error for which the policy is ignored.

@@ -3,6 +3,7 @@
 package run
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,7 +106,7 @@ func (cs *CycleState) filterBy(i int, ni fwk.NodeInfo, slot uint32, resident boo
 	cp := cs.Policies[i]
 	verdict, f := cs.Part(i).filter(ni, slot, resident)
 	if f != nil {
-		return cp.OnFault(abi.Filter, f)
+		return cmp.Or(cp.OnFault(abi.Filter, f), cs.ignoring(cp, ni))
 	}
 	switch {
 	case verdict.Code == abi.Success:
@@ -117,7 +118,7 @@ func (cs *CycleState) filterBy(i int, ni fwk.NodeInfo, slot uint32, resident boo
 		cp.refused.Store(true)
 		return cs.Refuse(cp, Status(verdict))
 	case cp.ForgivesError(abi.Filter, verdict):
-		return nil
+		return cs.ignoring(cp, ni)
 	}
 	return Status(verdict)
 }

@@ -181,6 +181,10 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	cs.changes(p, ni.Node().Name)
 	cs.changed, cs.whole = true, nil
 	cs.note(pod, ni, by)
+	return cs.reprieve.changed(cs, pod, p == abi.AddPod, cs.changeEach(p, pod, ni))
+}
+
+func (cs *CycleState) changeEach(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
 	for i, cp := range cs.Policies {
 		if cp.skip || cp.rejected != nil { // there is no state to change; Filter says so
 			continue
@@ -200,5 +204,5 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 			return s
 		}
 	}
-	return cs.reprieve.changed(cs, pod, p == abi.AddPod)
+	return nil
 }

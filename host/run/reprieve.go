@@ -3,8 +3,10 @@
 package run
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -24,6 +26,7 @@ type reprieve struct {
 	node    fwk.NodeInfo // that it filters
 	last    types.UID    // the pod that was put back last. A group's pods are taken out in the same order.
 	refused bool         // by a policy, since then
+	failed  *fwk.Status  // AddPod of a nominated pod, whose error the search takes for one of Filter
 }
 
 // Reprieves says that kube-scheduler's preemption goes on with this state and node.
@@ -35,16 +38,32 @@ func (r *reprieve) filtered(status *fwk.Status) {
 	}
 }
 
-// changed is called after the policies have heard of a pod that was put back or taken out.
-func (r *reprieve) changed(cs *CycleState, pod *v1.Pod, back bool) *fwk.Status {
+// changed is the answer for the search, given the policies' status about a pod that was put back or taken out.
+func (r *reprieve) changed(cs *CycleState, pod *v1.Pod, back bool, status *fwk.Status) *fwk.Status {
 	switch {
-	case r == nil || r.state != cs:
+	case r == nil:
+	case status != nil || r.failed != nil:
+		r.failed = cmp.Or(r.failed, status)
+		return r.failed
+	case r.state != cs:
 	case back:
 		r.last, r.refused = pod.UID, false
 	case r.refused && r.last == pod.UID:
 		if status := cs.Filter(r.node); status != nil {
 			return fwk.AsStatus(fmt.Errorf("%w: %s", ErrUnsteady, status.Message()))
 		}
+	}
+	return status
+}
+
+// ignoring is Filter's answer without a policy that has failed. A search for victims still goes by what the policy
+// said of the node before it. The next attempt would hear the same, and evict on another node.
+func (cs *CycleState) ignoring(cp *CyclePolicy, ni fwk.NodeInfo) *fwk.Status {
+	if cs.Statuses == nil {
+		return nil
+	}
+	if before := cs.Statuses.Get(ni.Node().Name); before.IsRejected() && strings.HasPrefix(before.Message(), cp.Name+": ") {
+		return before.Clone()
 	}
 	return nil
 }

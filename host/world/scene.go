@@ -33,7 +33,7 @@ type Scene struct {
 	Pods   []*v1.Pod
 	Listed uint64 // fuel to read them, and the state of their group or the pod's
 
-	Statuses  fwk.NodeToStatusReader // in PostFilter: why nodes were rejected
+	Statuses  fwk.NodeToStatusReader // from PostFilter on: why nodes were rejected
 	nominated Nominations
 
 	countsMu sync.Mutex

@@ -38,6 +38,7 @@ var cases = []struct {
 	{"Gang", testGang},
 	{"Placement", testPlacement},
 	{"Group preemption", testGroupPreemption},
+	{"A preemptor that others disturb", testDisturbedPreemptor},
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},
 	{"Half gangs", testHalfGangs},

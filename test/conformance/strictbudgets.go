@@ -70,9 +70,13 @@ func budgetWorld(t *testing.T, e Engine, strict bool, allowed int32, pods ...*v1
 	}
 	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: held})
 	if strict {
-		w.Load(Policy{Name: "strict-budgets", Module: goGuest(t, strictBudgets), Fields: "permissions: [{resource: policy/v1/poddisruptionbudgets}, {action: evict}]"})
+		w.Load(strictPolicy(t))
 	}
 	return w
+}
+
+func strictPolicy(t *testing.T) Policy {
+	return Policy{Name: "strict-budgets", Module: goGuest(t, strictBudgets), Fields: "permissions: [{resource: policy/v1/poddisruptionbudgets}, {action: evict}]"}
 }
 
 func onNode(name, node string, priority int32) *v1.Pod {
