@@ -4,6 +4,7 @@ package data
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -62,6 +63,7 @@ type fetcher struct {
 	stop  context.CancelFunc
 	users int           // guarded by Feeds.mu
 	tried chan struct{} // closed after the first try
+	joins chan struct{} // is read while there are no fresh values: a new holder doesn't wait for the next interval
 
 	mu       sync.RWMutex // guards what follows
 	fetched  *Fetched     // nil before the first success
@@ -83,7 +85,7 @@ func (in *Feeds) Acquire(q Query, tell func(age time.Duration, changed bool)) *F
 	f := in.fetchers[key]
 	if f == nil {
 		ctx, cancel := context.WithCancel(in.ctx)
-		f = &fetcher{key: key, stop: cancel, tried: make(chan struct{}), watchers: map[*Feed]func(time.Duration, bool){}}
+		f = &fetcher{key: key, stop: cancel, tried: make(chan struct{}), joins: make(chan struct{}), watchers: map[*Feed]func(time.Duration, bool){}}
 		in.fetchers[key] = f
 		defer func() { go f.run(ctx, q, in.clock) }() // once tell is there for the first try
 	}
@@ -92,6 +94,10 @@ func (in *Feeds) Acquire(q Query, tell func(age time.Duration, changed bool)) *F
 	f.mu.Lock()
 	f.watchers[d] = tell
 	f.mu.Unlock()
+	select {
+	case f.joins <- struct{}{}:
+	default:
+	}
 	return d
 }
 
@@ -141,8 +147,9 @@ func (d *Feed) Unready() error {
 func (f *fetcher) run(ctx context.Context, q Query, clock func() time.Time) {
 	logger := klog.FromContext(ctx)
 	for first := true; ; first = false {
-		if f.allowed() {
-			f.try(ctx, q, clock, logger)
+		joins := f.joins
+		if f.allowed() && f.try(ctx, q, clock, logger) {
+			joins = nil
 		}
 		if first {
 			close(f.tried)
@@ -151,6 +158,7 @@ func (f *fetcher) run(ctx context.Context, q Query, clock func() time.Time) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-joins:
 		case <-time.After(q.Interval + jitter):
 		}
 	}
@@ -170,13 +178,13 @@ func (f *fetcher) allowed() bool {
 
 // try fetches once. A failure keeps the values, which grow old; the log says it
 // when it begins, changes and ends.
-func (f *fetcher) try(ctx context.Context, q Query, clock func() time.Time, logger klog.Logger) {
+func (f *fetcher) try(ctx context.Context, q Query, clock func() time.Time, logger klog.Logger) (ok bool) {
 	timed, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
 	asked := clock()
 	values, err := q.Fetch(timed)
 	if ctx.Err() != nil {
-		return
+		return false
 	}
 	f.mu.Lock()
 	changed := false
@@ -189,7 +197,7 @@ func (f *fetcher) try(ctx context.Context, q Query, clock func() time.Time, logg
 		if f.err != nil {
 			logger.Info("Data set is fetched again", "source", q.Source)
 		}
-		changed = f.fetched == nil || !equal(f.fetched.Values, values)
+		changed = f.fetched == nil || !maps.Equal(f.fetched.Values, values)
 		f.fetched = &Fetched{values, asked}
 	}
 	f.err = err
@@ -205,16 +213,5 @@ func (f *fetcher) try(ctx context.Context, q Query, clock func() time.Time, logg
 	for _, tell := range watchers {
 		tell(age, changed)
 	}
-}
-
-func equal(a, b map[string]float64) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for k, v := range a {
-		if w, ok := b[k]; !ok || v != w {
-			return false
-		}
-	}
-	return true
+	return err == nil
 }

@@ -13,7 +13,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -192,4 +194,23 @@ func TestPrometheusCredentials(t *testing.T) {
 	if _, err := p.Fetch()(t.Context()); err == nil || !strings.Contains(err.Error(), "want certificates") {
 		t.Errorf("want an error about certificates, got %v", err)
 	}
+}
+
+// A policy that joins the data set of another doesn't inherit its failure for a whole interval.
+func TestFeedJoined(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		in, q := NewFeeds(t.Context(), time.Now), Query{Interval: time.Hour, Timeout: time.Second, Fetch: func(context.Context) (map[string]float64, error) {
+			if calls.Add(1) == 1 {
+				return nil, errors.New("down")
+			}
+			return nil, nil
+		}}
+		for holders, want := range []int32{1, 2, 2} {
+			in.Acquire(q, func(time.Duration, bool) {})
+			if synctest.Wait(); calls.Load() != want {
+				t.Errorf("holder %d: want %d requests so far, got %d", holders, want, calls.Load())
+			}
+		}
+	})
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // A tenant who fills the memory for objects has his own shown by their names only. Others'
-// come whole, and so do his when there is room again.
+// come whole, and so do his new ones when there is room again.
 func TestRoom(t *testing.T) {
 	const size, many = 1000, 50
 	large := func(namespace, name string) *unstructured.Unstructured {

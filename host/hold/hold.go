@@ -205,7 +205,7 @@ func (t *table) end(w *Waiting, name string, d Decision) bool {
 // the pod is settled by it.
 func (t *table) review(w *Waiting, set *run.ActiveSet, now time.Time) bool {
 	for name, x := range w.by {
-		if d, over := overrules(set, name, w.cycle, now); over {
+		if d, over := overrules(set, x.entry, w.cycle, now); over {
 			if d.ignored != "" {
 				w.cycle.Leave(name, d.ignored)
 			}
@@ -220,10 +220,11 @@ func (t *table) review(w *Waiting, set *run.ActiveSet, now time.Time) bool {
 
 // overrules says whether a policy that holds a pod can't decide about it, and
 // what then becomes of the hold: what a pod would get that comes to Permit now.
-func overrules(s *run.ActiveSet, name string, c *run.Cycle, now time.Time) (Decision, bool) {
+func overrules(s *run.ActiveSet, holder *run.Entry, c *run.Cycle, now time.Time) (Decision, bool) {
+	name := holder.Name
 	released := Decision{Allow: true, Policy: name}
 	i := slices.IndexFunc(s.Entries, func(e *run.Entry) bool { return e.Name == name })
-	if i < 0 || !s.Matches(s.Entries[i], c.Profile, c.Pod) {
+	if i < 0 || holder.Version.Orphaned() || !s.Matches(s.Entries[i], c.Profile, c.Pod) {
 		return released, true
 	}
 	e := s.Entries[i]

@@ -250,6 +250,19 @@ func TestReview(t *testing.T) {
 	}
 }
 
+// A policy is deleted during an attempt, and another gets its name.
+func TestHoldOfDeletedPolicy(t *testing.T) {
+	old := runtest.Version(t, "a", "", abi.Permit)
+	h := testHost(runtest.Entry(old))
+	replace := func() {
+		old.Orphan()
+		h.publish(runtest.Entry(runtest.Version(t, "a", "", abi.Permit)))
+	}
+	if d, wait := permitted(h, hosttest.Pod("p"), replace, map[string]time.Duration{"a": time.Minute}); d != nil || wait {
+		t.Errorf("want no wait, got %v, %t", d, wait)
+	}
+}
+
 // A policy sees the pods that it holds under a name, and ends these holds at once.
 func TestNamedHolds(t *testing.T) {
 	h := testHost(runtest.Entry(runtest.Version(t, "a", "", abi.Permit)), runtest.Entry(runtest.Version(t, "b", "", abi.Permit)))

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/module"
 )
 
 // A policy is idle when no pod that it matches has come for RestAfter, or ever. Idle
@@ -141,28 +142,31 @@ func (a *Awake) longest() []*Version {
 // RestIdle has idle versions rest until the others are within restBytes. Those that are
 // needed stay. One that is twice as large as another rests first, so a small policy doesn't rest for a large one.
 func (a *Awake) RestIdle(needed map[*Version][]types.UID) {
-	idle, spare := a.longest(), map[*Version]uint64{}
+	idle, spare, code := a.longest(), map[*Version]uint64{}, map[*module.Module]uint64{}
 	for _, v := range idle {
-		spare[v] = v.spare()
+		own, shared := v.spare()
+		spare[v], code[v.Module] = own, max(shared, code[v.Module])
 	}
-	slices.SortStableFunc(idle, func(x, y *Version) int { return bits.Len64(spare[x]) - bits.Len64(spare[y]) })
+	size := func(v *Version) uint64 { return spare[v] + code[v.Module] }
+	slices.SortStableFunc(idle, func(x, y *Version) int { return bits.Len64(size(x)) - bits.Len64(size(y)) })
 	var sum uint64
 	for _, v := range idle {
-		if sum += spare[v]; sum > restBytes && needed[v] == nil {
+		if sum += size(v); sum > restBytes && needed[v] == nil {
 			v.rest()
 		}
+		delete(code, v.Module) // policies with the same module share it
 	}
 }
 
 // spare is what the version could give back, in bytes; 0 while it is being asked.
-func (v *Version) spare() uint64 {
+func (v *Version) spare() (own, code uint64) {
 	s := v.tryLock()
 	if s == nil {
-		return 0
+		return 0, 0
 	}
 	defer s.unlock()
 	sum, _, _ := v.Aside.look()
-	return sum + s.memory() + v.Module.CodeBytes() + v.pool.memory() + v.memo.size()
+	return sum + s.memory() + v.pool.memory() + v.memo.size(), v.Module.CodeBytes()
 }
 
 // rest gives back what the version holds, unless it is being asked. The code goes with

@@ -134,6 +134,19 @@ func TestLargeRestsFirst(t *testing.T) {
 	}
 }
 
+func TestSharedCodeCountsOnce(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: restingPools(t, filepath.Join(t.TempDir(), "code")), memo: 8, policies: 2})
+	first, second := x.versions[0], x.versions[1]
+	own, code := first.spare()
+	other, _ := second.spare()
+	for _, more := range []uint64{restBytes - own - other - code, 1} {
+		second.memo.kept.bytes += int(more)
+		if x.host.awake.RestIdle(nil); awakeNow(second) != (more > 1) {
+			t.Errorf("with %d bytes more: want it awake only within the limit, got %t", more, awakeNow(second))
+		}
+	}
+}
+
 func TestUpdateOfBusyPolicy(t *testing.T) {
 	for name, c := range map[string]struct {
 		key    string

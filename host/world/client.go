@@ -60,6 +60,9 @@ func (c *Client) Stopped() bool { return c.stopped.Load() }
 // stored values: both may be another policy's by then.
 func (c *Client) Orphan() { c.orphaned.Store(true) }
 
+// Orphaned says whether Orphan was called.
+func (c *Client) Orphaned() bool { return c.orphaned.Load() }
+
 // Off says whether the version's policy is suspended or gone.
 func (c *Client) Off() bool { return c.Suspended.Load() || c.orphaned.Load() }
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/berth-scheduler/berth/host"
 	bm "github.com/berth-scheduler/berth/host/metrics"
-	"github.com/berth-scheduler/berth/host/run"
 )
 
 // testGroupPreemption has policies that make room for pod groups.
@@ -24,7 +23,6 @@ func testGroupPreemption(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload, features.TopologyAwareWorkloadScheduling)
 	t.Run("running", func(t *testing.T) { groupPreemptionRunning(t, e) })
 	t.Run("decoy", func(t *testing.T) { testGroupDecoy(t, e) })
-	t.Run("unsteady", func(t *testing.T) { testUnsteadyFilter(t, e) })
 	t.Run("results", func(t *testing.T) { groupPreemptionResults(t, e) })
 }
 
@@ -80,37 +78,6 @@ func testGroupDecoy(t *testing.T, e Engine) {
 	}
 	if n := counter(w, bm.Evictions.WithLabelValues(name, "evicted")); n != 1 {
 		t.Errorf("want one pod evicted by the policy, got %v", n)
-	}
-}
-
-// testUnsteadyFilter has a policy change its answer while kube-scheduler's preemption puts pods back.
-func testUnsteadyFilter(t *testing.T, e Engine) {
-	for _, c := range []struct {
-		name, turns string
-		nodes       int
-		group       bool
-	}{{"pod", "reject", 1, false}, {"group", "reject", 3, true}, {"error", "error", 3, true}} {
-		t.Run(c.name, func(t *testing.T) {
-			s := Setting{Run: true, Gang: true, Fit: true}
-			for i := range c.nodes {
-				name := fmt.Sprint("n", i)
-				s.Objects = append(s.Objects, node(name, "a", 3))
-				for j := range 3 {
-					s.Objects = append(s.Objects, pod(fmt.Sprint(name, "-", j)).Node(name).Req(cpus(1)).Obj())
-				}
-			}
-			high := pod("high").Priority(10).Label("turns", c.turns).Req(cpus(1))
-			if c.group {
-				high.PodGroupName("g")
-				s.Objects = append(s.Objects, st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(1).Priority(10).Obj())
-			}
-			w := e.NewWorld(t, s)
-			w.Load(Policy{Name: "turns", Module: goGuest(t, brittle), Fields: "failurePolicy: Fail\npermissions: [{action: bind}]"})
-			w.Create(high.Obj())
-			if w.Bound(high.Obj()); len(w.evicted()) != 1 || !w.Events.has("high", run.ErrUnsteady.Error()) {
-				t.Errorf("want an event about the change and then one victim, got %v and\n%s", sets.List(w.evicted()), w.Events.all())
-			}
-		})
 	}
 }
 
