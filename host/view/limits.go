@@ -21,6 +21,16 @@ func (e *Encoder) addLimits(column int, pod *v1.Pod, counted fwk.Resource, slowl
 	}
 }
 
+// fewLimits are those of a pod on a node, or the Encoder is full. Its status can name more than its requests do.
+func (e *Encoder) fewLimits(pod *v1.Pod) v1.ResourceList {
+	limits := placedLimits(pod)
+	if len(limits) > MaxPodResources+usualResources {
+		e.full = true
+		return nil
+	}
+	return limits
+}
+
 // podLimits is the limits of a whole pod.
 func podLimits(pod *v1.Pod) v1.ResourceList {
 	return resourcehelper.PodLimits(Tamed(pod), asScheduler())

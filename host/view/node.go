@@ -364,7 +364,7 @@ func (e *Encoder) encodeLists(off uint32, pi fwk.PodInfo, have fwk.Resource) boo
 	if few {
 		e.addCounted(0, total, false)
 		e.quantityList(off + abi.NodePodRequests)
-		e.addLimits(0, pod, total, placedLimits)
+		e.addLimits(0, pod, total, e.fewLimits)
 		e.quantityList(off + abi.NodePodLimits)
 	}
 	few = e.keep(at, off+abi.NodePodRequests, off+abi.NodePodLimits) && few

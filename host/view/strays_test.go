@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
@@ -63,5 +64,19 @@ func TestStraysOfOthers(t *testing.T) {
 				t.Errorf("%s: want a few rows, and 3 seats taken, got %v", name, rows)
 			}
 		}
+	}
+}
+
+// Limits can also come from a pod's status, without requests.
+func TestLimitsInStatus(t *testing.T) {
+	limits := v1.ResourceList{}
+	for i := range 10_000 {
+		limits[v1.ResourceName(fmt.Sprint("a.io/", i))] = resource.MustParse("1")
+	}
+	pod := st.MakePod().Namespace("evil").Container("c").Obj()
+	pod.Status.ContainerStatuses = []v1.ContainerStatus{{Name: pod.Spec.Containers[0].Name, Resources: &v1.ResourceRequirements{Limits: limits}}}
+	rec, err := view.NewEncoder(newTable(), []string{"node.pods"}).Node(nil, nodeInfo(&v1.Node{}, slices.Repeat([]*v1.Pod{pod}, 10)...))
+	if err != nil || view.Misleads(rec) {
+		t.Errorf("want the node shown with all its pods, got it incomplete or %v", err)
 	}
 }

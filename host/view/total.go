@@ -3,7 +3,10 @@
 package view
 
 import (
+	"math"
+
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedutil "k8s.io/kubernetes/pkg/scheduler/util"
@@ -16,7 +19,32 @@ func totalOf(pod *v1.Pod) fwk.PodResource {
 	if total, ok := plainTotal(pod); ok {
 		return total
 	}
-	return (&framework.PodInfo{Pod: Tamed(pod)}).CalculateResource()
+	tamed := Tamed(pod)
+	total := (&framework.PodInfo{Pod: tamed}).CalculateResource()
+	if tamed != pod {
+		showWild(&total, PodRequests(tamed))
+	}
+	return total
+}
+
+// wildTotal stands for a sum with a wild request. The scheduler counts its last 64 bits, which the pod's owner
+// chooses, and those of the tamed sum may be 0. No node has so much, and a policy can still add up a thousand.
+const wildTotal = 1 << 53
+
+func showWild(total *fwk.PodResource, requests v1.ResourceList) {
+	least := v1.ResourceList{}
+	for name, q := range requests {
+		if Unit(name, &q) < math.MaxInt64 {
+			continue
+		}
+		switch least[name] = *resource.NewQuantity(wildTotal, resource.DecimalSI); name {
+		case v1.ResourceCPU:
+			least[name], total.Non0CPU = *resource.NewMilliQuantity(wildTotal, resource.DecimalSI), wildTotal
+		case v1.ResourceMemory:
+			total.Non0Mem = wildTotal
+		}
+	}
+	total.Resource.SetMaxResource(least)
 }
 
 // plainTotal adds up the containers' requests, and is false for a pod that asks
