@@ -28,7 +28,7 @@
 //
 //   - Failures: guest/fault.go has their causes, run/faults.go what they mean for the pod, run/health.go
 //     the quarantine, run/neighbours.go whose pods are to blame, and run/withheld.go whose objects.
-//     run/reprieve.go keeps failures from making needless victims.
+//     run/reprieve.go keeps failures from making needless victims, and run/unsettled.go from parking a pod.
 //   - Why a node was rejected: the first policy that rejects it wins, in run/filter.go. Once another node
 //     fits, a known rejection comes before those of other plugins: framework.go. PreFilter may have left
 //     it out: run/narrowing.go. With failurePolicy Fail, a policy that can't be asked rejects all nodes: pin

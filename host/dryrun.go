@@ -68,6 +68,7 @@ func (q *postFilter) outcome(ctx context.Context, d *draft, t trial) map[string]
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	refused := false // by a policy, since the pod last fitted
 	fits := func(without []int) bool {
 		fewer := trial{node: t.node, remove: make([]world.PlacedPod, len(without))}
 		for i, at := range without {
@@ -76,14 +77,20 @@ func (q *postFilter) outcome(ctx context.Context, d *draft, t trial) map[string]
 		if status = q.dryRun(ctx, d, fewer); status.Code() == fwk.Error {
 			stop()
 		}
+		refused = status.IsRejected() && (refused || status.Plugin() == Name)
 		return status.IsSuccess()
 	}
-	victims := []any{}
-	for _, at := range reprieve(ctx, len(t.remove), fits) {
-		victims = append(victims, t.places[at])
+	chosen := reprieve(ctx, len(t.remove), fits)
+	if refused && !fits(chosen) && status.IsRejected() { // see run/reprieve.go
+		q.host.desk.WakeSpaced(againAfter, q.pod)
+		status = run.Unsteady(status)
 	}
 	if status.Code() == fwk.Error { // or all remaining pods would be evicted
 		return world.StatusTree(status)
+	}
+	victims := []any{}
+	for _, at := range chosen {
+		victims = append(victims, t.places[at])
 	}
 	answer["victims"] = victims
 	return answer

@@ -266,6 +266,7 @@ func (h *Host) forgetPod(uid types.UID) {
 	h.evictor.Forget(uid)
 	h.keys.forget(uid)
 	h.desk.Retries.Forget(uid)
+	h.desk.Doubts.Forget(uid)
 	h.ungated.take(uid)
 	h.desk.Questions.Forget(uid)
 	h.desk.Waker.CancelLater(uid)

@@ -183,7 +183,9 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 				refused.Code = abi.UnschedulableAndUnresolvable
 			}
 		}
-		r.uncounted = r.uncounted || no.uncounted
+		if r.uncounted = r.uncounted || no.uncounted; len(no.protected) > 0 {
+			cp.Unsettle()
+		}
 		before := len(r.spared)
 		r.spared.Insert(no.protected...)
 		if !r.tried || len(r.spared) == before || round == maxRounds || time.Since(talk.Begun) > run.StepTime/2 {

@@ -51,6 +51,7 @@ func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState
 	result, status := f.Framework.RunPostFilterPlugins(ctx, state, pod, nodes)
 	if cs := run.StateOf(state); cs != nil {
 		cs.Statuses = nil // each idle policy keeps its last cycle
+		f.queue.desk.Doubt(pod, !status.IsSuccess() && cs.Unsettled())
 	}
 	status = f.claims.freeDevices(ctx, state, pod, nodes, status)
 	if status.Code() == fwk.Error {

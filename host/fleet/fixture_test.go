@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,13 +28,14 @@ type calm struct {
 	waits, orders, never bool
 	unasked              string
 	noPreBind            bool
+	wanted               atomic.Pointer[func(*v1.Pod) bool] // by the last TryPending
 }
 
 func (c *calm) Waits() bool                               { return c.waits }
 func (c *calm) Ready(string)                              { c.waits = false }
 func (c *calm) Swapped()                                  {}
 func (c *calm) TryAgain(string, string)                   {}
-func (c *calm) TryPending(func(*v1.Pod) bool)             {}
+func (c *calm) TryPending(wanted func(*v1.Pod) bool)      { c.wanted.Store(&wanted) }
 func (c *calm) OrdersQueue() bool                         { return c.orders }
 func (c *calm) Unmatched(*policy.Policy) []string         { return c.unmatched }
 func (c *calm) Weights(*policy.Policy) map[string]float64 { return nil }

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
@@ -38,9 +41,10 @@ func remaining(q *store.Quarantine, v *run.Version, now time.Time) time.Duration
 func (m *Manager) Quarantine(v *run.Version, d time.Duration, times int, reason string) {
 	go func() {
 		m.Scheduler.Swapped()
-		if m.store != nil {
+		if p := m.policies.RLock(); m.store != nil && p.of(v) != nil { // the copy may be its successor's by now
 			m.store.SetQuarantine(v.Key, &store.Quarantine{ModuleDigest: v.Module.Digest, PolicyHash: v.Policy.Hash(), Times: times, Until: m.World.Clock().Add(d), Namespaces: v.Health.Namespaces(), Reason: reason})
 		}
+		m.policies.RUnlock()
 		m.awaitRelease(v, d, reason)
 	}()
 }
@@ -51,7 +55,7 @@ func (m *Manager) QuarantineFor(v *run.Version, namespace string, d time.Duratio
 	m.Logger.Info("Policy quarantined for one namespace, since it works for others", "policy", v.Name, "namespace", namespace, "for", d)
 	time.AfterFunc(d, func() {
 		if !m.World.Closed.Load() {
-			m.Scheduler.TryAgain(v.Name, namespace)
+			m.tryAgain(v, namespace)
 		}
 	})
 }
@@ -78,5 +82,16 @@ func (m *Manager) awaitRelease(v *run.Version, d time.Duration, reason string) {
 	if m.store != nil {
 		m.store.SetQuarantine(v.Key, nil)
 	}
-	m.Scheduler.TryAgain(v.Name, "")
+	m.tryAgain(v, "")
+}
+
+// tryAgain wakes the pods of a namespace, or of all, after a quarantine. A policy that was ignored has
+// rejected none, but may be the only one that can make room for them.
+func (m *Manager) tryAgain(v *run.Version, namespace string) {
+	m.Scheduler.TryAgain(v.Name, namespace)
+	if makesRoom(nil, v) && v.Ignores(abi.PostFilter, nil) {
+		m.Scheduler.TryPending(func(pod *v1.Pod) bool {
+			return (namespace == "" || pod.Namespace == namespace) && v.Policy.Matches(pod.Spec.SchedulerName, pod, nil)
+		})
+	}
 }

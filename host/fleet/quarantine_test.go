@@ -131,3 +131,22 @@ func TestScopeOfQuarantine(t *testing.T) {
 		t.Errorf("want %q in the log, got %q", want, got)
 	}
 }
+
+// A policy with Ignore rejects no pod during its quarantine, but may be the only one that makes room.
+func TestRoomAfterQuarantine(t *testing.T) {
+	for point, want := range map[abi.Point]bool{abi.Filter: false, abi.PostFilter: true} {
+		synctest.Test(t, func(t *testing.T) {
+			m, scheduler := testManager(t, klog.Logger{})
+			defer m.queue.ShutDown()
+			m.QuarantineFor(testVersion(t, "p", "failurePolicy: Ignore", point), "a", time.Second)
+			time.Sleep(2 * time.Second)
+			wakes := func(namespace string) bool {
+				wanted := scheduler.wanted.Load()
+				return wanted != nil && (*wanted)(hosttest.PodOn("", namespace, "p", nil))
+			}
+			if wakes("a") != want || wakes("b") {
+				t.Errorf("%s: want its namespace woken: %t, and no other; got %t and %t", point, want, wakes("a"), wakes("b"))
+			}
+		})
+	}
+}

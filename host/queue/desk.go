@@ -26,6 +26,7 @@ type Desk struct {
 
 	Rejections rejections
 	Retries    Retries
+	Doubts     Retries // see Doubt
 	Hearings   hearings
 	Questions  questions
 	asking     locked.Value[pace.Budget] // seconds of calls under the queue's lock

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/pace"
@@ -18,7 +20,7 @@ const (
 	retryMax  = time.Minute
 )
 
-// Retries counts how often in a row faults gated a pod. It is safe for concurrent
+// Retries counts how often in a row faults kept a pod waiting. It is safe for concurrent
 // use.
 type Retries struct {
 	mu   sync.Mutex
@@ -27,6 +29,11 @@ type Retries struct {
 
 // Next is how long to wait before the pod is tried again.
 func (r *Retries) Next(uid types.UID) time.Duration {
+	return pace.Backoff(retryBase, retryMax, r.count(uid))
+}
+
+// count adds one time, and returns how many there were before.
+func (r *Retries) count(uid types.UID) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Rows == nil {
@@ -34,7 +41,7 @@ func (r *Retries) Next(uid types.UID) time.Duration {
 	}
 	n := r.Rows[uid]
 	r.Rows[uid] = n + 1
-	return pace.Backoff(retryBase, retryMax, n)
+	return n
 }
 
 // Forget begins anew. It says whether there was anything to forget.
@@ -50,5 +57,22 @@ func (r *Retries) Forget(uid types.UID) bool {
 func (d *Desk) Passed(r *Retries, uid types.UID) {
 	if r.Forget(uid) {
 		d.Waker.CancelLater(uid)
+	}
+}
+
+// doubtBase is the time until a pod is tried again after an unsettled rejection. It doubles each time, until
+// the queue is quicker by itself.
+const doubtBase = 10 * time.Second
+
+// Doubt is called after a lone pod has found no node, with run.Cycle.Unsettled. One namespace can unsettle
+// the rejections of all pods, so they take turns.
+func (d *Desk) Doubt(pod *v1.Pod, unsettled bool) {
+	if !unsettled {
+		d.Doubts.Forget(pod.UID)
+		return
+	}
+	if wait := pace.Backoff(doubtBase, longestSpaced, d.Doubts.count(pod.UID)); wait < longestSpaced {
+		named := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, UID: pod.UID}} // the timer may outlast the pod
+		time.AfterFunc(wait, func() { d.Waker.wakeInTurn([]*v1.Pod{named}) })
 	}
 }

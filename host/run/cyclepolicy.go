@@ -57,6 +57,9 @@ type CyclePolicy struct {
 	failed atomic.Pointer[guest.Fault] // the policy has failed for the rest of the cycle, on every instance
 	alone  atomic.Bool                 // after a fault in a chunk each node is asked alone
 
+	faulted   atomic.Bool // see Unsettled
+	unsettled atomic.Bool
+
 	left    atomic.Pointer[string] // why the policy was ignored, if it was
 	binding atomic.Pointer[v1.Pod] // the pod, once only its own goroutine asks
 	place   place                  // in the line of such pods

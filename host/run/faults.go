@@ -138,10 +138,11 @@ func (cp *CyclePolicy) giveUp(f *guest.Fault) *guest.Fault {
 // OnFault is what a fault means for the pod at a point: nil if the policy is
 // to be ignored, else an error status.
 func (cp *CyclePolicy) OnFault(p abi.Point, f *guest.Fault) *fwk.Status {
-	if cp.left.Load() != nil && cp.Ignores(p, f) { // as for each pod that preemption might evict
+	ignored := cp.Ignores(p, f)
+	if cp.noteFailure(p, f, ignored); ignored && cp.left.Load() != nil { // as for each pod that preemption might evict
 		return nil
 	}
-	why, ignored := cp.Failure(p, guest.Verdict{}, f)
+	why, _ := cp.Failure(p, guest.Verdict{}, f)
 	switch {
 	case f.Foreign:
 		return fwk.AsStatus(foreignError(cp.Name + ": " + why))
@@ -171,7 +172,7 @@ func (cp *CyclePolicy) ForgivesError(p abi.Point, said guest.Verdict) bool {
 		return false
 	}
 	why, ignored := cp.Failure(p, said, nil)
-	if ignored {
+	if cp.noteFailure(p, nil, ignored); ignored {
 		cp.leave(why)
 	}
 	return ignored

@@ -42,6 +42,7 @@ func (cs *CycleState) filterByEach(ni fwk.NodeInfo, slot uint32, generation int6
 	}
 	for _, cp := range cs.shunning {
 		if cp.avoids.on(abi.Filter, ni) {
+			cp.Unsettle()
 			return cs.Refuse(cp, fwk.NewStatus(fwk.Unschedulable, cp.aboutUnseen(cs.Pod, ni.Node().Name, avoidedReason)))
 		}
 	}

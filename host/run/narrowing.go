@@ -176,21 +176,22 @@ func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) 
 	if cs == nil {
 		return nil
 	}
+	return cs.reprieve.changed(cs, pod, p == abi.AddPod, cs.changeEach(p, pod, ni, by))
+}
+
+func (cs *CycleState) changeEach(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) *fwk.Status {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.changes(p, ni.Node().Name)
 	cs.changed, cs.whole = true, nil
 	cs.note(pod, ni, by)
-	return cs.reprieve.changed(cs, pod, p == abi.AddPod, cs.changeEach(p, pod, ni))
-}
-
-func (cs *CycleState) changeEach(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
 	for i, cp := range cs.Policies {
 		if cp.skip || cp.rejected != nil { // there is no state to change; Filter says so
 			continue
 		}
 		if cp.avoids.hide(p, pod) {
 			if p == abi.RemovePod && cp.Points[p] && !cp.Ignores(p, nil) { // else a pod that it protects would be evicted
+				cp.Unsettle()
 				return fwk.NewStatus(fwk.Error, cp.Name+": "+avoidedReason)
 			}
 			continue

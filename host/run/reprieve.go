@@ -11,6 +11,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // kube-scheduler's preemption takes out all pods that it may evict, and puts them back one by one. If Filter then fails,
@@ -20,13 +23,19 @@ import (
 // ErrUnsteady ends a search in which they don't.
 var ErrUnsteady = errors.New("a policy's answer changed during the search for pods to evict")
 
+// Unsteady is ErrUnsteady with the new answer.
+func Unsteady(now *fwk.Status) *fwk.Status {
+	return fwk.AsStatus(fmt.Errorf("%w: %s", ErrUnsteady, now.Message()))
+}
+
 // reprieve follows such a search. The copies for nominated pods share it, in the same goroutine.
 type reprieve struct {
-	state   *CycleState  // that the search changes
-	node    fwk.NodeInfo // that it filters
-	last    types.UID    // the pod that was put back last. A group's pods are taken out in the same order.
-	refused bool         // by a policy, since then
-	failed  *fwk.Status  // AddPod of a nominated pod, whose error the search takes for one of Filter
+	state     *CycleState  // that the search changes
+	node      fwk.NodeInfo // that it filters
+	last      types.UID    // the pod that was put back last. A group's pods are taken out in the same order.
+	refused   bool         // by a policy, since then
+	nominated []*v1.Pod    // that Filter has counted since then
+	failed    *fwk.Status  // AddPod of a nominated pod, whose error the search takes for one of Filter
 }
 
 // Reprieves says that kube-scheduler's preemption goes on with this state and node.
@@ -46,14 +55,30 @@ func (r *reprieve) changed(cs *CycleState, pod *v1.Pod, back bool, status *fwk.S
 		r.failed = cmp.Or(r.failed, status)
 		return r.failed
 	case r.state != cs:
+		r.nominated = append(r.nominated, pod)
 	case back:
-		r.last, r.refused = pod.UID, false
+		r.last, r.refused, r.nominated = pod.UID, false, nil
 	case r.refused && r.last == pod.UID:
-		if status := cs.Filter(r.node); status != nil {
-			return fwk.AsStatus(fmt.Errorf("%w: %s", ErrUnsteady, status.Message()))
+		if status := r.filterAgain(); status != nil {
+			return Unsteady(status)
 		}
 	}
 	return status
+}
+
+// filterAgain asks the policies as the framework does: without the nominated pods, and with them.
+func (r *reprieve) filterAgain() *fwk.Status {
+	if status := r.state.Filter(r.node); status != nil || len(r.nominated) == 0 {
+		return status
+	}
+	with, node := r.state.Clone().(*CycleState), view.Copy(r.node)
+	for _, pod := range r.nominated {
+		node.AddPodInfo(view.Placed(pod))
+		if status := with.changeEach(abi.AddPod, pod, node, 1); status != nil {
+			return status
+		}
+	}
+	return with.Filter(node)
 }
 
 // ignoring is Filter's answer without a policy that has failed. A search for victims still goes by what the policy

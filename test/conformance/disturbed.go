@@ -4,9 +4,15 @@ package conformance
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/util/sets"
 	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/kubernetes/pkg/features"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
+
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // testDisturbedPreemptor has the pod of another namespace crash a policy for a nominated pod. That
@@ -36,4 +42,58 @@ func testDisturbedPreemptor(t *testing.T, e Engine) {
 			}
 		})
 	}
+}
+
+// testUnsteadyFilter has a policy change its answer while a search for victims puts pods back.
+func testUnsteadyFilter(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	for _, c := range []struct {
+		by, turns string
+		nodes     int
+	}{{"pod", "reject", 1}, {"policy", "early", 1}, {"group", "reject", 3}, {"group", "error", 3}, {"group", "nominated", 1}} {
+		t.Run(c.by+" "+c.turns, func(t *testing.T) {
+			const perNode = 8
+			s := Setting{Run: true, Gang: true, Fit: true}
+			for i := range c.nodes {
+				name := fmt.Sprint("n", i)
+				s.Objects = append(s.Objects, node(name, "a", perNode))
+				for j := range perNode {
+					s.Objects = append(s.Objects, pod(fmt.Sprint(name, "-", j)).Node(name).Req(cpus(1)).Obj())
+				}
+			}
+			high := pod("high").Priority(10).Label("turns", c.turns).Req(cpus(1))
+			if c.by == "group" {
+				high.PodGroupName("g")
+				s.Objects = append(s.Objects, st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(1).Priority(10).Obj())
+			}
+			w := e.NewWorld(t, s)
+			w.Load(Policy{Name: "turns", Module: goGuest(t, brittle), Fields: "failurePolicy: Fail\npermissions: [{action: bind}]"})
+			if c.by == "policy" {
+				w.Load(strictPolicy(t))
+			}
+			if c.turns == "nominated" {
+				w.Create(pod("nominated").Priority(10).Label("veto", "pre_enqueue").NominatedNodeName("n0").Obj())
+			}
+			w.Create(high.Obj())
+			if w.Bound(high.Obj()); len(w.evicted()) != 1 {
+				t.Errorf("want one victim, got %v", sets.List(w.evicted()))
+			}
+			if c.by != "policy" { // which gives its own reason
+				w.Pending(high.Obj(), run.ErrUnsteady.Error())
+			}
+		})
+	}
+}
+
+// testUnsettled has the host refuse a policy's victim for a budget. No event tells anybody that the budget has recovered.
+func testUnsettled(t *testing.T, e Engine) {
+	w := budgetWorld(t, e, false, 0, onNode("db", "n1", 1), onNode("web", "n2", 200))
+	w.Load(room(t, "room", "{}", ""), room(t, "end", "{how: unresolvable}", "order: 200"))
+	high := vip("high")
+	w.Create(high)
+	if w.Pending(high); len(w.evicted()) > 0 {
+		t.Fatal("want the budget kept")
+	}
+	w.allowOne()
+	w.Bound(high)
 }

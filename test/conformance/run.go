@@ -39,6 +39,8 @@ var cases = []struct {
 	{"Placement", testPlacement},
 	{"Group preemption", testGroupPreemption},
 	{"A preemptor that others disturb", testDisturbedPreemptor},
+	{"A filter that changes its answer", testUnsteadyFilter},
+	{"A rejection by the host", testUnsettled},
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},
 	{"Half gangs", testHalfGangs},

@@ -19,7 +19,7 @@ func (everything) PreEnqueue(c *berth.Cycle, pod berth.Pod) *berth.Status {
 
 // QueueingHint: an event in Policy.ClusterEvents; is a rejected pod worth another try?
 func (everything) QueueingHint(_ *berth.Cycle, _ berth.Pod, e berth.ClusterEvent) bool {
-	return e.New().Get("spec", "max").Int() > e.Old().Get("spec", "max").Int()
+	return len(e.Incomplete()) > 0 || e.New().Get("spec", "max").Int() > e.Old().Get("spec", "max").Int()
 }
 
 // QueueKey: pods of tenants that use less come first.

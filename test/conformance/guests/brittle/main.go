@@ -27,7 +27,7 @@ var (
 	how    = berth.NewSymbol("how")    // it fails: panic, loop, memory or error
 	veto   = berth.NewSymbol("veto")   // the point at which it rejects the pod
 	pool   = berth.NewSymbol("pool")   // that the pod's node must have, too
-	turns  = berth.NewSymbol("turns")  // what Filter does for the rest of the first attempt that puts a pod back: reject or error
+	turns  = berth.NewSymbol("turns")  // see turnedAnswer
 	wait   = berth.NewSymbol("wait")   // in permit, in vain
 
 	failed    = berth.Error("told to fail")
@@ -118,8 +118,8 @@ func (b *brittle) PreFilter(c *berth.Cycle, p berth.Pod) (*berth.NodeSet, *berth
 	return nil, b.at("pre_filter", p)
 }
 
-func (b *impure) AddPod(_ *berth.Cycle, p, _ berth.Pod, n berth.Node) *berth.Status {
-	b.turned = b.turned || p.HasLabel(turns)
+func (b *impure) AddPod(_ *berth.Cycle, p, other berth.Pod, n berth.Node) *berth.Status {
+	b.turned = b.turned || p.HasLabel(turns) && other.Priority() < p.Priority()
 	return b.at("add_pod", p, n)
 }
 
@@ -132,12 +132,26 @@ func (b *brittle) Filter(_ *berth.Cycle, p berth.Pod, n berth.Node) *berth.Statu
 		return otherPool
 	}
 	if b.turned && !b.steady {
-		if says(p, turns, "reject") {
-			return vetoed
-		}
+		return turnedAnswer(p, n)
+	}
+	b.turned = b.turned || says(p, turns, "early") && n.Pods().Len() == 0 // a policy's search may need no AddPod
+	return b.at("filter", p, n)
+}
+
+// turnedAnswer is Filter's for the rest of the first attempt that puts a pod back.
+func turnedAnswer(p berth.Pod, n berth.Node) *berth.Status {
+	switch label(p, turns) {
+	case "reject", "early":
+		return vetoed
+	case "error":
 		return failed
 	}
-	return b.at("filter", p, n)
+	for other := range n.Pods().All() {
+		if other.Name() == "nominated" {
+			return vetoed
+		}
+	}
+	return nil
 }
 
 func (b *brittle) PostFilter(c *berth.PostFilterCycle, p berth.Pod) (*berth.Nomination, *berth.Status) {
