@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -97,6 +98,11 @@ func byName(kind schema.GroupVersionKind, o metav1.Object) *unstructured.Unstruc
 func IsIncomplete(obj any) bool {
 	u, ok := obj.(*unstructured.Unstructured)
 	return ok && u.Object[incomplete] == true
+}
+
+// Selects says whether a selector may match an object. An incomplete one has lost its labels.
+func Selects(selector labels.Selector, o metav1.Object) bool {
+	return selector.Matches(LabelsOf(o)) || IsIncomplete(o)
 }
 
 func sizeOf(obj any) int {

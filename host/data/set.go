@@ -84,7 +84,7 @@ func (s *set) put(obj any, gone bool) {
 	if gone {
 		s.room.resize(o.meta, 0)
 	}
-	if gone || !s.selector.Matches(LabelsOf(o.meta)) && !IsIncomplete(r) { // which has no labels
+	if gone || !Selects(s.selector, o.meta) {
 		o = nil
 	}
 	old := s.get(key.Namespace, key.Name) // only the informer's goroutine puts

@@ -368,7 +368,7 @@ func aggregateValue(name string, pod *v1.Pod) (string, bool) {
 
 // requestsOf is what a pod asks for, in the units of view records: cpu in
 // millicores, every other resource in its unit. Of a pod that asks for very many
-// resources, only those count that its node has, so that nobody fills the sums with names.
+// resources, only those count that its node or a device has, so that nobody fills the sums with names.
 func (a *aggregates) requestsOf(pod *v1.Pod, node string) map[string]int64 {
 	list := view.PodRequests(pod)
 	maps.DeleteFunc(list, func(_ v1.ResourceName, q apiresource.Quantity) bool { return q.IsZero() })
@@ -378,7 +378,8 @@ func (a *aggregates) requestsOf(pod *v1.Pod, node string) map[string]int64 {
 		offered = a.offered(node)
 	}
 	for name, q := range list {
-		if _, ok := offered[name]; ok || len(list) <= view.MaxPodResources || name == v1.ResourceCPU || name == v1.ResourceMemory || name == v1.ResourceEphemeralStorage {
+		usual := name == v1.ResourceCPU || name == v1.ResourceMemory || name == v1.ResourceEphemeralStorage
+		if _, ok := offered[name]; ok || usual || len(list) <= view.MaxPodResources || a.device(string(name)) {
 			requests[string(name)] = view.Unit(name, &q)
 		}
 	}

@@ -237,8 +237,9 @@ func TestRequestsAmongMadeUpOnes(t *testing.T) {
 		requests[v1.ResourceName(fmt.Sprint("example.com/", i))] = "1"
 	}
 	w, _ := testWorld(handle)
-	if got := w.Aggregates.requestsOf(st.MakePod().Req(requests).Obj(), "n"); len(got) != 1 || got["example.com/gpu"] != 8 {
-		t.Errorf("want 8 GPUs, got %v", got)
+	w.Aggregates.device = func(resource string) bool { return resource == "example.com/0" }
+	if got := w.Aggregates.requestsOf(st.MakePod().Req(requests).Obj(), "n"); len(got) != 2 || got["example.com/gpu"] != 8 || got["example.com/0"] != 1 {
+		t.Errorf("want 8 GPUs and the device, got %v", got)
 	}
 }
 

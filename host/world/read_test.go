@@ -18,6 +18,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -578,5 +579,25 @@ func TestScreen(t *testing.T) {
 	want(true, "a/early")
 	if diff := cmp.Diff([]string{"a", "b"}, r.Screen.Owners()); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// An object that is kept by its name only may have any labels. A list mustn't look complete without it.
+func TestSelectIncomplete(t *testing.T) {
+	const name = "a.io/v1/things"
+	thing := &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "a.io/v1", "kind": "Thing", "spec": strings.Repeat("x", data.MaxBytes),
+		"metadata": map[string]any{"namespace": "a", "name": "large", "labels": map[string]any{"app": "db"}},
+	}}
+	w, _ := testWorld(&hosttest.Handle{})
+	w.Connect(t.Context(), dynamicfake.NewSimpleDynamicClient(runtime.NewScheme(), thing), "")
+	c := testClient(t, "p", "")
+	c.Desc.Resources = []abi.Resource{{Name: name}}
+	if err := w.Provide(t.Context(), c, func() {}); err != nil {
+		t.Fatal(err)
+	}
+	tree, _ := (&Reading{World: w, Client: c}).treeOf(t, abi.ReadObjects, name, "a", "app=db")
+	if list, _ := tree.([]any); len(list) != 1 || list[0].(map[string]any)["incomplete"] != true {
+		t.Errorf("want one incomplete object, got %v", tree)
 	}
 }

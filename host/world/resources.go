@@ -282,7 +282,7 @@ func readObjects(r *Reading) readAnswer {
 		delete(l.Paid, r.namespace())
 	}
 	if !q.Empty() {
-		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return q.Matches(data.LabelsOf(o)) }
+		l.Look, l.Matches = q.look, func(o metav1.Object) bool { return data.Selects(q.Selector, o) }
 	}
 	return readAnswer{tree: l}
 }
