@@ -4,7 +4,6 @@ package host
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -82,8 +81,7 @@ func (q *postFilter) outcome(ctx context.Context, d *draft, t trial) map[string]
 	}
 	chosen := reprieve(ctx, len(t.remove), fits)
 	if refused && !fits(chosen) && status.IsRejected() { // see run/reprieve.go
-		q.host.desk.WakeSpaced(againAfter, q.pod)
-		status = run.Unsteady(status)
+		status = q.cs.Unsteady(status)
 	}
 	if status.Code() == fwk.Error { // or all remaining pods would be evicted
 		return world.StatusTree(status)
@@ -250,7 +248,7 @@ func (h *Host) try(cs *run.CycleState, search func() *fwk.Status) *fwk.Status {
 	status := search()
 	if _, wait := cs.OutOfTime(); wait > 0 {
 		h.desk.WakeSpaced(wait, cs.Pod)
-	} else if run.Foreign(status) || status.IsError() && errors.Is(status.AsError(), run.ErrUnsteady) {
+	} else if run.Foreign(status) {
 		h.desk.WakeSpaced(againAfter, cs.Pod)
 	}
 	return status

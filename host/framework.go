@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/backend/cache"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -51,14 +53,11 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 	}
 }
 
-// maxExcused is through how many errors in a row a nomination lasts, if other namespaces cause them. These may have the same owner.
-const maxExcused = 4
-
 // tidying ends what kube-scheduler leaves of a failed attempt, rarely without policies and at a tenant's will with them.
 func (q *boundedQueue) tidying(c cache.Cache, handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
 	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, change *fwk.NominatingInfo, start time.Time) {
 		if q.way.cycles.HasPolicies() {
-			if run.Foreign(status) && p.ConsecutiveErrorsCount < maxExcused && !q.way.writes.has(p.Pod) {
+			if q.desk.Excuse(p.Pod.UID, run.Foreign(status)) && !q.way.writes.has(p.Pod) {
 				change = nil // any error would end the nomination, for which the pod may have evicted others
 			}
 			switch now := q.way.current(p.Pod); {
@@ -129,7 +128,7 @@ func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, p
 	cs := run.StateOf(state)
 	defer cs.Try().End()
 	if cs != nil && cs.PutsBack() {
-		cs.Reprieves(ni)
+		cs.Reprieves(ni, nil)
 	}
 	status = t.host.try(cs, func() *fwk.Status {
 		chosen, violations, status = t.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
@@ -145,6 +144,7 @@ func (f *wrapped) reprieving(schedule fwk.PodGroupSchedulingFunc) fwk.PodGroupSc
 		if !status.IsSuccess() {
 			return result, status
 		}
+		all, reserved := sets.New[string](), sets.Set[string](nil) // nothing is reserved before the first pod
 		for _, a := range result.ProposedAssignments {
 			cs := run.StateOf(a.GetCycleState())
 			if cs == nil {
@@ -154,7 +154,10 @@ func (f *wrapped) reprieving(schedule fwk.PodGroupSchedulingFunc) fwk.PodGroupSc
 				return nil, cut.Clone()
 			}
 			if ni, err := f.SnapshotSharedLister().NodeInfos().Get(a.GetNodeName()); err == nil {
-				cs.Reprieves(ni)
+				cs.Reprieves(ni, reserved)
+			}
+			if cs.Implements(abi.Reserve) {
+				reserved = all.Insert(a.GetNodeName())
 			}
 		}
 		return result, status

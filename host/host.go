@@ -265,8 +265,7 @@ func (h *Host) forgetPod(uid types.UID) {
 	h.desk.Rejections.Forget(uid)
 	h.evictor.Forget(uid)
 	h.keys.forget(uid)
-	h.desk.Retries.Forget(uid)
-	h.desk.Doubts.Forget(uid)
+	h.desk.ForgetRetries(uid)
 	h.ungated.take(uid)
 	h.desk.Questions.Forget(uid)
 	h.desk.Waker.CancelLater(uid)
@@ -283,7 +282,7 @@ func (h *Host) podChanged(before, after any) {
 		h.podGone(old)
 	case old.Spec.NodeName == "" && pod.Spec.NodeName != "":
 		h.keys.forget(pod.UID)
-		h.desk.Retries.Forget(pod.UID)
+		h.desk.ForgetRetries(pod.UID)
 		h.desk.Rejections.Forget(pod.UID) // somebody else may have bound it
 	case old.Generation != pod.Generation:
 		h.recalls.specChanged(pod)

@@ -44,7 +44,7 @@ func (b *Berth) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleS
 	switch {
 	case end.plan != nil:
 		return &fwk.PodGroupPostFilterResult{NominatingInfos: t.nominated}, nil
-	case end.later || run.Foreign(end.status):
+	case end.later && b.host.making.OwnWait(cs.About().Namespace, time.Now()) == 0: // or its owner could keep the nodes so
 		return putOff(cs.Pods, end.status)
 	case end.passed:
 		b.host.cycles.LeaveGroup(cs.Cycle)

@@ -67,17 +67,22 @@ type proposed struct {
 func (p proposed) GetCycleState() fwk.CycleState { return p.state }
 func (proposed) GetNodeName() string             { return "n0" }
 
-// A group that has to wait for its turn to preempt keeps the nodes that it has freed.
+// A group that has to wait for the searches of others keeps the nodes that it has freed.
 func TestGroupKeepsNominations(t *testing.T) {
-	for node, want := range map[string]fwk.Code{"": fwk.UnschedulableAndUnresolvable, "n0": fwk.Success} {
+	for _, c := range []struct {
+		node, spender string
+		keeps         bool
+	}{{"", "other", false}, {"n0", "other", true}, {"n0", "default", false}} {
 		x, pod := newCluster(t, settings{wasm: queueingGuest}), hosttest.Pod("p")
 		x.plugin.handle, _ = fullNodes(1, 1)
-		x.versions[0].Points[abi.PodGroupPostFilter], pod.Status.NominatedNodeName = true, node
-		x.host.making.Took(pod.Namespace, time.Now(), time.Hour)
+		x.versions[0].Points[abi.PodGroupPostFilter], pod.Status.NominatedNodeName = true, c.node
+		for _, namespace := range []string{c.spender, "b", "c"} {
+			x.host.making.Took(namespace, time.Now(), time.Hour)
+		}
 		info := &framework.PodGroupInfo{Namespace: pod.Namespace, Name: "g", PodGroup: st.MakePodGroup().Name("g").Obj(), UnscheduledPods: []*v1.Pod{pod}}
 		result, s := x.plugin.PodGroupPostFilter(t.Context(), framework.NewCycleState(), info, nil)
-		if s.Code() != want || !strings.Contains(s.Message(), "asked again later") || (result != nil) != s.IsSuccess() {
-			t.Errorf("nominated to %q: want %v and the reason, got %v and %v", node, want, s, result)
+		if s.IsSuccess() != c.keeps || !strings.Contains(s.Message(), "asked again later") || (result != nil) != s.IsSuccess() {
+			t.Errorf("%+v: want that and the reason, got %v and %v", c, s, result)
 		}
 	}
 }

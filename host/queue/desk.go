@@ -26,7 +26,8 @@ type Desk struct {
 
 	Rejections rejections
 	Retries    Retries
-	Doubts     Retries // see Doubt
+	doubts     Retries // see Doubt
+	excuses    Retries // see Excuse
 	Hearings   hearings
 	Questions  questions
 	asking     locked.Value[pace.Budget] // seconds of calls under the queue's lock

@@ -68,11 +68,29 @@ const doubtBase = 10 * time.Second
 // the rejections of all pods, so they take turns.
 func (d *Desk) Doubt(pod *v1.Pod, unsettled bool) {
 	if !unsettled {
-		d.Doubts.Forget(pod.UID)
+		d.doubts.Forget(pod.UID)
 		return
 	}
-	if wait := pace.Backoff(doubtBase, longestSpaced, d.Doubts.count(pod.UID)); wait < longestSpaced {
+	if wait := pace.Backoff(doubtBase, longestSpaced, d.doubts.count(pod.UID)); wait < longestSpaced {
 		named := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, UID: pod.UID}} // the timer may outlast the pod
 		time.AfterFunc(wait, func() { d.Waker.wakeInTurn([]*v1.Pod{named}) })
 	}
+}
+
+// maxExcused is how many failed attempts in a row don't count against a pod if other namespaces cause them. These may have the same owner.
+const maxExcused = 4
+
+// Excuse is called after each failed attempt, and says whether it is one of these.
+func (d *Desk) Excuse(uid types.UID, foreign bool) bool {
+	if !foreign {
+		d.excuses.Forget(uid)
+	}
+	return foreign && d.excuses.count(uid) < maxExcused
+}
+
+// ForgetRetries is for a pod that is bound or gone.
+func (d *Desk) ForgetRetries(uid types.UID) {
+	d.Retries.Forget(uid)
+	d.doubts.Forget(uid)
+	d.excuses.Forget(uid)
 }

@@ -107,7 +107,7 @@ func (cs *CycleState) filterBy(i int, ni fwk.NodeInfo, slot uint32, resident boo
 	cp := cs.Policies[i]
 	verdict, f := cs.Part(i).filter(ni, slot, resident)
 	if f != nil {
-		return cmp.Or(cp.OnFault(abi.Filter, f), cs.ignoring(cp, ni))
+		return cmp.Or(cp.OnFault(abi.Filter, f), cs.ignoring(cp, ni, f))
 	}
 	switch {
 	case verdict.Code == abi.Success:
@@ -119,7 +119,7 @@ func (cs *CycleState) filterBy(i int, ni fwk.NodeInfo, slot uint32, resident boo
 		cp.refused.Store(true)
 		return cs.Refuse(cp, Status(verdict))
 	case cp.ForgivesError(abi.Filter, verdict):
-		return cs.ignoring(cp, ni)
+		return cs.ignoring(cp, ni, nil)
 	}
 	return Status(verdict)
 }

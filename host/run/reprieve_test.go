@@ -29,7 +29,7 @@ func TestIgnoredInSearch(t *testing.T) {
 func TestErrorInCopyEndsSearch(t *testing.T) {
 	x, state, other := neighbourhood(t, "Fail"), framework.NewCycleState(), hosttest.PodOn("", "other", "o", nil)
 	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "a", "p", map[string]string{"wordy": ""}), x.nodes)
-	StateOf(state).Reprieves(x.nodes[0])
+	StateOf(state).Reprieves(x.nodes[0], nil)
 	want := StateOf(state.Clone()).Change(abi.RemovePod, other, x.nodes[0], -1) // this guest's only point with errors
 	if got := StateOf(state).Change(abi.AddPod, other, x.nodes[0], 1); !got.IsError() || got != want {
 		t.Errorf("want %v, got %v", want, got)

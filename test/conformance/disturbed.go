@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"testing"
 
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/sets"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/kubernetes/pkg/features"
@@ -83,6 +85,23 @@ func testUnsteadyFilter(t *testing.T, e Engine) {
 			}
 		})
 	}
+}
+
+// testReservedInSearch has a victim push the first pod of a group to the GPU that the second needs. That is no change of data.
+func testReservedInSearch(t *testing.T, e Engine) {
+	const milli, index = "example.com/gpu-milli", "example.com/gpu-index"
+	gates(t, features.GenericWorkload)
+	n := node("n", "a", 8)
+	n.Status.Allocatable[milli] = resource.MustParse("2000")
+	share := func(name, amount string, priority int32) *st.PodWrapper {
+		return pod(name).Priority(priority).Req(map[v1.ResourceName]string{milli: amount})
+	}
+	w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(objects(n),
+		share("stays", "500", 20).Node("n").Annotation(index, "0").Obj(), share("victim", "200", 0).Node("n").Annotation(index, "0").Obj(),
+		st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(2).Priority(10).Obj())})
+	w.Load(Policy{Name: "gpus", Module: goGuest(t, gpuShare), Config: "{packing: BestFit}", Fields: "permissions: [{action: patch}]"})
+	w.Create(share("a", "400", 10).PodGroupName("g").Obj(), share("b", "800", 10).PodGroupName("g").Obj())
+	w.Eventually("the victim is evicted", func() bool { return w.evicted().Has("victim") })
 }
 
 // testUnsettled has the host refuse a policy's victim for a budget. No event tells anybody that the budget has recovered.

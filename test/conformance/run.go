@@ -40,6 +40,7 @@ var cases = []struct {
 	{"Group preemption", testGroupPreemption},
 	{"A preemptor that others disturb", testDisturbedPreemptor},
 	{"A filter that changes its answer", testUnsteadyFilter},
+	{"A group that reserves during its search", testReservedInSearch},
 	{"A rejection by the host", testUnsettled},
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},
