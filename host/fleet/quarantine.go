@@ -4,6 +4,7 @@ package fleet
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -55,7 +56,8 @@ func (m *Manager) QuarantineFor(v *run.Version, namespace string, d time.Duratio
 	m.Logger.Info("Policy quarantined for one namespace, since it works for others", "policy", v.Name, "namespace", namespace, "for", d)
 	time.AfterFunc(d, func() {
 		if !m.World.Closed.Load() {
-			m.tryAgain(v, namespace)
+			m.Scheduler.TryAgain(v.Name, namespace)
+			m.offerRoom(v, namespace)
 		}
 	})
 }
@@ -82,16 +84,16 @@ func (m *Manager) awaitRelease(v *run.Version, d time.Duration, reason string) {
 	if m.store != nil {
 		m.store.SetQuarantine(v.Key, nil)
 	}
-	m.tryAgain(v, "")
+	m.Scheduler.TryAgain(v.Name, "")
+	m.offerRoom(v, v.Health.Namespaces()...)
 }
 
-// tryAgain wakes the pods of a namespace, or of all, after a quarantine. A policy that was ignored has
+// offerRoom wakes the pods of some namespaces, or of all, after a quarantine. A policy that was ignored has
 // rejected none, but may be the only one that can make room for them.
-func (m *Manager) tryAgain(v *run.Version, namespace string) {
-	m.Scheduler.TryAgain(v.Name, namespace)
+func (m *Manager) offerRoom(v *run.Version, namespaces ...string) {
 	if makesRoom(nil, v) && v.Ignores(abi.PostFilter, nil) {
 		m.Scheduler.TryPending(func(pod *v1.Pod) bool {
-			return (namespace == "" || pod.Namespace == namespace) && v.Policy.Matches(pod.Spec.SchedulerName, pod, nil)
+			return (len(namespaces) == 0 || slices.Contains(namespaces, pod.Namespace)) && v.Policy.Matches(pod.Spec.SchedulerName, pod, nil)
 		})
 	}
 }
