@@ -230,7 +230,11 @@ func (e *Encoder) addOffered(column int, used, have fwk.Resource) {
 
 func (e *Encoder) podResources(pod *v1.Pod) {
 	const request, nonZero, limit, overhead = 0, 1, 2, 3
-	total := totalOf(pod)
+	var ifWild int64
+	if e.whole {
+		ifWild = wildTotal
+	}
+	total := totalWith(pod, ifWild)
 	e.addCounted(request, total.Resource, false)
 	e.add(nonZero, v1.ResourceCPU, total.Non0CPU, true)
 	e.add(nonZero, v1.ResourceMemory, total.Non0Mem, true)

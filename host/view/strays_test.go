@@ -80,3 +80,21 @@ func TestLimitsInStatus(t *testing.T) {
 		t.Errorf("want the node shown with all its pods, got it incomplete or %v", err)
 	}
 }
+
+// A second container chooses the last 64 bits of the tamed sum. Policies never see them.
+func TestWildRequestByRole(t *testing.T) {
+	pod := st.MakePod().Req(map[v1.ResourceName]string{"cpu": "1329227995784915882327555517655814048m"}).Req(map[v1.ResourceName]string{"cpu": "1189614616333745389567m"}).Obj()
+	table := newTable()
+	e := view.NewEncoder(table, []string{"pod.resources"})
+	pending, _ := e.Pod(nil, pod)
+	other, _ := e.OtherPod(nil, pod)
+	for want, rec := range map[int64][]byte{1 << 53: pending, 0: other} {
+		r, err := dump.View(rec, table.Since(0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if cpu := plain(r)["pod.resources"][0]; cpu["request"] != want {
+			t.Errorf("want %d, got %v", want, cpu)
+		}
+	}
+}

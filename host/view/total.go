@@ -6,7 +6,6 @@ import (
 	"math"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedutil "k8s.io/kubernetes/pkg/scheduler/util"
@@ -14,37 +13,40 @@ import (
 
 // totalOf is what a pod requests, as PodInfo.CalculateResource has it. That makes
 // a dozen maps, 10 µs a pod that is scheduled; most pods need none of what it can
-// do.
-func totalOf(pod *v1.Pod) fwk.PodResource {
+// do. A sum with a wild request is 0: such a pod mustn't give back more than it was counted with.
+func totalOf(pod *v1.Pod) fwk.PodResource { return totalWith(pod, 0) }
+
+func totalWith(pod *v1.Pod, ifWild int64) fwk.PodResource {
 	if total, ok := plainTotal(pod); ok {
 		return total
 	}
 	tamed := Tamed(pod)
 	total := (&framework.PodInfo{Pod: tamed}).CalculateResource()
 	if tamed != pod {
-		showWild(&total, PodRequests(tamed))
+		showWild(&total, PodRequests(tamed), ifWild)
 	}
 	return total
 }
 
-// wildTotal stands for a sum with a wild request. The scheduler counts its last 64 bits, which the pod's owner
-// chooses, and those of the tamed sum may be 0. No node has so much, and a policy can still add up a thousand.
+// wildTotal stands for such a sum of the pod that is decided about. The scheduler counts its last 64 bits,
+// which the pod's owner chooses. No node has so much, and a policy can still add up a thousand.
 const wildTotal = 1 << 53
 
-func showWild(total *fwk.PodResource, requests v1.ResourceList) {
-	least := v1.ResourceList{}
+func showWild(total *fwk.PodResource, requests v1.ResourceList, as int64) {
+	sum := total.Resource.(*framework.Resource)
 	for name, q := range requests {
-		if Unit(name, &q) < math.MaxInt64 {
-			continue
-		}
-		switch least[name] = *resource.NewQuantity(wildTotal, resource.DecimalSI); name {
-		case v1.ResourceCPU:
-			least[name], total.Non0CPU = *resource.NewMilliQuantity(wildTotal, resource.DecimalSI), wildTotal
-		case v1.ResourceMemory:
-			total.Non0Mem = wildTotal
+		switch {
+		case Unit(name, &q) < math.MaxInt64:
+		case name == v1.ResourceCPU:
+			sum.MilliCPU, total.Non0CPU = as, as
+		case name == v1.ResourceMemory:
+			sum.Memory, total.Non0Mem = as, as
+		case name == v1.ResourceEphemeralStorage:
+			sum.EphemeralStorage = as
+		case schedutil.IsScalarResourceName(name):
+			sum.SetScalar(name, as)
 		}
 	}
-	total.Resource.SetMaxResource(least)
 }
 
 // plainTotal adds up the containers' requests, and is false for a pod that asks
