@@ -54,7 +54,13 @@ type agenda struct {
 	turn     time.Time // of the next pod in line; zero without any
 	line     pace.Line[types.UID]
 	inLine   map[types.UID]bool
-	spaced   map[string]time.Time // by namespace: the next free time of WakeSpaced
+	spaced   map[slot]time.Time // that WakeSpaced has given away, and when they are over
+}
+
+// slot is a span of wakeSpace for one pod of a namespace.
+type slot struct {
+	namespace string
+	number    int64
 }
 
 // duePod is when to wake a pod: for one reason soon, for another later. Zero is
@@ -88,7 +94,7 @@ func newWaker(d *Desk) *waker {
 		},
 		find:   d.findPending,
 		kick:   make(chan struct{}, 1),
-		Agenda: agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}, spaced: map[string]time.Time{}},
+		Agenda: agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}, spaced: map[slot]time.Time{}},
 	}
 }
 
@@ -181,19 +187,18 @@ func (d *Desk) WakeSpaced(wait time.Duration, pod *v1.Pod) {
 	if InGroup(pod) {
 		return
 	}
-	at, namespace := time.Now().Add(wait), pod.Namespace
+	at := time.Now().Add(wait)
 	d.Waker.plan(func(a *agenda) time.Time {
 		if due := a.Pods[pod.UID].Later; !due.IsZero() {
 			return due
 		}
-		switch free := a.spaced[namespace]; {
-		case free.After(at.Add(longestSpaced)):
-			return free
-		case free.After(at):
-			at = free
+		for end := at.Add(longestSpaced); at.Before(end); at = at.Add(wakeSpace) {
+			if s := (slot{pod.Namespace, at.UnixNano() / int64(wakeSpace)}); a.spaced[s].IsZero() {
+				a.spaced[s] = at.Add(wakeSpace)
+				a.Pods[pod.UID] = duePod{pod: pod, soon: a.Pods[pod.UID].soon, Later: at}
+				break
+			}
 		}
-		a.spaced[namespace] = at.Add(wakeSpace)
-		a.Pods[pod.UID] = duePod{pod: pod, soon: a.Pods[pod.UID].soon, Later: at}
 		return at
 	})
 }
@@ -301,7 +306,7 @@ func (w *waker) flush(now time.Time) time.Time {
 // takeDue takes out the pods that are due, and what is due for policies.
 func (a *agenda) takeDue(now time.Time) (map[types.UID]*v1.Pod, map[string]duePolicy) {
 	pods, policies := map[types.UID]*v1.Pod{}, map[string]duePolicy{}
-	maps.DeleteFunc(a.spaced, func(_ string, free time.Time) bool { return isDue(free, now) })
+	maps.DeleteFunc(a.spaced, func(_ slot, over time.Time) bool { return isDue(over, now) })
 	for uid, p := range a.Pods {
 		if !isDue(p.soon, now) && !isDue(p.Later, now) {
 			continue

@@ -206,7 +206,9 @@ func (h wakingHandle) Activate(_ klog.Logger, pods map[string]*v1.Pod) {
 }
 
 // Pods that wait for their namespace's share of time come back one by one, and delay no other namespace.
-func TestWakeSpaced(t *testing.T) {
+func TestWakeSpaced(t *testing.T) { synctest.Test(t, testWakeSpaced) }
+
+func testWakeSpaced(t *testing.T) {
 	d := &Desk{}
 	w := newWaker(d)
 	d.Waker = w
@@ -231,7 +233,18 @@ func TestWakeSpaced(t *testing.T) {
 	for i := range 5000 {
 		d.WakeSpaced(0, hosttest.Pod(fmt.Sprint(i)))
 	}
-	if line := time.Until(w.Agenda.spaced["default"]); line > longestSpaced+wakeSpace {
-		t.Errorf("want a line of at most %v, got %v", longestSpaced, line)
+	if line := time.Duration(len(w.Agenda.Pods)) * wakeSpace; line != longestSpaced {
+		t.Errorf("want a line of %v, got %v", longestSpaced, line)
+	}
+}
+
+// Another namespace or policy may be the cause of one pod's long wait.
+func TestLongWaitDelaysNobody(t *testing.T) {
+	d := &Desk{}
+	d.Waker = newWaker(d)
+	d.WakeSpaced(4*time.Minute, hosttest.Pod("long"))
+	d.WakeSpaced(time.Second, hosttest.Pod("short"))
+	if due, _ := d.Waker.Agenda.takeDue(time.Now().Add(time.Second)); len(due) != 1 {
+		t.Errorf("want one pod due after a second, got %d", len(due))
 	}
 }
