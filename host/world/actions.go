@@ -73,7 +73,7 @@ func (a *Asking) CarryOut(r *guest.Result) error {
 	if err := a.Check(r); err != nil {
 		return err
 	}
-	if r.Code == abi.Error || a.World.Shadow || a.Client.orphaned.Load() {
+	if r.Code == abi.Error || a.World.Shadow || a.Client.Orphaned() {
 		return nil
 	}
 	for _, in := range r.Intents {

@@ -34,6 +34,9 @@ type HeldPod struct {
 // readWaiting lists the pods that the policy holds under a name, by how long they
 // wait: as many as the call pays for.
 func readWaiting(r *Reading) readAnswer {
+	if r.Client.Orphaned() {
+		return readAnswer{tree: []any{}}
+	}
 	if !r.enterAny() {
 		return tooLarge
 	}
@@ -56,6 +59,9 @@ func readWaiting(r *Reading) readAnswer {
 }
 
 func readHeld(r *Reading) readAnswer {
+	if r.Client.Orphaned() {
+		return readAnswer{tree: 0}
+	}
 	return readAnswer{tree: r.World.scheduler.CountHeld(r.Client.Name, r.whole())}
 }
 

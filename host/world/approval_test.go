@@ -50,6 +50,18 @@ func TestWaitingFits(t *testing.T) {
 	}
 }
 
+// The pods that wait under the name of a deleted policy are those of its successor.
+func TestOrphanSeesNoWaitingPods(t *testing.T) {
+	w := &World{}
+	w.Open(&holding{pods: []HeldPod{{Pod: hosttest.Pod("p")}}})
+	r := Reading{World: w, Client: testClient(t, "a", "")}
+	r.Client.Orphan()
+	list, _ := r.treeOf(t, abi.ReadWaiting, "x")
+	if n, _ := r.treeOf(t, abi.ReadHeld, "x"); n != int64(0) || len(list.([]any)) > 0 {
+		t.Errorf("want none, got %v: %v", n, list)
+	}
+}
+
 // However many pods of others wait under a name, those that wait longest are listed.
 func TestVeryManyWaiting(t *testing.T) {
 	s, w := &holding{pods: slices.Repeat([]HeldPod{{Pod: hosttest.Pod("p")}}, 5000)}, &World{}

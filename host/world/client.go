@@ -57,7 +57,7 @@ func (c *Client) Stop() { c.stopped.Store(true) }
 func (c *Client) Stopped() bool { return c.stopped.Load() }
 
 // Orphan is for a version whose policy is deleted or renamed. Its last calls do nothing under the name, and read no
-// stored values: both may be another policy's by then.
+// stored values or waiting pods: these may be another policy's by then.
 func (c *Client) Orphan() { c.orphaned.Store(true) }
 
 // Orphaned says whether Orphan was called.

@@ -233,7 +233,7 @@ func (s *policyState) Drop(policy string) {
 
 // DropState forgets the values of a version's policy, unless the name may be another's.
 func (w *World) DropState(c *Client) {
-	if !c.orphaned.Load() {
+	if !c.Orphaned() {
 		w.State.Drop(c.Name)
 	}
 }
@@ -274,7 +274,7 @@ func keepState(a *Asking, v abi.Value) {
 // readState is what an intent state kept.
 func readState(r *Reading) readAnswer {
 	record := r.World.State.get(r.Client.Name, r.whole(), r.now())
-	if record == nil || r.Client.orphaned.Load() {
+	if record == nil || r.Client.Orphaned() {
 		return absent
 	}
 	return readAnswer{record: record}
