@@ -164,6 +164,9 @@ func (h *Health) FaultAt(p abi.Point, now time.Time) (d time.Duration, times int
 func (f *faults) addForAll(p abi.Point, namespace string, now time.Time) (d time.Duration, times int) {
 	out := now.Before(f.until)
 	if f.rows[p] == 0 && !out {
+		if namespace != "" && f.failed != nil && !f.failed[namespace] {
+			f.rounds = 0 // the probation was that of others
+		}
 		f.failed = map[string]bool{}
 	}
 	switch {

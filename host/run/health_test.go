@@ -66,6 +66,19 @@ func TestHealth(t *testing.T) {
 	}
 }
 
+// A namespace that was the policy's only user leaves its probation to no other.
+func TestProbationNotInherited(t *testing.T) {
+	var h Health
+	now := hosttest.Now
+	for range 3 * QuarantineAfter {
+		d, _, _ := h.faultOf(InCycles, "evil", false, now)
+		now = now.Add(d)
+	}
+	if d, _, _ := h.faultOf(InCycles, "honest", false, now); d > 0 {
+		t.Errorf("want no quarantine after one fault, got %s", d)
+	}
+}
+
 // What began in this process goes by the monotonic clock, which never jumps: no time here
 // may have lost it.
 func TestHealthClock(t *testing.T) {
