@@ -83,7 +83,7 @@ type wrapped struct {
 	filters  bool // policies do, and no extender after them
 	signs    bool // signatures have Berth's part
 
-	unsigned bool // the signature of the pod that is tried doesn't count; for the scheduling goroutine
+	unsigned bool // the pod that is tried leaves its ranking to no other; for the scheduling goroutine
 }
 
 // RunFilterPluginsWithNominatedPods runs no other plugin on a node that a pure policy is known to

@@ -104,6 +104,15 @@ func (f *wrapped) GetNodeHint(ctx context.Context, pod *v1.Pod, signature fwk.Po
 	return f.Framework.GetNodeHint(ctx, pod, signature, state, cycle)
 }
 
+// RunScorePlugins notes whether a policy was ignored. Equal pods would else be placed without it, too, and nothing would say so.
+func (f *wrapped) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) ([]fwk.NodePluginScores, *fwk.Status) {
+	scores, status := f.Framework.RunScorePlugins(ctx, state, pod, nodes)
+	if len(run.LeftOutOf(state)) > 0 {
+		f.unsigned = true
+	}
+	return scores, status
+}
+
 // StoreScheduleResults keeps the ranking of the pod that GetNodeHint was called for, for equal pods.
 func (f *wrapped) StoreScheduleResults(ctx context.Context, signature fwk.PodSignature, hinted, chosen string, others framework.SortedScoredNodes, cycle int64) {
 	if f.unsigned {

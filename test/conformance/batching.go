@@ -210,6 +210,25 @@ func testOldSignatures(t *testing.T, e Engine) {
 	}
 }
 
+// testIgnoredRanking has a placed pod make a policy fail. The next pod must not be placed without it in silence.
+func testIgnoredRanking(t *testing.T, e Engine) {
+	for poison, want := range map[string]string{"": "n2", "score": ""} {
+		w := e.NewWorld(t, Setting{Fit: true, Exact: true})
+		w.AddNodes(node("n1", "a", 1), node("n2", "a", 1), node("n3", "a", 1))
+		w.AddPods(pod("evil").Namespace("evil").Label("poison", poison).Node("n1").Obj())
+		w.Load(Policy{Name: "pure", Module: goGuest(t, brittlePure), Fields: "failurePolicy: Ignore"})
+		p := pod("p").Req(cpus(1))
+		f, signature, first := w.framework(p.Obj()), w.sign(p), w.Filter(p.Obj(), 0)
+		f.GetNodeHint(w.ctx, p.Obj(), signature, first.State, 1)
+		first.RunScore()
+		f.StoreScheduleResults(w.ctx, signature, "", "n3", ranking{}, 1)
+		w.AddPods(pod("placed").Node("n3").Req(cpus(1)).Obj())
+		if got := f.GetNodeHint(w.ctx, p.Obj(), signature, w.Filter(p.Obj(), 0).State, 2); got != want {
+			t.Errorf("failure in %q: want the next node %q, got %q", poison, want, got)
+		}
+	}
+}
+
 // ranking has the node n2 next.
 type ranking struct{ framework.SortedScoredNodes }
 

@@ -135,6 +135,7 @@ var cases = []struct {
 	{"PostFilter without PreFilter", testUnprepared},
 	{"Crashes of a tenant", testIsolation},
 	{"Signatures from before a policy", testOldSignatures},
+	{"A ranking without an ignored policy", testIgnoredRanking},
 	{"Copies in preemption", testCopies},
 	{"Objects of a tenant, and preemption", testLargePreemption},
 	{"State that can't be copied", testStateless},
