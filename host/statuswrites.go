@@ -65,5 +65,8 @@ func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState
 func (f *wrapped) RunPodGroupPostFilterPlugins(ctx context.Context, state *framework.CycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
 	ctx = pace.InLane(ctx, cycleLane)
 	result, status := f.Framework.RunPodGroupPostFilterPlugins(ctx, state, group, f.reprieving(schedule))
+	if cs := run.StateOf(state); cs != nil && status.IsError() {
+		status = cs.Traced(status)
+	}
 	return result, f.claims.freeGroupDevices(ctx, state, group, status)
 }

@@ -145,6 +145,9 @@ func (cp *CyclePolicy) OnFault(p abi.Point, f *guest.Fault) *fwk.Status {
 	why, _ := cp.Failure(p, guest.Verdict{}, f)
 	switch {
 	case f.Foreign:
+		if cp.inGroup != nil {
+			cp.inGroup.disturbed.Store(true)
+		}
 		return fwk.AsStatus(foreignError(cp.Name + ": " + why))
 	case !ignored:
 		return fwk.NewStatus(fwk.Error, cp.Name+": "+why)
@@ -164,6 +167,18 @@ func Foreign(status *fwk.Status) bool {
 	}
 	_, is := errors.AsType[foreignError](status.AsError())
 	return is
+}
+
+// Traced is the error of a group's search for victims, Foreign if there was such a fault. The framework keeps only its text.
+func (c *Cycle) Traced(status *fwk.Status) *fwk.Status {
+	c.Cycles.mu.Lock()
+	defer c.Cycles.mu.Unlock()
+	for _, policy := range c.group.time.took {
+		if policy.disturbed.Load() {
+			return fwk.AsStatus(foreignError(status.Message())).WithPlugin(status.Plugin())
+		}
+	}
+	return status
 }
 
 // ForgivesError says whether a verdict is an error for which the policy is ignored.

@@ -51,6 +51,8 @@ type policyTime struct {
 	all  atomic.Int64
 	ends atomic.Int64 // in cycle_end
 	most atomic.Int64 // of each, for the pods that were tried so far
+
+	disturbed atomic.Bool // by a fault that another namespace caused
 }
 
 // proposal is sets of nodes for a group. All time since then counts for the policy.

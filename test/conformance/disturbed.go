@@ -21,14 +21,24 @@ import (
 // costs it one attempt: it keeps its nomination, and is tried again without any event.
 func testDisturbedPreemptor(t *testing.T, e Engine) {
 	for _, c := range []struct {
-		name, point string
-		cpus        int // of the node: with 2, the pod needs no victim
-		strict      bool
-	}{{"an attempt", "filter", 2, false}, {"kube-scheduler's search", "add_pod", 1, false}, {"a policy's search", "remove_pod", 1, true}} {
+		name, point   string
+		cpus          int // of the node: with 2, the pod needs no victim
+		strict, group bool
+	}{
+		{name: "an attempt", point: "filter", cpus: 2},
+		{name: "kube-scheduler's search", point: "add_pod", cpus: 1},
+		{name: "a policy's search", point: "remove_pod", cpus: 1, strict: true},
+		{name: "a group's search", point: "add_pod", cpus: 1, group: true},
+	} {
 		t.Run(c.name, func(t *testing.T) {
 			evil := pod("evil").Namespace("evil").Label("poison", c.point).Label("how", "panic").Node("n1").Priority(20).Obj()
 			s := Setting{Run: true, Fit: true, Objects: append(objects(node("n1", "a", c.cpus)), evil, pod("low").Node("n1").Req(cpus(1)).Obj())}
 			high := pod("high").Priority(10).Req(cpus(1)).NominatedNodeName("n1").Obj()
+			if s.Gang = c.group; c.group {
+				gates(t, features.GenericWorkload)
+				high.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
+				s.Objects = append(s.Objects, st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(1).Priority(10).Obj())
+			}
 			w := e.NewWorld(t, s)
 			w.Load(Policy{Name: "z", Module: goGuest(t, brittle), Fields: "failurePolicy: Ignore\npermissions: [{action: bind}]"})
 			if c.strict {
