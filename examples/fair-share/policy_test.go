@@ -288,6 +288,18 @@ func TestOverflow(t *testing.T) {
 	}
 }
 
+// Nor does it once the pod is bound.
+func TestBoundOverflow(t *testing.T) {
+	h := newHost(t, config())
+	h.QueueKey(pod("red", "a"))
+	want, c := h.QueueKey(pod("red", "b")), h.Cycle(pod("red", "huge").Request("cpu", 1<<53))
+	c.PostBind(berthtest.Node("n1"))
+	c.End()
+	if got := h.QueueKey(pod("red", "b")); got != want {
+		t.Errorf("want the key %d still, got %d", want, got)
+	}
+}
+
 // An old pod that requests nothing and never fits returns ahead of a pod that waits, but only in the same round.
 func TestRounds(t *testing.T) {
 	h := newHost(t, config())
