@@ -26,10 +26,10 @@ func (b *Berth) PreFilterExtensions() fwk.PreFilterExtensions { return b }
 // AddPod tells the policies that a pod is taken to be on a node. Without
 // add_pod a policy's verdicts for this state are asked anew.
 func (b *Berth) AddPod(_ context.Context, state fwk.CycleState, _ *v1.Pod, pod fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
-	return run.StateOf(state).Change(abi.AddPod, pod.GetPod(), ni, 1)
+	return run.StateOf(state).Change(abi.AddPod, pod, ni, 1)
 }
 
 // RemovePod tells the policies that a pod is taken to have left a node.
 func (b *Berth) RemovePod(_ context.Context, state fwk.CycleState, _ *v1.Pod, pod fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
-	return run.StateOf(state).Change(abi.RemovePod, pod.GetPod(), ni, -1)
+	return run.StateOf(state).Change(abi.RemovePod, pod, ni, -1)
 }

@@ -17,9 +17,9 @@ type Pod struct{ rec unsafe.Pointer }
 func (p Pod) meta() item     { return item{p.rec, section(p.rec, abi.PodMeta)} }
 func (p Pod) identity() item { return item{p.rec, section(p.rec, abi.PodIdentity)} }
 
-// Incomplete says that a section has more than a policy can be shown. It is empty then.
-// The pod that is decided about is always whole; one that AddPod and RemovePod are about
-// may not be.
+// Incomplete says that a section has more than a policy can be shown. The pod that is decided about
+// is always whole. The other pod of AddPod and RemovePod may not be. It then has the requests, labels,
+// annotations, controller and affinity terms that its node shows of it.
 func (p Pod) Incomplete(s Section) bool { return incomplete(p.rec, podSections, s) }
 
 // Namespace is the pod's namespace.

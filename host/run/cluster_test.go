@@ -44,7 +44,7 @@ func (b *plugin) PreFilter(_ context.Context, state fwk.CycleState, pod *v1.Pod,
 }
 
 func (b *plugin) RemovePod(_ context.Context, state fwk.CycleState, _ *v1.Pod, pod fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
-	return StateOf(state).Change(abi.RemovePod, pod.GetPod(), ni, -1)
+	return StateOf(state).Change(abi.RemovePod, pod, ni, -1)
 }
 
 func (b *plugin) Filter(_ context.Context, state fwk.CycleState, _ *v1.Pod, ni fwk.NodeInfo) *fwk.Status {

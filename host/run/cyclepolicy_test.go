@@ -23,7 +23,7 @@ func TestReasonsOfChanges(t *testing.T) {
 	state, messages := framework.NewCycleState(), sets.New[string]()
 	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "evil", "p", map[string]string{"wordy": ""}), x.nodes)
 	for _, ni := range x.nodes {
-		messages.Insert(StateOf(state.Clone()).Change(abi.RemovePod, ni.GetPods()[0].GetPod(), ni.Snapshot(), -1).Message())
+		messages.Insert(StateOf(state.Clone()).Change(abi.RemovePod, ni.GetPods()[0], ni.Snapshot(), -1).Message())
 	}
 	if want := int(x.versions[0].Policy.Limits.Reasons) + 1; len(messages) != want || !messages.Has("pools-0: other reasons") {
 		t.Errorf("want %d different messages, got %q", want, sets.List(messages))

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// minEpoch is how many cycles a table of strings serves at least: a cluster that fills it by
+	// minEpoch is how many cycles a table of strings serves at least, unless these take epochEvery: a cluster that fills it by
 	// itself would start anew in each.
 	minEpoch = 16
 	// epochEvery is how often a crowded table of strings is left, whoever crowds it. A namespace
@@ -43,12 +43,34 @@ func (e *epochs) due(table *intern.Table, namespace string, now time.Time) bool 
 		table.CrowdedFor("") || now.Sub(e.last) >= epochEvery
 }
 
+// lingers says, once per epochEvery, that a crowded table is at least that old. The cycle then does without known answers,
+// and so comes to renew. On quiet nodes, answers about pods whose labels had no room would else outlive the cause for good.
+func (r *records) lingers(now time.Time) bool {
+	if r.checked.IsZero() {
+		r.checked = now
+	}
+	if now.Sub(r.checked) < epochEvery {
+		return false
+	}
+	r.checked, r.overdue = now, r.strings != nil && r.strings.Crowded()
+	return r.overdue
+}
+
+func (x *views) overdue(now time.Time) bool {
+	r := x.lock()
+	defer x.mu.Unlock()
+	return r.lingers(now) || r.overdue
+}
+
 // renew begins an epoch before a cycle of a namespace, if one is due.
 func (s *session) renew(namespace string) error {
-	if s.age <= minEpoch || !s.shown.crowded() {
+	if !s.shown.crowded() {
 		return nil
 	}
 	table, now := s.shown.table(), s.World.Clock()
+	if s.age <= minEpoch && !s.shown.overdue(now) {
+		return nil
+	}
 	needed := *s.kept > 0 && s.lives(s.gen)
 	if !s.epochs.due(table, namespace, now) || needed && !s.part() {
 		return nil

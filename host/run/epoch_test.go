@@ -57,6 +57,32 @@ func TestEpochs(t *testing.T) {
 	}
 }
 
+// A crowded table is also left if few pods come, and all their answers are known.
+func TestEpochOnQuietNodes(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fit: true, memo: 8, fields: "limits: {memory: 32Mi}"})
+	v, now, long := x.versions[0], hosttest.Now, strings.Repeat("x", 4000)
+	x.host.world.Clock, x.host.world.Sampling = func() time.Time { return now }, 0
+	table := v.views.table()
+	for room := true; room; {
+		_, room = table.IDOf("evil", fmt.Sprint(table.Len(), long))
+	}
+	for _, want := range []bool{false, false, true} {
+		if x.mustSchedule(hosttest.ClusterPod("a", "a"), 1, 1); (v.views.table() != table) != want {
+			t.Errorf("after %v: want a new table %t, got %t", now.Sub(hosttest.Now), want, !want)
+		}
+		now = now.Add(epochEvery / 2)
+	}
+}
+
+// Pods that wait while another namespace crowds the table keep their counts of pods.
+func TestFormerCountsPods(t *testing.T) {
+	var x views
+	x.begin([]string{"pod.counts/namespace,app,zone"})
+	if got := x.part().records.counts; len(got) != 1 {
+		t.Errorf("want the declared count, got %v", got)
+	}
+}
+
 // A namespace that lacks room because of others isn't isolated for it.
 func TestCrowdedByOthers(t *testing.T) {
 	crowdedBy(t, 12, math.MaxInt)

@@ -81,5 +81,5 @@ func (s *session) dismiss(all bool) {
 func (x *views) part() *views {
 	r := x.lock()
 	defer x.mu.Unlock()
-	return &views{records: records{meters: r.meters, memory: r.memory, strings: r.strings, encoder: r.encoder, packer: r.packer, versions: new(answers.Versions)}}
+	return &views{records: records{meters: r.meters, memory: r.memory, strings: r.strings, encoder: r.encoder, counts: r.counts, packer: r.packer, versions: new(answers.Versions)}}
 }

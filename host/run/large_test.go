@@ -19,6 +19,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -59,7 +60,7 @@ func TestSimulationsShare(t *testing.T) {
 		if s := StateOf(state).Filter(x.nodes[0]); s != nil {
 			t.Errorf("%s: want time for Filter, got %v", namespace, s)
 		}
-		s := StateOf(state.Clone()).Change(abi.RemovePod, x.nodes[0].GetPods()[0].GetPod(), x.nodes[0].Snapshot(), -1)
+		s := StateOf(state.Clone()).Change(abi.RemovePod, x.nodes[0].GetPods()[0], x.nodes[0].Snapshot(), -1)
 		if strings.Contains(s.Message(), "too much time") != want {
 			t.Errorf("%s: want a simulation put off %t, got %v", namespace, want, s)
 		}
@@ -68,7 +69,7 @@ func TestSimulationsShare(t *testing.T) {
 		if s := StateOf(member).Filter(x.nodes[0]); s != nil {
 			t.Errorf("%s: want time for the pods of a group, got %v", namespace, s)
 		}
-		s = StateOf(member).Change(abi.AddPod, x.nodes[0].GetPods()[0].GetPod(), x.nodes[0], 1)
+		s = StateOf(member).Change(abi.AddPod, x.nodes[0].GetPods()[0], x.nodes[0], 1)
 		if strings.Contains(s.Message(), "too much time") != want {
 			t.Errorf("%s: want a group's preemption put off %t, got %v", namespace, want, s)
 		}
@@ -86,7 +87,7 @@ func TestSimulationsShare(t *testing.T) {
 			}
 			cp := StateOf(member).Policies[0]
 			cp.filters, cp.Points[abi.AddPod] = false, false // kube-scheduler doesn't look at the status of Reserve
-			s := StateOf(member).Change(abi.AddPod, x.nodes[0].GetPods()[0].GetPod(), x.nodes[0], 1)
+			s := StateOf(member).Change(abi.AddPod, x.nodes[0].GetPods()[0], x.nodes[0], 1)
 			if cp.Points[abi.AddPod] = true; s.IsSuccess() == want {
 				t.Errorf("%s: want the search ended after %s %t, got %v", namespace, at, want, s)
 			}
@@ -103,7 +104,7 @@ func TestSearchesApart(t *testing.T) {
 		v.World.Searcher.Store(searcher)
 		state := framework.NewCycleState()
 		x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "a", "p", nil), x.nodes)
-		s := StateOf(state.Clone()).Change(abi.RemovePod, x.nodes[0].GetPods()[0].GetPod(), x.nodes[0].Snapshot(), -1)
+		s := StateOf(state.Clone()).Change(abi.RemovePod, x.nodes[0].GetPods()[0], x.nodes[0].Snapshot(), -1)
 		if want := searcher == greedy; strings.Contains(s.Message(), "too much time") != want {
 			t.Errorf("%s: want a simulation put off %t, got %v", who, want, s)
 		}
@@ -130,15 +131,15 @@ func TestSpentShareKeepsRule(t *testing.T) {
 	x.plugin.PreFilter(t.Context(), state, hosttest.ClusterPod("a", "p"), x.nodes)
 	for place, want := range map[int]fwk.Code{0: fwk.Success, 9: StateOf(state).Filter(x.nodes[9]).Code()} {
 		cs, ni := StateOf(state.Clone()), x.nodes[place].Snapshot()
-		if s := cmp.Or(cs.Change(abi.AddPod, other, ni, 1), cs.Filter(ni)); s.Code() != want || s.IsSuccess() != (place == 0) {
+		if s := cmp.Or(cs.Change(abi.AddPod, view.Placed(other), ni, 1), cs.Filter(ni)); s.Code() != want || s.IsSuccess() != (place == 0) {
 			t.Errorf("node %d with a nominated pod: want %v, got %v", place, want, s)
 		}
 	}
 	cs, ni := StateOf(state.Clone()), x.nodes[9].Snapshot()
-	if s := cmp.Or(cs.Change(abi.RemovePod, other, ni, -1), cs.Filter(ni)); s.Code() != fwk.Error {
+	if s := cmp.Or(cs.Change(abi.RemovePod, view.Placed(other), ni, -1), cs.Filter(ni)); s.Code() != fwk.Error {
 		t.Errorf("want preemption to get an error, got %v", s)
 	}
-	if s := cs.Change(abi.RemovePod, other, ni, -1); s.Code() != fwk.Error {
+	if s := cs.Change(abi.RemovePod, view.Placed(other), ni, -1); s.Code() != fwk.Error {
 		t.Errorf("want no further victim, got %v", s)
 	}
 	want := time.Duration(float64(time.Hour-LargeTime) / LargeShare)
@@ -207,7 +208,7 @@ func TestEncodingCounts(t *testing.T) {
 	v.own.large.Took("evil", time.Now(), time.Hour)
 	for at, ask := range map[string]func(*CycleState) *fwk.Status{
 		"remove_pod": func(cs *CycleState) *fwk.Status {
-			return cs.Change(abi.RemovePod, node.GetPods()[0].GetPod(), node, -1)
+			return cs.Change(abi.RemovePod, node.GetPods()[0], node, -1)
 		},
 		"filter": func(cs *CycleState) *fwk.Status { return cs.Filter(node) },
 	} {

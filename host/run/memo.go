@@ -104,7 +104,7 @@ func (m *memo) open(o *opened, c *world.Scene, x *views, likely *row, look bool)
 	shown := x.lock()
 	defer x.mu.Unlock()
 	o.verdicts, o.versions, o.slots = k.verdicts, shown.versions, slots
-	if look && shown.memoised && k.limit > 0 && k.off == "" && !c.Simulated() {
+	if look && shown.memoised && k.limit > 0 && k.off == "" && !c.Simulated() && !shown.lingers(c.Now) {
 		if o.row = k.find(c, shown, slots, likely); o.row != nil {
 			o.verdicts, o.looked = o.row.verdicts, int(o.row.looked.Load())
 		}

@@ -172,24 +172,24 @@ func narrow(set, by sets.Set[string]) sets.Set[string] {
 
 // Change tells the policies that a pod is taken to be on a node, or to have left it. Without
 // the point a policy's verdicts for this state are asked anew.
-func (cs *CycleState) Change(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) *fwk.Status {
+func (cs *CycleState) Change(p abi.Point, pod fwk.PodInfo, ni fwk.NodeInfo, by int) *fwk.Status {
 	if cs == nil {
 		return nil
 	}
 	return cs.reprieve.changed(cs, pod, p == abi.AddPod, cs.changeEach(p, pod, ni, by))
 }
 
-func (cs *CycleState) changeEach(p abi.Point, pod *v1.Pod, ni fwk.NodeInfo, by int) *fwk.Status {
+func (cs *CycleState) changeEach(p abi.Point, pod fwk.PodInfo, ni fwk.NodeInfo, by int) *fwk.Status {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.changes(p, ni.Node().Name)
 	cs.changed, cs.whole = true, nil
-	cs.note(pod, ni, by)
+	cs.note(pod.GetPod(), ni, by)
 	for i, cp := range cs.Policies {
 		if cp.skip || cp.rejected != nil { // there is no state to change; Filter says so
 			continue
 		}
-		if cp.avoids.hide(p, pod) {
+		if cp.avoids.hide(p, pod.GetPod()) {
 			if p == abi.RemovePod && cp.Points[p] && !cp.Ignores(p, nil) { // else a pod that it protects would be evicted
 				cp.Unsettle()
 				return fwk.NewStatus(fwk.Error, cp.Name+": "+avoidedReason)

@@ -20,6 +20,7 @@ import (
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 var brittle = sync.OnceValues(func() (*guestModule, error) { return loadGuest("brittle", "", engine.NewWazero()) })
@@ -206,7 +207,7 @@ func (x *cluster) removes(pod, victim *v1.Pod, without fwk.NodeInfo) *fwk.Status
 	state := framework.NewCycleState()
 	x.plugin.PreFilter(x.tb.Context(), state, pod, x.nodes)
 	cs := StateOf(state.Clone())
-	if s := cs.Change(abi.RemovePod, victim, without, -1); s != nil {
+	if s := cs.Change(abi.RemovePod, view.Placed(victim), without, -1); s != nil {
 		return s
 	}
 	return cs.Filter(without)

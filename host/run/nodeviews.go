@@ -10,6 +10,7 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
+	"time"
 	"weak"
 
 	v1 "k8s.io/api/core/v1"
@@ -48,6 +49,9 @@ type records struct {
 	podCycle    uint64 // cycle whose pod is in pod
 	counts      []abi.PodCount
 	copiedBytes uint64 // of views, into all instances
+
+	checked time.Time // see lingers
+	overdue bool
 }
 
 func (x *views) lock() *records {
@@ -75,6 +79,7 @@ func (x *views) begin(reads []string) *intern.Table {
 func (r *records) begin(strings *intern.Table, reads []string) {
 	r.strings, r.encoder, r.counts = strings, view.NewEncoder(strings, reads), abi.ParseReads(reads).Counts
 	r.nodes, r.gone, r.packer, r.podCycle = nil, nil, new(view.Packer), 0
+	r.checked, r.overdue = time.Time{}, false
 }
 
 // rest is begin for a policy that nobody asks: no answer needs the versions of views.
@@ -325,10 +330,10 @@ func (x *views) setMoved(in *guest.Instance, c *world.Scene, moves []world.Move,
 }
 
 // otherPod encodes a pod that isn't the cycle's, as far as there is room for it.
-func (x *views) otherPod(pod *v1.Pod) ([]byte, error) {
+func (x *views) otherPod(pod fwk.PodInfo, on fwk.NodeInfo) ([]byte, error) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	record, err := r.encoder.OtherPod(nil, pod)
+	record, err := r.encoder.OtherPod(nil, pod, on)
 	if err != nil {
 		return nil, guest.Unfit(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"strings"
 
-	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -45,10 +44,10 @@ type reprieve struct {
 	node     fwk.NodeInfo     // that it filters
 	reserved sets.Set[string] // see Reprieves
 
-	last      types.UID   // the pod that was put back last. A group's pods are taken out in the same order.
-	refused   bool        // by a policy, since then
-	nominated []*v1.Pod   // that Filter has counted since then
-	failed    *fwk.Status // AddPod of a nominated pod, whose error the search takes for one of Filter
+	last      types.UID     // the pod that was put back last. A group's pods are taken out in the same order.
+	refused   bool          // by a policy, since then
+	nominated []fwk.PodInfo // that Filter has counted since then
+	failed    *fwk.Status   // AddPod of a nominated pod, whose error the search takes for one of Filter
 }
 
 // Reprieves says that kube-scheduler's preemption goes on with this state and node.
@@ -66,7 +65,7 @@ func (r *reprieve) filtered(status *fwk.Status) {
 }
 
 // changed is the answer for the search, given the policies' status about a pod that was put back or taken out.
-func (r *reprieve) changed(cs *CycleState, pod *v1.Pod, back bool, status *fwk.Status) *fwk.Status {
+func (r *reprieve) changed(cs *CycleState, pod fwk.PodInfo, back bool, status *fwk.Status) *fwk.Status {
 	switch {
 	case r == nil:
 		return status
@@ -76,10 +75,10 @@ func (r *reprieve) changed(cs *CycleState, pod *v1.Pod, back bool, status *fwk.S
 	case r.state != cs:
 		r.nominated = append(r.nominated, pod)
 	case back:
-		r.last, r.refused, r.nominated = pod.UID, false, nil
-	case r.reserved.Has(pod.Spec.NodeName):
+		r.last, r.refused, r.nominated = pod.GetPod().UID, false, nil
+	case r.reserved.Has(pod.GetPod().Spec.NodeName):
 		r.refused = false
-	case r.refused && r.last == pod.UID:
+	case r.refused && r.last == pod.GetPod().UID:
 		if now := r.filterAgain(); now != nil {
 			return cs.Unsteady(now)
 		}
@@ -94,7 +93,7 @@ func (r *reprieve) filterAgain() *fwk.Status {
 	}
 	with, node := r.state.Clone().(*CycleState), view.Copy(r.node)
 	for _, pod := range r.nominated {
-		node.AddPodInfo(view.Placed(pod))
+		node.AddPodInfo(pod)
 		if status := with.changeEach(abi.AddPod, pod, node, 1); status != nil {
 			return status
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // A policy that fails during a search for victims is ignored, except on the nodes that it has rejected.
@@ -30,8 +31,8 @@ func TestErrorInCopyEndsSearch(t *testing.T) {
 	x, state, other := neighbourhood(t, "Fail"), framework.NewCycleState(), hosttest.PodOn("", "other", "o", nil)
 	x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "a", "p", map[string]string{"wordy": ""}), x.nodes)
 	StateOf(state).Reprieves(x.nodes[0], nil)
-	want := StateOf(state.Clone()).Change(abi.RemovePod, other, x.nodes[0], -1) // this guest's only point with errors
-	if got := StateOf(state).Change(abi.AddPod, other, x.nodes[0], 1); !got.IsError() || got != want {
+	want := StateOf(state.Clone()).Change(abi.RemovePod, view.Placed(other), x.nodes[0], -1) // this guest's only point with errors
+	if got := StateOf(state).Change(abi.AddPod, view.Placed(other), x.nodes[0], 1); !got.IsError() || got != want {
 		t.Errorf("want %v, got %v", want, got)
 	}
 }

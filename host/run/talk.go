@@ -386,7 +386,7 @@ func (t *Talk) setMoved() error {
 
 // change tells a policy of a pod that is taken to be on a node, or to have left it. What
 // it keeps for the cycle is copied before the first change.
-func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
+func (t *Talk) change(pod fwk.PodInfo, ni fwk.NodeInfo) (*fwk.Status, error) {
 	if err := t.try(); err != nil {
 		return nil, err
 	}
@@ -407,7 +407,7 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 	var other []byte
 	var ref guest.NodeRef
 	if err := t.encodeInTime(func() (err error) {
-		if other, err = t.shown.otherPod(pod); err == nil {
+		if other, err = t.shown.otherPod(pod, ni); err == nil {
 			ref, _, err = t.show(noSlot, ni)
 		}
 		return err
@@ -416,7 +416,7 @@ func (t *Talk) change(pod *v1.Pod, ni fwk.NodeInfo) (*fwk.Status, error) {
 	}
 	t.refBuf = append(t.refBuf[:0], ref)
 	if err := t.call(&guest.Call{Nodes: t.refBuf, Arg: other}); err != nil {
-		t.nodes = append(t.nodes, view.Sketch(ni.Node(), nil, []fwk.PodInfo{view.Placed(pod)})) // it was shown, too
+		t.nodes = append(t.nodes, view.Sketch(ni.Node(), nil, []fwk.PodInfo{pod})) // it was shown, too
 		return nil, err
 	}
 	said := t.Result.Verdict // the framework keeps it for each node, and logs and joins the errors

@@ -18,6 +18,7 @@ import (
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
+	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -247,7 +248,7 @@ func (v *Version) First(ctx context.Context) (*guest.Instance, []byte, error) {
 	s.chores = 0 // no attempt has waited for it
 	pod := &v1.Pod{}
 	s.reading.Begin(world.Reading{World: v.World, Client: &v.Client, Pod: pod, Inst: s.inst})
-	record, err := v.views.otherPod(pod)
+	record, err := v.views.otherPod(view.Placed(pod), view.Sketch(&v1.Node{}, nil, nil))
 	return s.inst, record, err
 }
 

@@ -106,24 +106,7 @@ func (e *Encoder) Pod(dst []byte, pod *v1.Pod, counts ...PodCount) ([]byte, erro
 	}
 	e.owner, e.counts, e.whole = pod.Namespace, counts, true
 	defer func() { e.counts, e.whole = nil, false }()
-	return e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.podSections(pod, false) })
-}
-
-// OtherPod is Pod for one that isn't decided about. As on a node, a section that has no
-// room is empty, and the record says so.
-func (e *Encoder) OtherPod(dst []byte, pod *v1.Pod) ([]byte, error) {
-	if pod == nil {
-		return dst, errors.New("view of a pod: want a pod, got none")
-	}
-	if record, ok := e.moved[pod]; ok {
-		return append(dst, record...), nil
-	}
-	e.owner = pod.Namespace
-	b, err := e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.podSections(pod, true) })
-	if err == nil {
-		e.keepMoved(pod, b[len(dst):])
-	}
-	return b, err
+	return e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.podSections(pod) })
 }
 
 // Incomplete says which sections of a record lack entries because they have no room: bit i

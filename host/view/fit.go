@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	fwk "k8s.io/kube-scheduler/framework"
 )
 
 // MaxEntries is how many entries the lists of a pod may have together for it to be
@@ -27,6 +28,10 @@ const (
 	maxPodTerms      = 256 // of affinity to pods, with what is in them
 )
 
+func fewResources(pod *v1.Pod, total fwk.Resource) bool {
+	return len(total.GetScalarResources()) <= MaxPodResources && len(pod.Spec.Containers)+len(pod.Spec.InitContainers) <= maxPodContainers
+}
+
 // EntriesError is the error of a pod with more than MaxEntries.
 type EntriesError struct{ Entries int }
 
@@ -41,17 +46,6 @@ func Fits(pod *v1.Pod) error {
 		return fmt.Errorf("pod %q is too large for the policy: %w", pod.Name, &EntriesError{n})
 	}
 	return nil
-}
-
-// bare is a pod without its lists.
-func bare(pod *v1.Pod) *v1.Pod {
-	return &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID, CreationTimestamp: pod.CreationTimestamp, DeletionTimestamp: pod.DeletionTimestamp,
-		},
-		Spec:   v1.PodSpec{NodeName: pod.Spec.NodeName, Priority: pod.Spec.Priority, PriorityClassName: pod.Spec.PriorityClassName, SchedulerName: pod.Spec.SchedulerName},
-		Status: v1.PodStatus{NominatedNodeName: pod.Status.NominatedNodeName},
-	}
 }
 
 // Entries counts what makes a pod's record long and slow to write.

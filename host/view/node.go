@@ -320,7 +320,7 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	e.w.i32(off+abi.NodePodPriority, priority(pod))
 	switch owner := placedOwner(pod); {
 	case owner == nil:
-	case max(len(owner.Kind), len(owner.Name), len(owner.UID)) > abi.MaxNameBytes: // the API server takes any length
+	case longOwner(owner):
 		flags |= abi.NodePodIncomplete
 	default:
 		kind, ok := e.strings.IDOf(pod.Namespace, owner.Kind)
@@ -359,7 +359,7 @@ func (e *Encoder) encodeLists(off uint32, pi fwk.PodInfo, have fwk.Resource) boo
 	shown = e.keep(at, off+abi.NodePodLabels) && shown
 
 	total := pi.CalculateResource().Resource // cached since the node info counted it
-	few := len(total.GetScalarResources()) <= MaxPodResources && len(pod.Spec.Containers)+len(pod.Spec.InitContainers) <= maxPodContainers
+	few := fewResources(pod, total)
 	at = len(e.w.b)
 	if few {
 		e.addCounted(0, total, false)
@@ -368,30 +368,22 @@ func (e *Encoder) encodeLists(off uint32, pi fwk.PodInfo, have fwk.Resource) boo
 		e.quantityList(off + abi.NodePodLimits)
 	}
 	few = e.keep(at, off+abi.NodePodRequests, off+abi.NodePodLimits) && few
-	if !few { // what it takes of the node is shown in any case, or it would escape every quota
+	if !few {
 		e.owner = ""
-		e.addOffered(0, total, have)
-		if needs := fewNeeds(pod, total); needs != nil {
-			e.addStrays(0, needs, have)
-		}
+		e.addLeast(pod, total, have)
 		e.quantityList(off + abi.NodePodRequests)
 		e.owner = pod.Namespace
 	}
 	return shown && few
 }
 
-// notes writes the declared annotations of a pod on a node. It is false where they are
-// too large: a tenant could use up the room of all pods on the node.
+// notes writes declaredNotes, and says whether they are shown.
 func (e *Encoder) notes(at uint32, pod *v1.Pod) bool {
-	m, size := e.declaredNotes(pod), 0
-	for _, v := range m {
-		size += len(v)
+	m, shown := e.declaredNotes(pod)
+	if shown {
+		e.putAnnotations(e.w.list(at, len(m), abi.AnnotationSize), m)
 	}
-	if size > abi.MaxPodNoteBytes {
-		return false
-	}
-	e.putAnnotations(e.w.list(at, len(m), abi.AnnotationSize), m)
-	return true
+	return shown
 }
 
 // keep says whether lists that were written from at on have all of their strings. If

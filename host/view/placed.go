@@ -20,7 +20,7 @@ import (
 
 // A pod on a node is shown again and again, also in the attempts of other tenants. So its lists are read only once.
 var (
-	placedTotal  = oncePerPod(totalOf)
+	placedTotal  = oncePerPod(func(pod *v1.Pod) fwk.PodResource { return totalOf(pod, 0) })
 	placedLimits = oncePerPod(podLimits)
 	placedPorts  = oncePerPod(util.GetHostPorts)
 	ownerOfMany  = oncePerPod(func(pod *v1.Pod) *metav1.OwnerReference { return metav1.GetControllerOfNoCopy(pod) })
@@ -62,6 +62,11 @@ func placedOwner(pod *v1.Pod) *metav1.OwnerReference {
 		return ownerOfMany(pod)
 	}
 	return metav1.GetControllerOfNoCopy(pod)
+}
+
+// longOwner says whether an owner can't exist. The API server takes any length.
+func longOwner(o *metav1.OwnerReference) bool {
+	return max(len(o.Kind), len(o.Name), len(o.UID)) > abi.MaxNameBytes
 }
 
 // oncePerPod keeps the results for pods that aren't small.

@@ -10,65 +10,55 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 )
 
-// podSections writes a pod's sections. With parts those that have no room are empty.
-func (e *Encoder) podSections(pod *v1.Pod, parts bool) {
+func (e *Encoder) podSections(pod *v1.Pod) {
 	e.podMeta(pod)
-	if parts {
-		e.full = false
-		if Entries(pod) > maxOthers { // it would take too long to find out which have
-			pod = bare(pod)
-			e.w.u32(abi.RecordIncomplete, e.reads.Pod&^(1<<abi.PodMeta|1<<abi.PodIdentity))
+	for i := range abi.PodSections {
+		if index := abi.PodSections[i].Index; e.reads.Pod&(1<<index) != 0 {
+			e.podSection(index, pod)
 		}
 	}
+}
+
+func (e *Encoder) podSection(index uint32, pod *v1.Pod) {
 	spec := &pod.Spec
-	for i := range abi.PodSections {
-		index := abi.PodSections[i].Index
-		if e.reads.Pod&(1<<index) == 0 {
-			continue
+	switch index {
+	case abi.PodLabels:
+		e.pairSection(index, pod.Labels)
+	case abi.PodAnnotations:
+		e.annotationSection(index, pod.Annotations, e.reads.PodAnnotations)
+	case abi.PodOwners:
+		e.podOwners(pod)
+	case abi.PodResources:
+		e.podResources(pod, totalOf(pod, wildTotal), podLimits)
+	case abi.PodContainers:
+		e.podContainers(spec)
+	case abi.PodNodeSelector:
+		e.pairSection(index, spec.NodeSelector)
+	case abi.PodNodeAffinity:
+		e.podNodeAffinity(spec.Affinity)
+	case abi.PodPodAffinity:
+		e.podPodAffinity(pod)
+	case abi.PodTolerations:
+		e.podTolerations(spec.Tolerations)
+	case abi.PodSpread:
+		e.podSpread(spec.TopologySpreadConstraints)
+	case abi.PodPorts:
+		e.podPorts(spec)
+	case abi.PodImages:
+		e.podImages(spec)
+	case abi.PodVolumes:
+		e.podVolumes(pod)
+	case abi.PodGates:
+		off := e.listSection(index, len(spec.SchedulingGates), abi.GateSize)
+		for i := range spec.SchedulingGates {
+			e.w.u32(off+uint32(i)*abi.GateSize, e.id(spec.SchedulingGates[i].Name))
 		}
-		at := len(e.w.b)
-		switch index {
-		case abi.PodLabels:
-			e.pairSection(index, pod.Labels)
-		case abi.PodAnnotations:
-			e.annotationSection(index, pod.Annotations, e.reads.PodAnnotations)
-		case abi.PodOwners:
-			e.podOwners(pod)
-		case abi.PodResources:
-			e.podResources(pod)
-		case abi.PodContainers:
-			e.podContainers(spec)
-		case abi.PodNodeSelector:
-			e.pairSection(index, spec.NodeSelector)
-		case abi.PodNodeAffinity:
-			e.podNodeAffinity(spec.Affinity)
-		case abi.PodPodAffinity:
-			e.podPodAffinity(pod)
-		case abi.PodTolerations:
-			e.podTolerations(spec.Tolerations)
-		case abi.PodSpread:
-			e.podSpread(spec.TopologySpreadConstraints)
-		case abi.PodPorts:
-			e.podPorts(spec)
-		case abi.PodImages:
-			e.podImages(spec)
-		case abi.PodVolumes:
-			e.podVolumes(pod)
-		case abi.PodGates:
-			off := e.listSection(index, len(spec.SchedulingGates), abi.GateSize)
-			for i := range spec.SchedulingGates {
-				e.w.u32(off+uint32(i)*abi.GateSize, e.id(spec.SchedulingGates[i].Name))
-			}
-		case abi.PodGroup:
-			e.podGroup(spec.SchedulingGroup)
-		case abi.PodIdentity:
-			e.podIdentity(pod)
-		case abi.PodCounts:
-			e.podCounts()
-		}
-		if parts && abi.PodSections[i].List {
-			e.settle(&abi.PodSections[i], at)
-		}
+	case abi.PodGroup:
+		e.podGroup(spec.SchedulingGroup)
+	case abi.PodIdentity:
+		e.podIdentity(pod)
+	case abi.PodCounts:
+		e.podCounts()
 	}
 }
 

@@ -228,30 +228,40 @@ func (e *Encoder) addOffered(column int, used, have fwk.Resource) {
 	}
 }
 
-func (e *Encoder) podResources(pod *v1.Pod) {
-	const request, nonZero, limit, overhead = 0, 1, 2, 3
-	var ifWild int64
-	if e.whole {
-		ifWild = wildTotal
+// addLeast adds what a pod takes of its node. That is shown in any case, or the pod would escape every quota.
+func (e *Encoder) addLeast(pod *v1.Pod, total, have fwk.Resource) {
+	e.addOffered(podRequest, total, have)
+	if needs := fewNeeds(pod, total); needs != nil {
+		e.addStrays(podRequest, needs, have)
 	}
-	total := totalWith(pod, ifWild)
-	e.addCounted(request, total.Resource, false)
-	e.add(nonZero, v1.ResourceCPU, total.Non0CPU, true)
-	e.add(nonZero, v1.ResourceMemory, total.Non0Mem, true)
-	e.addLimits(limit, pod, total.Resource, podLimits)
-	e.addList(overhead, pod.Spec.Overhead, total.Resource, false)
+}
+
+// The columns of a pod's resources.
+const podRequest, podNonZero, podLimit, podOverhead = 0, 1, 2, 3
+
+func (e *Encoder) podResources(pod *v1.Pod, total fwk.PodResource, limits func(*v1.Pod) v1.ResourceList) {
+	e.addCounted(podRequest, total.Resource, false)
+	e.addLimits(podLimit, pod, total.Resource, limits)
+	e.addList(podOverhead, pod.Spec.Overhead, total.Resource, false)
+	e.podAmounts(total)
+}
+
+// podAmounts writes the amounts as a pod's resources.
+func (e *Encoder) podAmounts(total fwk.PodResource) {
+	e.add(podNonZero, v1.ResourceCPU, total.Non0CPU, true)
+	e.add(podNonZero, v1.ResourceMemory, total.Non0Mem, true)
 	rows := e.merge()
 	off := e.listSection(abi.PodResources, len(rows), abi.PodResourceSize)
 	for i := range rows {
 		v := &rows[i].values
 		if n := v1.ResourceName(rows[i].name); n != v1.ResourceCPU && n != v1.ResourceMemory {
-			v[nonZero] = v[request]
+			v[podNonZero] = v[podRequest]
 		}
 		e.w.u32(off+abi.PodResourceName, rows[i].id)
-		e.w.i64(off+abi.PodResourceRequest, v[request])
-		e.w.i64(off+abi.PodResourceNonZeroRequest, v[nonZero])
-		e.w.i64(off+abi.PodResourceLimit, v[limit])
-		e.w.i64(off+abi.PodResourceOverhead, v[overhead])
+		e.w.i64(off+abi.PodResourceRequest, v[podRequest])
+		e.w.i64(off+abi.PodResourceNonZeroRequest, v[podNonZero])
+		e.w.i64(off+abi.PodResourceLimit, v[podLimit])
+		e.w.i64(off+abi.PodResourceOverhead, v[podOverhead])
 		off += abi.PodResourceSize
 	}
 }

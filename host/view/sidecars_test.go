@@ -51,7 +51,7 @@ func TestFoldedSidecars(t *testing.T) {
 		}
 		before := pod.DeepCopy()
 		want := []any{true, (&framework.PodInfo{Pod: before}).CalculateResource(), resourcehelper.PodLimits(before, resourcehelper.PodResourcesOptions{UseStatusResources: true}), before}
-		if diff := cmp.Diff(want, []any{slowSidecars(pod), totalOf(pod), podLimits(pod), pod}); diff != "" {
+		if diff := cmp.Diff(want, []any{slowSidecars(pod), totalOf(pod, 0), podLimits(pod), pod}); diff != "" {
 			t.Fatalf("pod %d (-want +got):\n%s", i, diff)
 		}
 	}
@@ -62,7 +62,7 @@ func TestManySidecars(t *testing.T) {
 	bytes := func(n int) uint64 {
 		pod := &v1.Pod{Spec: v1.PodSpec{InitContainers: make([]v1.Container, n), Containers: make([]v1.Container, 1)}}
 		pod.Spec.InitContainers[0] = v1.Container{RestartPolicy: new(v1.ContainerRestartPolicyAlways), Resources: bulky("p", n).Spec.Containers[0].Resources}
-		return allocated(func() { totalOf(pod); podLimits(pod) })
+		return allocated(func() { totalOf(pod, 0); podLimits(pod) })
 	}
 	if few, many := bytes(100), bytes(800); many > 16*few {
 		t.Errorf("want about 8 times %d bytes allocated, got %d", few, many)

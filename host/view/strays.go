@@ -33,8 +33,11 @@ func (e *Encoder) addStrays(column int, used, have fwk.Resource) bool {
 	if len(used.GetScalarResources()) > len(have.GetScalarResources())+MaxPodResources {
 		return false
 	}
-	all := true
-	for _, name := range e.strays(used, have) {
+	names, all := e.strays(used, have), true
+	if len(names) > MaxPodResources {
+		return false
+	}
+	for _, name := range names {
 		all = e.addStray(column, ofResources, name, used) && all
 	}
 	return all

@@ -67,6 +67,19 @@ func TestStraysOfOthers(t *testing.T) {
 	}
 }
 
+// A node's unused resources make no room for more made-up ones.
+func TestStraysBounded(t *testing.T) {
+	offered, requests := map[v1.ResourceName]string{}, map[v1.ResourceName]string{}
+	for name := range numbered(view.MaxPodResources + 1) {
+		offered[v1.ResourceName("node.io/"+name)], requests[v1.ResourceName("pod.io/"+name)] = "1", "1"
+	}
+	node, e := st.MakeNode().Capacity(offered).Obj(), view.NewEncoder(newTable(), []string{"node.resources"})
+	empty, _ := e.Node(nil, nodeInfo(node))
+	if got, err := e.Node(nil, nodeInfo(node, st.MakePod().Req(requests).Obj())); len(got) != len(empty) || err != nil {
+		t.Errorf("want no further rows, got %d bytes more, %v", len(got)-len(empty), err)
+	}
+}
+
 // Limits can also come from a pod's status, without requests.
 func TestLimitsInStatus(t *testing.T) {
 	limits := v1.ResourceList{}
@@ -87,8 +100,9 @@ func TestWildRequestByRole(t *testing.T) {
 	table := newTable()
 	e := view.NewEncoder(table, []string{"pod.resources"})
 	pending, _ := e.Pod(nil, pod)
-	other, _ := e.OtherPod(nil, pod)
-	for want, rec := range map[int64][]byte{1 << 53: pending, 0: other} {
+	ni := nodeInfo(&v1.Node{}, pod)
+	other, _ := e.OtherPod(nil, ni.Pods[0], ni)
+	for want, rec := range map[int64][]byte{1 << 53: pending, ni.Requested.MilliCPU: other} {
 		r, err := dump.View(rec, table.Since(0))
 		if err != nil {
 			t.Fatal(err)

@@ -13,10 +13,8 @@ import (
 
 // totalOf is what a pod requests, as PodInfo.CalculateResource has it. That makes
 // a dozen maps, 10 µs a pod that is scheduled; most pods need none of what it can
-// do. A sum with a wild request is 0: such a pod mustn't give back more than it was counted with.
-func totalOf(pod *v1.Pod) fwk.PodResource { return totalWith(pod, 0) }
-
-func totalWith(pod *v1.Pod, ifWild int64) fwk.PodResource {
+// do. ifWild stands for a sum with a wild request.
+func totalOf(pod *v1.Pod, ifWild int64) fwk.PodResource {
 	if total, ok := plainTotal(pod); ok {
 		return total
 	}

@@ -51,7 +51,7 @@ func TestTamedLeavesPod(t *testing.T) {
 func TestWildRequestIsLarge(t *testing.T) {
 	q := resource.MustParse("1298074214633706907132624082305028") // 2^110 + 4
 	c := v1.Container{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{v1.ResourceCPU: q, v1.ResourceMemory: q, "a.io/gpu": q, "a.io/seat": resource.MustParse("1")}}}
-	total := totalWith(&v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{c}}}, wildTotal)
+	total := totalOf(&v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{c}}}, wildTotal)
 	r := total.Resource
 	got := []int64{r.GetMilliCPU(), r.GetMemory(), total.Non0CPU, total.Non0Mem, r.GetScalarResources()["a.io/gpu"], r.GetScalarResources()["a.io/seat"]}
 	if diff := cmp.Diff([]int64{wildTotal, wildTotal, wildTotal, wildTotal, wildTotal, 1}, got); diff != "" {

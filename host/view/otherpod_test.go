@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/abi/dump"
+	"github.com/berth-scheduler/berth/host/intern"
+	"github.com/berth-scheduler/berth/host/view"
+)
+
+// However a pod is padded, a policy can take off its sums what it has counted on the node.
+func TestOtherPodAsOnNode(t *testing.T) {
+	const gpu = "example.com/gpu"
+	madeUp := func(n int) func(*v1.Pod) {
+		return func(p *v1.Pod) {
+			for name := range numbered(n) {
+				p.Spec.Containers[0].Resources.Requests[v1.ResourceName("a.io/"+name)] = resource.MustParse("1")
+			}
+		}
+	}
+	paddings := map[string]func(*v1.Pod){
+		"annotations":             func(p *v1.Pod) { p.Annotations = numbered(5000) },
+		"annotations without ids": func(p *v1.Pod) { p.Annotations = numbered(2000) },
+		"containers":              func(p *v1.Pod) { p.Spec.InitContainers = make([]v1.Container, 5000) },
+		"requests":                madeUp(5000),
+		"requests without ids":    madeUp(2000),
+		"2^110 more GPUs": func(p *v1.Pod) {
+			p.Spec.Containers[0].Resources.Requests[gpu] = resource.MustParse("1298074214633706907132624082305028")
+		},
+	}
+	text := strings.Repeat("x", view.MaxRecordBytes)
+	for less := 0; less < 4096; less += 64 {
+		paddings[fmt.Sprint("an owner that leaves ", less, " bytes")] = func(p *v1.Pod) { p.OwnerReferences = []metav1.OwnerReference{{Name: text[less:]}} }
+	}
+	reads := []string{"node.pods", "node.pods/card", "node.pod_affinity", "pod.labels", "pod.annotations", "pod.owners", "pod.resources", "pod.pod_affinity"}
+	for name, pad := range paddings {
+		pod := st.MakePod().Namespace("evil").Label("team", "a").Req(map[v1.ResourceName]string{"cpu": "2", gpu: "4"}).
+			PodAntiAffinityExists("team", "zone", st.PodAntiAffinityWithRequiredReq).Obj()
+		pad(pod)
+		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, "card", "3")
+		pod.OwnerReferences = append(pod.OwnerReferences, metav1.OwnerReference{Kind: "Job", Name: "job", Controller: new(true)})
+		ni, table := nodeInfo(st.MakeNode().Capacity(map[v1.ResourceName]string{gpu: "8"}).Obj(), pod), intern.New(1<<20, 1000)
+		e := view.NewEncoder(table, reads)
+		_, _ = e.Node(nil, ni)
+		rec, err := e.OtherPod(nil, ni.Pods[0], ni)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		r, err := dump.View(rec, table.Since(0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []struct {
+			section, field string
+			value          any
+		}{
+			{"pod.labels", "value", "a"}, {"pod.annotations", "key", "card"}, {"pod.owners", "name", "job"}, {"pod.pod_affinity", "topology_key", "zone"},
+			{"pod.resources", "request", int64(2000)}, {"pod.resources", "request", int64(4)},
+		} {
+			if got := plain(r)[want.section]; !slices.ContainsFunc(got, func(f fields) bool { return f[want.field] == want.value }) {
+				t.Errorf("%s: want %v, got %.200s", name, want, fmt.Sprint(got))
+			}
+		}
+	}
+}
+
+// Nor does a policy take off what it hasn't counted. One that doesn't look at the node's pods sees all.
+func TestOtherPodNoMoreThanOnNode(t *testing.T) {
+	pod := st.MakePod().Labels(numbered(view.MaxPodLabels+1)).Annotation("card", strings.Repeat("1", abi.MaxPodNoteBytes+1)).Obj()
+	ni := nodeInfo(&v1.Node{}, pod)
+	for read, want := range map[string]string{"node.pods/card": "0 0 [pod.labels pod.annotations]", "node.labels": "65 1 []"} {
+		table := newTable()
+		rec, _ := view.NewEncoder(table, []string{read, "pod.labels", "pod.annotations"}).OtherPod(nil, ni.Pods[0], ni)
+		lens, incomplete := sections(t, rec, table, abi.PodSections)
+		if got := fmt.Sprint(lens["pod.labels"], lens["pod.annotations"], incomplete); got != want {
+			t.Errorf("%s: want %s, got %s", read, want, got)
+		}
+	}
+}
+
+// A reserved pod leaves the card that a policy gave it, whatever its owner has written.
+func TestOtherPodPromised(t *testing.T) {
+	pod := st.MakePod().Annotation("card", "forged").Obj()
+	view.Promise(pod, map[string]*string{"card": new("given")})
+	ni := nodeInfo(&v1.Node{}, pod)
+	for _, read := range []string{"pod.annotations", "pod.annotations/card"} {
+		if rec, _ := view.NewEncoder(newTable(), []string{"node.pods/card", read}).OtherPod(nil, ni.Pods[0], ni); !strings.Contains(string(rec), "given") {
+			t.Errorf("%s: want the given card, got %q", read, rec)
+		}
+	}
+}
