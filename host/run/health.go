@@ -59,6 +59,8 @@ type faults struct {
 	loaded bool      // it is from before a restart: cause isn't known
 	until  time.Time
 	failed map[string]bool // the namespaces of the faults that count; nil: all
+
+	probation map[string]bool // the namespaces of the last quarantine, whatever has worked for them since; nil: all
 }
 
 // served is a namespace for which the policy worked, and when.
@@ -164,8 +166,8 @@ func (h *Health) FaultAt(p abi.Point, now time.Time) (d time.Duration, times int
 func (f *faults) addForAll(p abi.Point, namespace string, now time.Time) (d time.Duration, times int) {
 	out := now.Before(f.until)
 	if f.rows[p] == 0 && !out {
-		if namespace != "" && f.failed != nil && !f.failed[namespace] {
-			f.rounds = 0 // the probation was that of others
+		if namespace != "" && f.probation != nil && !f.probation[namespace] {
+			f.rounds = 0
 		}
 		f.failed = map[string]bool{}
 	}
@@ -175,6 +177,9 @@ func (f *faults) addForAll(p abi.Point, namespace string, now time.Time) (d time
 	case f.failed != nil:
 		f.failed[namespace] = true
 		if out {
+			if f.probation != nil {
+				f.probation[namespace] = true
+			}
 			return 0, 0 // the first fault of this namespace, whose pods were still tried
 		}
 	}
@@ -185,7 +190,7 @@ func (f *faults) addForAll(p abi.Point, namespace string, now time.Time) (d time
 	d = quarantineFor(f.rounds)
 	f.rounds++
 	f.rows[p] = 0
-	f.cause, f.loaded = p, false
+	f.cause, f.loaded, f.probation = p, false, maps.Clone(f.failed)
 	f.until = now.Add(d)
 	return d, f.rounds
 }
@@ -202,6 +207,7 @@ func (h *Health) Restore(times int, until time.Time, namespaces []string) {
 	for _, n := range namespaces {
 		h.faults.failed[n] = true
 	}
+	h.faults.probation = maps.Clone(h.faults.failed)
 	h.troubled.Store(true)
 }
 

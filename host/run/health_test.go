@@ -70,9 +70,14 @@ func TestHealth(t *testing.T) {
 func TestProbationNotInherited(t *testing.T) {
 	var h Health
 	now := hosttest.Now
+	var last time.Duration
 	for range 3 * QuarantineAfter {
-		d, _, _ := h.faultOf(InCycles, "evil", false, now)
-		now = now.Add(d)
+		h.okOf(abi.QueueKey, "evil", now)
+		last, _, _ = h.faultOf(InCycles, "evil", false, now)
+		now = now.Add(last)
+	}
+	if last != QuarantineMax {
+		t.Errorf("want its own quarantine to grow to %s, got %s", QuarantineMax, last)
 	}
 	if d, _, _ := h.faultOf(InCycles, "honest", false, now); d > 0 {
 		t.Errorf("want no quarantine after one fault, got %s", d)
