@@ -101,13 +101,18 @@ func (f *wrapped) GetNodeHint(ctx context.Context, pod *v1.Pod, signature fwk.Po
 	if f.unsigned = f.outdated(pod, signature); f.unsigned {
 		signature = nil
 	}
-	return f.Framework.GetNodeHint(ctx, pod, signature, state, cycle)
+	hint := f.Framework.GetNodeHint(ctx, pod, signature, state, cycle)
+	if f.cycles.StateOf(state).Forgave() { // the last pod's node may have been scored again
+		f.unsigned = true
+		return ""
+	}
+	return hint
 }
 
 // RunScorePlugins notes whether a policy was ignored. Equal pods would else be placed without it, too, and nothing would say so.
 func (f *wrapped) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) ([]fwk.NodePluginScores, *fwk.Status) {
 	scores, status := f.Framework.RunScorePlugins(ctx, state, pod, nodes)
-	if len(run.LeftOutOf(state)) > 0 {
+	if f.cycles.StateOf(state).Forgave() {
 		f.unsigned = true
 	}
 	return scores, status

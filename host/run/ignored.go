@@ -48,6 +48,11 @@ func (c *Cycle) leftOut() []LeftOut {
 	return list
 }
 
+// Forgave says whether a policy has failed in the cycle, and is ignored.
+func (cs *CycleState) Forgave() bool {
+	return cs != nil && slices.ContainsFunc(cs.Policies, func(cp *CyclePolicy) bool { return cp.left.Load() != nil })
+}
+
 // LeftOutOf are the policies that were ignored in a pod's cycle.
 func LeftOutOf(state fwk.CycleState) []LeftOut {
 	d, err := state.Read(StateKey)

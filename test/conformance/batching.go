@@ -5,6 +5,7 @@ package conformance
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -212,19 +213,26 @@ func testOldSignatures(t *testing.T, e Engine) {
 
 // testIgnoredRanking has a placed pod make a policy fail. The next pod must not be placed without it in silence.
 func testIgnoredRanking(t *testing.T, e Engine) {
-	for poison, want := range map[string]string{"": "n2", "score": ""} {
+	for _, c := range []struct{ before, between, want string }{{want: "n2"}, {before: "score"}, {between: "score"}} {
 		w := e.NewWorld(t, Setting{Fit: true, Exact: true})
 		w.AddNodes(node("n1", "a", 1), node("n2", "a", 1), node("n3", "a", 1))
-		w.AddPods(pod("evil").Namespace("evil").Label("poison", poison).Node("n1").Obj())
+		w.AddPods(pod("before").Namespace("evil").Label("poison", c.before).Node("n1").Obj())
 		w.Load(Policy{Name: "pure", Module: goGuest(t, brittlePure), Fields: "failurePolicy: Ignore"})
 		p := pod("p").Req(cpus(1))
 		f, signature, first := w.framework(p.Obj()), w.sign(p), w.Filter(p.Obj(), 0)
 		f.GetNodeHint(w.ctx, p.Obj(), signature, first.State, 1)
-		first.RunScore()
-		f.StoreScheduleResults(w.ctx, signature, "", "n3", ranking{}, 1)
-		w.AddPods(pod("placed").Node("n3").Req(cpus(1)).Obj())
-		if got := f.GetNodeHint(w.ctx, p.Obj(), signature, w.Filter(p.Obj(), 0).State, 2); got != want {
-			t.Errorf("failure in %q: want the next node %q, got %q", poison, want, got)
+		f.RunPreScorePlugins(w.ctx, first.State, p.Obj(), first.feasible)
+		scores, _ := f.RunScorePlugins(w.ctx, first.State, p.Obj(), first.feasible)
+		next := slices.DeleteFunc(scores, func(s fwk.NodePluginScores) bool { return s.Name != "n2" })
+		placed := pod("between").Namespace("evil").Label("poison", c.between).Node("n3")
+		if c.between == "" { // else the node has room, and is scored again
+			placed.Req(cpus(1))
+		}
+		w.AddPods(placed.Obj())
+		second := w.Filter(p.Obj(), 0)
+		f.StoreScheduleResults(w.ctx, signature, "", "n3", framework.NewSortedScoredNodes(next), 1) // only now: a ranking lasts half a second
+		if got := f.GetNodeHint(w.ctx, p.Obj(), signature, second.State, 2); got != c.want {
+			t.Errorf("%+v: got the next node %q", c, got)
 		}
 	}
 }
