@@ -54,11 +54,11 @@ type agenda struct {
 	turn     time.Time // of the next pod in line; zero without any
 	line     pace.Line[types.UID]
 	inLine   map[types.UID]bool
-	spaced   map[slot]time.Time // that WakeSpaced has given away, and when they are over
+	spaced   map[appointment]time.Time // that WakeSpaced has given away, and when they are over
 }
 
-// slot is a span of wakeSpace for one pod of a namespace.
-type slot struct {
+// appointment is a span of wakeSpace for one pod of a namespace.
+type appointment struct {
 	namespace string
 	number    int64
 }
@@ -94,7 +94,7 @@ func newWaker(d *Desk) *waker {
 		},
 		find:   d.findPending,
 		kick:   make(chan struct{}, 1),
-		Agenda: agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}, spaced: map[slot]time.Time{}},
+		Agenda: agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}, spaced: map[appointment]time.Time{}},
 	}
 }
 
@@ -193,7 +193,7 @@ func (d *Desk) WakeSpaced(wait time.Duration, pod *v1.Pod) {
 			return due
 		}
 		for end := at.Add(longestSpaced); at.Before(end); at = at.Add(wakeSpace) {
-			if s := (slot{pod.Namespace, at.UnixNano() / int64(wakeSpace)}); a.spaced[s].IsZero() {
+			if s := (appointment{pod.Namespace, at.UnixNano() / int64(wakeSpace)}); a.spaced[s].IsZero() {
 				a.spaced[s] = at.Add(wakeSpace)
 				a.Pods[pod.UID] = duePod{pod: pod, soon: a.Pods[pod.UID].soon, Later: at}
 				break
@@ -296,7 +296,7 @@ func (w *waker) flush(now time.Time) time.Time {
 	for _, p := range w.Agenda.policies {
 		next = earliest(next, p.at)
 	}
-	if rested := now.Add(time.Duration(len(w.Agenda.Pods)) * restPerPod); isDue(next, rested) {
+	if rested := now.Add(time.Duration(max(len(w.Agenda.Pods), len(w.Agenda.spaced))) * restPerPod); isDue(next, rested) {
 		next = rested
 	}
 	w.Agenda.next = next
@@ -306,7 +306,7 @@ func (w *waker) flush(now time.Time) time.Time {
 // takeDue takes out the pods that are due, and what is due for policies.
 func (a *agenda) takeDue(now time.Time) (map[types.UID]*v1.Pod, map[string]duePolicy) {
 	pods, policies := map[types.UID]*v1.Pod{}, map[string]duePolicy{}
-	maps.DeleteFunc(a.spaced, func(_ slot, over time.Time) bool { return isDue(over, now) })
+	maps.DeleteFunc(a.spaced, func(_ appointment, over time.Time) bool { return isDue(over, now) })
 	for uid, p := range a.Pods {
 		if !isDue(p.soon, now) && !isDue(p.Later, now) {
 			continue
