@@ -172,7 +172,7 @@ func (p *fairShare) PostBind(c *berth.Cycle, pod berth.Pod, _ berth.Node) {
 	sums := map[string]any{}
 	bound, cost := p.bound(c, t), p.cost(pod)
 	for i, r := range p.resources {
-		if float64(uint64(pod.Resource(r.name).Request())) > r.capacity {
+		if uint64(pod.Resource(r.name).Request()) >= 1<<53 {
 			cost[i] = 0 // it has overflowed in the scheduler, so it was bound without waiting for room
 		}
 		sums[r.name.String()] = bound[i] + cost[i]
