@@ -3,11 +3,13 @@
 package berth_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 	"github.com/berth-scheduler/berth/guest-sdk/berthtest"
 )
@@ -227,5 +229,27 @@ func TestNodeSet(t *testing.T) {
 	want := berthtest.Verdict{Code: berthtest.UnschedulableAndUnresolvable, Reason: "no names"}
 	if got := h.Filter(berthtest.Pod("ns", "p"), a); got[0] != want {
 		t.Errorf("rejected by PreFilter: want %v, got %v", want, got)
+	}
+}
+
+// sparing keeps pods whose labels it can't see.
+type sparing struct{ onlyAddPod }
+
+func (sparing) PreFilter(*berth.Cycle, berth.Pod) (*berth.NodeSet, *berth.Status) { return nil, nil }
+
+func (sparing) RemovePod(_ *berth.Cycle, _, other berth.Pod, _ berth.Node) *berth.Status {
+	if other.Incomplete(berth.PodLabels) && other.Labels().Len() == 0 {
+		return berth.Error("it may be protected")
+	}
+	return nil
+}
+
+func TestOtherPodIncomplete(t *testing.T) {
+	h := berthtest.New(t, &berth.Policy{Name: "p", Reads: []berth.Section{berth.PodLabels, berth.NodePods}}, sparing{}, nil)
+	c, other := h.Cycle(berthtest.Pod("default", "p")), berthtest.Pod("default", "other")
+	for n := 1; n <= abi.MaxPodLabels+1; n++ {
+		if got := c.RemovePod(other.Label(fmt.Sprint(n), ""), berthtest.Node("n")); (got.Code == berthtest.Success) != (n <= abi.MaxPodLabels) {
+			t.Errorf("%d labels: want at most %d shown, got %v", n, abi.MaxPodLabels, got)
+		}
 	}
 }

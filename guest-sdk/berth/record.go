@@ -205,7 +205,7 @@ func list[T Item](rec unsafe.Pointer, index uintptr) List[T] {
 	return List[T]{rec, unsafe.Add(p, abi.ListEntries), u32(p, abi.ListCount), u32(p, abi.ListStride)}
 }
 
-// incomplete says whether a section is empty because it has no room.
+// incomplete says whether a section lacks entries because it has no room.
 func incomplete(rec unsafe.Pointer, table []Section, s Section) bool {
 	mask := u32(rec, abi.RecordIncomplete)
 	for i := range table {

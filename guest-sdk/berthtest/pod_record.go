@@ -4,6 +4,18 @@ package berthtest
 
 import "github.com/berth-scheduler/berth/abi"
 
+// otherRecord is the pod's record in AddPod and RemovePod. It lacks the labels that its node doesn't show.
+func (p *PodBuilder) otherRecord(reads *abi.Declared) *record {
+	if len(p.labels) <= abi.MaxPodLabels || reads.Node&(1<<abi.NodePods) == 0 {
+		return p.record(reads, nil)
+	}
+	cut := *p
+	cut.labels = nil
+	r := cut.record(reads, nil)
+	r.u32(abi.RecordIncomplete, reads.Pod&(1<<abi.PodLabels))
+	return r
+}
+
 // record writes the pod's view record.
 func (p *PodBuilder) record(reads *abi.Declared, around []*NodeBuilder) *record {
 	r := newRecord(abi.PodRecord, len(abi.PodSections), reads)

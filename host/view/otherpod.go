@@ -4,6 +4,7 @@ package view
 
 import (
 	"maps"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,11 +20,25 @@ func (e *Encoder) OtherPod(dst []byte, pi fwk.PodInfo, on fwk.NodeInfo) ([]byte,
 	if record, ok := e.moved[pod]; ok {
 		return append(dst, record...), nil
 	}
-	b, err := e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.otherSections(pod, pi.CalculateResource(), on.GetAllocatable()) })
+	b, err := e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.otherSections(pod, e.counted(pi), on.GetAllocatable()) })
 	if err == nil {
 		e.keepMoved(pod, b[len(dst):])
 	}
 	return b, err
+}
+
+var totalsOfMembers perPod[fwk.PodResource]
+
+// counted is the scheduler's sum, if the policy reads it. That can take seconds. A PodInfo keeps it, but
+// for the pods of a group, preemption makes new ones on each node that it tries.
+func (e *Encoder) counted(pi fwk.PodInfo) fwk.PodResource {
+	switch pod := pi.GetPod(); {
+	case e.reads.Pod&(1<<abi.PodResources) == 0:
+		return fwk.PodResource{}
+	case pod.Spec.SchedulingGroup != nil && pod.Spec.NodeName != "":
+		return totalsOfMembers.get(pod, func(*v1.Pod) fwk.PodResource { return pi.CalculateResource() })
+	}
+	return pi.CalculateResource()
 }
 
 func (e *Encoder) otherSections(pod *v1.Pod, total fwk.PodResource, have fwk.Resource) {
@@ -92,7 +107,12 @@ func (e *Encoder) asOnNode(index uint32, pod *v1.Pod, total fwk.PodResource, hav
 		shown = pod
 	case index == abi.PodAnnotations:
 		notes, _ := e.declaredNotes(pod)
-		shown.Annotations = maps.Clone(notes)
+		shown.Annotations = maps.Collect(maps.All(notes))
+		for _, key := range e.reads.PodAnnotations { // few, and they may protect the pod
+			if value, ok := pod.Annotations[key]; ok && !slices.Contains(e.reads.OnNode, key) {
+				shown.Annotations[key] = value
+			}
+		}
 	case index == abi.PodOwners:
 		if owner := placedOwner(pod); owner != nil && !longOwner(owner) {
 			shown.OwnerReferences = []metav1.OwnerReference{{Kind: owner.Kind, Name: owner.Name, UID: owner.UID, Controller: owner.Controller}}

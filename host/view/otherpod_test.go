@@ -52,7 +52,9 @@ func TestOtherPodAsOnNode(t *testing.T) {
 		pod.OwnerReferences = append(pod.OwnerReferences, metav1.OwnerReference{Kind: "Job", Name: "job", Controller: new(true)})
 		ni, table := nodeInfo(st.MakeNode().Capacity(map[v1.ResourceName]string{gpu: "8"}).Obj(), pod), intern.New(1<<20, 1000)
 		e := view.NewEncoder(table, reads)
-		_, _ = e.Node(nil, ni)
+		if _, err := e.Node(nil, ni); err != nil { // which takes its strings first
+			t.Fatal(err)
+		}
 		rec, err := e.OtherPod(nil, ni.Pods[0], ni)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -77,14 +79,20 @@ func TestOtherPodAsOnNode(t *testing.T) {
 
 // Nor does a policy take off what it hasn't counted. One that doesn't look at the node's pods sees all.
 func TestOtherPodNoMoreThanOnNode(t *testing.T) {
-	pod := st.MakePod().Labels(numbered(view.MaxPodLabels+1)).Annotation("card", strings.Repeat("1", abi.MaxPodNoteBytes+1)).Obj()
+	long := strings.Repeat("1", abi.MaxPodNoteBytes+1)
+	pod := st.MakePod().Labels(numbered(view.MaxPodLabels+1)).Annotation("card", long).Annotation("protected", "").
+		PodAntiAffinityIn("team", "zone", make([]string, 300), st.PodAntiAffinityWithRequiredReq).Containers(make([]v1.Container, 65)).Obj()
+	pod.OwnerReferences = []metav1.OwnerReference{{Name: long, Controller: new(true)}}
 	ni := nodeInfo(&v1.Node{}, pod)
-	for read, want := range map[string]string{"node.pods/card": "0 0 [pod.labels pod.annotations]", "node.labels": "65 1 []"} {
-		table := newTable()
-		rec, _ := view.NewEncoder(table, []string{read, "pod.labels", "pod.annotations"}).OtherPod(nil, ni.Pods[0], ni)
+	for ofNode, want := range map[string]string{
+		"node.labels":                      "65 2 1 1 []",
+		"node.pods/card node.pod_affinity": "0 1 0 0 [pod.labels pod.annotations pod.owners pod.resources pod.pod_affinity]",
+	} {
+		table, reads := newTable(), strings.Fields(ofNode+" pod.labels pod.annotations/card pod.annotations/protected pod.owners pod.resources pod.pod_affinity")
+		rec, _ := view.NewEncoder(table, reads).OtherPod(nil, ni.Pods[0], ni)
 		lens, incomplete := sections(t, rec, table, abi.PodSections)
-		if got := fmt.Sprint(lens["pod.labels"], lens["pod.annotations"], incomplete); got != want {
-			t.Errorf("%s: want %s, got %s", read, want, got)
+		if got := fmt.Sprint(lens["pod.labels"], lens["pod.annotations"], lens["pod.owners"], lens["pod.pod_affinity"], incomplete); got != want {
+			t.Errorf("%s: want %s, got %s", ofNode, want, got)
 		}
 	}
 }

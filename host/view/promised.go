@@ -28,12 +28,14 @@ func Promise(pod *v1.Pod, annotations map[string]*string) {
 
 // promised are a pod's annotations of some keys, nil being all, as they are going to be. They are good until the next call.
 func (e *Encoder) promised(pod *v1.Pod, keys []string) map[string]string {
-	notes := e.only(pod.Annotations, keys)
-	if keys == nil {
-		notes = maps.Collect(maps.All(pod.Annotations))
-	}
 	promise, _ := promises.Load(weak.Make(pod))
 	changes, _ := promise.(map[string]*string)
+	notes := pod.Annotations
+	if keys != nil {
+		notes = e.only(notes, keys)
+	} else if len(changes) > 0 {
+		notes = maps.Collect(maps.All(notes))
+	}
 	for _, key := range e.reads.OnNode {
 		if value, changed := changes[key]; value != nil && (keys == nil || slices.Contains(keys, key)) {
 			notes[key] = *value
