@@ -258,14 +258,13 @@ func (c *checker) module(ctx context.Context, where string, wasm []byte, p *poli
 	}
 	name := d.Name
 	if p != nil {
-		err := m.Try(ctx, d, p)
-		if err == nil {
-			err = world.CheckResources(d)
-		}
-		if err != nil {
+		if err := m.Try(ctx, d, p); err != nil {
 			return withOutput(err)
 		}
 		name = cmp.Or(p.Name, name)
+	}
+	if err := world.CheckResources(d); err != nil {
+		return err
 	}
 	fmt.Fprintf(c.io.out, "%s: ok: %s, module %s %s, points %s, %s\n", where, name, clip.Printable(d.Name), clip.Printable(d.Version), strings.Join(d.Points, ", "), m.Digest)
 	return nil

@@ -185,3 +185,10 @@ func TestLastLines(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// An error may quote a module or a record.
+func TestErrorsPrintable(t *testing.T) {
+	if r := berth(t, "", "inspect", "\x1b[2J.wasm").want(t, exitProblem); !strings.Contains(r.err, "?[2J") {
+		t.Errorf("want nothing that a terminal obeys, got %q", r.err)
+	}
+}

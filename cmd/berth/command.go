@@ -108,13 +108,14 @@ func run(ctx context.Context, args []string, io streams) int {
 	case errors.Is(err, errReported):
 		return exitProblem
 	}
+	line := clip.Printable(clip.OneLine(err.Error())) // it may quote a module or a record
 	var usage usageError
 	var exit exitError
 	if errors.As(err, &usage) {
-		fmt.Fprintf(io.err, "%s: %s; see %s --help\n", cmd.CommandPath(), clip.OneLine(err.Error()), cmd.CommandPath())
+		fmt.Fprintf(io.err, "%s: %s; see %s --help\n", cmd.CommandPath(), line, cmd.CommandPath())
 		return exitUsage
 	}
-	fmt.Fprintf(io.err, "%s: %s\n", cmd.CommandPath(), clip.OneLine(err.Error()))
+	fmt.Fprintf(io.err, "%s: %s\n", cmd.CommandPath(), line)
 	if errors.As(err, &exit) {
 		return exit.code
 	}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/record"
 	"github.com/berth-scheduler/berth/host/simulator"
 	"github.com/berth-scheduler/berth/host/source"
@@ -109,7 +110,7 @@ func replayFile(ctx context.Context, file string, doc source.Document, io stream
 	}
 	for _, name := range sortedKeys(now.failed) {
 		if name != doc.Name {
-			fmt.Fprintf(io.err, "policy %s can't run here: %s\n", name, now.failed[name])
+			fmt.Fprintf(io.err, "policy %s can't run here: %s\n", clip.Printable(name), clip.Printable(now.failed[name]))
 		}
 	}
 	return compareWorlds(doc.Name, now, then), nil

@@ -397,6 +397,9 @@ func (t *policyTest) answer(ctx context.Context, want *expectation) (expectation
 	if want.Queue == nil {
 		return t.decide(ctx, want.Pod)
 	}
+	if want.Pod != "" || want.Node != nil {
+		return expectation{}, errors.New("queue: want an entry of its own, got one with pod or node")
+	}
 	order, err := t.queue(ctx)
 	return expectation{Queue: slices.DeleteFunc(order, func(pod string) bool { return !slices.Contains(want.Queue, pod) })}, err
 }

@@ -21,10 +21,11 @@ import (
 // Version is that of the file format.
 const Version = 1
 
-// What a reader takes. A record of the scheduler is far below both.
+// What a reader takes. A record of the scheduler is far below these.
 const (
-	maxFile = 4 << 30 // bytes after decompression
-	maxLine = 64 << 20
+	maxFile   = 4 << 30 // bytes after decompression
+	maxLine   = 64 << 20
+	maxScored = 100 // nodes of an attempt
 )
 
 // Header is about a whole record.
@@ -197,10 +198,8 @@ func Read(from io.Reader, pod string) (*Record, error) {
 		case l.Nodes != nil:
 			names = l.Nodes
 		case l.Attempt != nil && (pod == "" || l.Attempt.Pod == pod):
-			for i := range l.Attempt.Rejected {
-				if err := l.Attempt.Rejected[i].Nodes.in(names); err != nil {
-					return err
-				}
+			if err := l.Attempt.among(names); err != nil {
+				return err
 			}
 			r.Attempts = append(r.Attempts, l.Attempt)
 		case l.Cluster != nil:
@@ -211,6 +210,24 @@ func Read(from io.Reader, pod string) (*Record, error) {
 		return nil
 	})
 	return r, err
+}
+
+// among gives an attempt the names of its nodes. It refuses one whose few bytes would take gigabytes to show.
+func (a *Attempt) among(names []string) error {
+	rejected := 0
+	for i := range a.Rejected {
+		if err := a.Rejected[i].Nodes.in(names); err != nil {
+			return err
+		}
+		rejected += a.Rejected[i].Nodes.Len()
+	}
+	switch {
+	case rejected > len(names):
+		return fmt.Errorf("rejected: want each of %d nodes at most once, got %d", len(names), rejected)
+	case len(a.Scores) > maxScored:
+		return fmt.Errorf("scores: want at most %d nodes, got %d", maxScored, len(a.Scores))
+	}
+	return nil
 }
 
 // eachLine calls do for the lines of a whole file.

@@ -53,6 +53,8 @@ func TestBadFiles(t *testing.T) {
 		{"cut off", head + `{"nodes":["a"]}`, "got a part of one"},
 		{"lines missing", head + `{"end":{"lines":9}}`, "line 2: want the end after 9 lines"},
 		{"no such node", head + `{"nodes":["a"]}` + "\n" + `{"attempt":{"rejected":[{"nodes":"0-4000000"}]}}`, "line 3: nodes: want places below 1, got 4000000"},
+		{"rejected again", head + `{"nodes":["a"]}` + "\n" + `{"attempt":{"rejected":[{"nodes":"0"},{"nodes":"0"}]}}`, "at most once, got 2"},
+		{"many scores", head + `{"attempt":{"scores":[{}` + strings.Repeat(",{}", maxScored) + `]}}`, "want at most 100 nodes"},
 		{"descending", head + `{"attempt":{"rejected":[{"nodes":"5-2"}]}}`, "want ascending places"},
 		{"twice", head + `{"attempt":{"rejected":[{"nodes":"1,1,1"}]}}`, "want ascending places"},
 	} {

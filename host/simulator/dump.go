@@ -28,7 +28,7 @@ var nodeMetrics = data.NodeMetricsResource.GroupVersion().WithKind("NodeMetrics"
 // them. Which resource an object belongs to is guessed from its kind. There are no objects of any
 // other resource.
 func Clients(objects []*unstructured.Unstructured) (kubernetes.Interface, dynamic.Interface, error) {
-	var known []runtime.Object
+	known := fake.NewClientset()
 	var declared []*unstructured.Unstructured // what policies may read
 	for _, o := range objects {
 		if gvk := o.GroupVersionKind(); clientscheme.Scheme.Recognizes(gvk) {
@@ -39,7 +39,9 @@ func Clients(objects []*unstructured.Unstructured) (kubernetes.Interface, dynami
 			if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, obj); err != nil {
 				return nil, nil, &badObject{o, err}
 			}
-			known = append(known, obj)
+			if err := known.Tracker().Add(obj); err != nil {
+				return nil, nil, &badObject{o, err}
+			}
 			if k := o.GetKind(); k == "Node" || k == "Pod" { // policies see the scheduler's own
 				continue
 			}
@@ -47,7 +49,7 @@ func Clients(objects []*unstructured.Unstructured) (kubernetes.Interface, dynami
 		declared = append(declared, o)
 	}
 	client, err := dynamicClient(declared)
-	return fake.NewClientset(known...), client, err
+	return known, client, err
 }
 
 func dynamicClient(objects []*unstructured.Unstructured) (dynamic.Interface, error) {

@@ -21,6 +21,9 @@ func TestClients(t *testing.T) {
 			"apiVersion": version, "kind": kind, "metadata": map[string]any{"namespace": "ops", "name": "x"},
 		}}
 	}
+	if _, _, err := Clients([]*unstructured.Unstructured{object("v1", "Status")}); err == nil {
+		t.Error("want an error for a kind that no cluster stores")
+	}
 	typed, client, err := Clients([]*unstructured.Unstructured{object("v1", "ConfigMap"), object("example.com/v1", "Quota")})
 	if err != nil {
 		t.Fatal(err)
