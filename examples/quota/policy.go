@@ -82,7 +82,7 @@ type usage struct {
 	ahead  map[string][]*claim // by node, see aheadOf
 	late   map[berth.ID]bool   // namespaces with pods that take long to end; nil unless the pod is nominated
 	gang   gang
-	hidden bool // some pods aren't shown
+	hidden bool // some pods or requests aren't shown
 }
 
 // Clone copies what AddPod and RemovePod change.
@@ -221,6 +221,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *b
 				delete(p.claims, other.UID()) // it is placed
 				delete(p.kept, other.UID())
 			}
+			u.hidden = u.hidden || q == &u.quotas[u.own] && other.Incomplete() // it may lack its devices
 			u.gang.count(other)
 			for i, before := range q.amounts {
 				a := &q.amounts[i]

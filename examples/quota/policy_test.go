@@ -262,6 +262,18 @@ func TestOverflowingLoan(t *testing.T) {
 	}
 }
 
+// A pod that is shown in part may lack requests. The scheduler's sum has them.
+func TestIncompletePodCounts(t *testing.T) {
+	h, cut := newHost(t, map[string]map[string]any{"evil": spec("2", "2")}), pod("evil", "cut")
+	for i := range 65 {
+		cut.Label(strconv.Itoa(i), "")
+	}
+	h.SetAggregate(byNamespace, "evil", 1, map[string]int64{"cpu": 2000})
+	if got := h.Cycle(pod("evil", "new")).PreFilter(node("n").Pod(cut)); got.Code != berthtest.Unschedulable {
+		t.Errorf("want the quota used up, got %v", got)
+	}
+}
+
 // A loan is taken back once, whether its pod is seen terminating already or not. A minimum is claimed once.
 func TestLoanTakenOnce(t *testing.T) {
 	for _, test := range []struct {
