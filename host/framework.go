@@ -93,6 +93,9 @@ type wrapped struct {
 func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
 	defer f.cycles.Filtered(state, ni)
 	cs := f.cycles.Current(state)
+	if cs != nil && cs.Simulated() {
+		cs.Tried.Add(1)
+	}
 	if cs == nil || !f.filters {
 		return f.Framework.RunFilterPluginsWithNominatedPods(ctx, state, pod, ni)
 	}
@@ -107,6 +110,17 @@ func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state f
 		cs.Fits.Store(true)
 	}
 	return status
+}
+
+// RunPlacementFeasiblePlugins gives up a set of nodes before its first pod if no more are to be tried. It isn't enough to
+// reject each pod: for a group that has its minimum already, the scheduler would keep all these rejections.
+func (f *wrapped) RunPlacementFeasiblePlugins(ctx context.Context, state fwk.PlacementCycleState, group fwk.PodGroupInfo, progress framework.PlacementProgress) *fwk.Status {
+	if group.GetPodGroup() != nil && progress.Remaining > 0 && progress.Remaining == len(group.GetUnscheduledPods()) {
+		if status := f.cycles.Overdue(state.GetPodGroupSchedulingCycle()); status != nil {
+			return status.WithPlugin(Name)
+		}
+	}
+	return f.Framework.RunPlacementFeasiblePlugins(ctx, state, group, progress)
 }
 
 // TotalBatchedPods is what upstream's tests ask a profile for.

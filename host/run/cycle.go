@@ -54,9 +54,10 @@ type Cycle struct {
 
 	nominated locked.Value[map[string]*Trial] // by node: see Filtered
 
-	Fits     atomic.Bool // some node has passed the filters of all plugins
-	Reserved atomic.Bool // past Reserve: ends with PostBind or Unreserve
-	assumed  atomic.Bool // was past Reserve: a group's simulation may come back to it
+	Tried    atomic.Int32 // nodes, if the pod is in a group
+	Fits     atomic.Bool  // some node has passed the filters of all plugins
+	Reserved atomic.Bool  // past Reserve: ends with PostBind or Unreserve
+	assumed  atomic.Bool  // was past Reserve: a group's simulation may come back to it
 	ended    sync.Once
 	Done     atomic.Bool // ended: its versions may be closed
 }

@@ -66,7 +66,7 @@ func (t *Talk) Judge() *fwk.Status {
 	if t.Cp.ForgivesError(t.point, t.Result.Verdict) {
 		return nil
 	}
-	return Status(t.Result.Verdict)
+	return Status(t.Cp.brief(t.Result.Verdict))
 }
 
 // note counts a fault of the cycle, and returns it.

@@ -139,6 +139,7 @@ func (s *stage) turn(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, 
 		case s.open[n-1].assumed.Load():
 			s.open[n-1].Pause()
 		default:
+			g.time.rejected += 1 + int(s.open[n-1].Tried.Load())/NodesPerPlaced
 			s.open[n-1].End()
 			s.open[n-1].MoveOn() // the scheduler keeps its state
 			s.open = s.open[:n-1]

@@ -104,7 +104,7 @@ func (cs *CycleState) preFilter(i int, nodes []fwk.NodeInfo) (_ *fwk.Status, set
 			set = nil
 			return nil, err
 		}
-		verdict := t.Result.Verdict
+		verdict := cp.brief(t.Result.Verdict)
 		if len(t.Result.Verdicts) > 0 && verdict.Code != abi.Error { // rejected at a node: preemption mustn't go on with half of a state
 			*t.state, cp.prepared = 0, false
 		}
