@@ -185,6 +185,13 @@ func hostRead(in *Instance, stack []uint64) error {
 	return nil
 }
 
+// ReadWith has another function take the place of Options.Read until the returned one is called.
+func (in *Instance) ReadWith(read func(what abi.Read, key string) (record []byte, answer, work int64)) (undo func()) {
+	before := in.opts.Read
+	in.opts.Read = read
+	return func() { in.opts.Read = before }
+}
+
 // reading is what the last read gave, kept for a guest that had too little room.
 type reading struct {
 	what   abi.Read

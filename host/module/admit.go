@@ -43,6 +43,7 @@ func Admit(d *abi.Description, p *policy.Policy, start func(config []byte) (in *
 	if err := in.SetPod(pod); err != nil {
 		return err
 	}
+	defer in.ReadWith(readNothing)() // what tenants have created must not decide either
 	var result guest.Result
 	for _, point := range []abi.Point{abi.Filter, abi.Score} {
 		if !slices.Contains(d.Points, point.String()) {
@@ -81,8 +82,7 @@ func Budgets(p *policy.Policy) guest.Budgets {
 	return guest.Budgets{Life: LifeFuel, GC: LifeFuel, Call: uint64(p.Limits.Fuel.Base), PerNode: uint64(p.Limits.Fuel.PerNode)}
 }
 
-// Try is Admit outside of a scheduler: what the policy reads is what an empty cluster
-// has, before its data sets are fetched.
+// Try is Admit outside of a scheduler.
 func (m *Module) Try(ctx context.Context, d *abi.Description, p *policy.Policy) error {
 	var in *guest.Instance
 	defer func() {
@@ -95,12 +95,12 @@ func (m *Module) Try(ctx context.Context, d *abi.Description, p *policy.Policy) 
 		if pod, err = view.NewEncoder(strings, d.Reads).Pod(nil, &v1.Pod{}); err != nil {
 			return nil, nil, err
 		}
-		in, err = m.Start(ctx, p, config, guest.Options{Strings: strings, Read: readNothing})
+		in, err = m.Start(ctx, p, config, guest.Options{Strings: strings})
 		return in, pod, err
 	})
 }
 
-// readNothing answers reads of an empty cluster.
+// readNothing answers reads of an empty cluster, before its data sets are fetched.
 func readNothing(what abi.Read, _ string) (record []byte, answer, work int64) {
 	var tree any
 	switch what {
@@ -108,6 +108,8 @@ func readNothing(what abi.Read, _ string) (record []byte, answer, work int64) {
 		tree = map[string]any{}
 	case abi.ReadObjects, abi.ReadWaiting, abi.ReadNominated:
 		tree = []any{}
+	case abi.ReadHeld:
+		tree = 0
 	case abi.ReadDataSet, abi.ReadAggregate:
 		return nil, abi.ReadNotReady, 0
 	default:
