@@ -101,7 +101,7 @@ func (c *Cycle) request(point abi.Point, phase abi.Phase, nodes []*NodeBuilder, 
 	switch arg := arg.(type) {
 	case nil:
 	case *PodBuilder:
-		q.arg = put(arg.otherRecord(c.h.reads))
+		q.arg = put(arg.otherRecord(c.h.reads, c.h.description.Aggregates))
 		q.argLen = recordLen(q.arg)
 	case []int64:
 		var b []byte

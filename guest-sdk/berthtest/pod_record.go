@@ -2,15 +2,21 @@
 
 package berthtest
 
-import "github.com/berth-scheduler/berth/abi"
+import (
+	"maps"
+	"slices"
 
-// otherRecord is the pod's record in AddPod and RemovePod. It lacks the labels that its node doesn't show.
-func (p *PodBuilder) otherRecord(reads *abi.Declared) *record {
+	"github.com/berth-scheduler/berth/abi"
+)
+
+// otherRecord is the pod's record in AddPod and RemovePod. It lacks the labels that neither its node shows nor an aggregate counts.
+func (p *PodBuilder) otherRecord(reads *abi.Declared, aggregates []string) *record {
 	if len(p.labels) <= abi.MaxPodLabels || reads.Node&(1<<abi.NodePods) == 0 {
 		return p.record(reads, nil)
 	}
 	cut := *p
-	cut.labels = nil
+	cut.labels = maps.Clone(p.labels)
+	maps.DeleteFunc(cut.labels, func(key, _ string) bool { return !slices.Contains(aggregates, "label/"+key) })
 	r := cut.record(reads, nil)
 	r.u32(abi.RecordIncomplete, reads.Pod&(1<<abi.PodLabels))
 	return r

@@ -330,12 +330,21 @@ func (x *views) setMoved(in *guest.Instance, c *world.Scene, moves []world.Move,
 }
 
 // otherPod encodes a pod that isn't the cycle's, as far as there is room for it.
-func (x *views) otherPod(pod fwk.PodInfo, on fwk.NodeInfo) ([]byte, error) {
+func (x *views) otherPod(pod view.Other) ([]byte, error) {
 	r := x.lock()
 	defer x.mu.Unlock()
-	record, err := r.encoder.OtherPod(nil, pod, on)
+	record, err := r.encoder.OtherPod(nil, pod)
 	if err != nil {
 		return nil, guest.Unfit(err)
 	}
 	return record, nil
+}
+
+// other is a pod that comes to a node or leaves it. A group's simulation begins without the pods that it may evict.
+func (v *Version) other(c *world.Scene, pod fwk.PodInfo, on fwk.NodeInfo) view.Other {
+	o := view.Other{PodInfo: pod, On: on, Aggregates: v.Desc.Aggregates}
+	if slot, ok := c.World.Index.Slot(pod.GetPod().Spec.NodeName); ok && !c.Simulated() {
+		o.Among = c.World.Index.In(slot).GetPods()
+	}
+	return o
 }

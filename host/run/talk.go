@@ -407,7 +407,7 @@ func (t *Talk) change(pod fwk.PodInfo, ni fwk.NodeInfo) (*fwk.Status, error) {
 	var other []byte
 	var ref guest.NodeRef
 	if err := t.encodeInTime(func() (err error) {
-		if other, err = t.shown.otherPod(pod, ni); err == nil {
+		if other, err = t.shown.otherPod(t.other(t.scene, pod, ni)); err == nil {
 			ref, _, err = t.show(noSlot, ni)
 		}
 		return err

@@ -246,9 +246,7 @@ func (v *Version) First(ctx context.Context) (*guest.Instance, []byte, error) {
 		return nil, nil, err
 	}
 	s.chores = 0 // no attempt has waited for it
-	pod := &v1.Pod{}
-	s.reading.Begin(world.Reading{World: v.World, Client: &v.Client, Pod: pod, Inst: s.inst})
-	record, err := v.views.otherPod(view.Placed(pod), view.Sketch(&v1.Node{}, nil, nil))
+	record, err := v.views.otherPod(view.Other{PodInfo: view.Placed(&v1.Pod{}), On: view.Sketch(&v1.Node{}, nil, nil)})
 	return s.inst, record, err
 }
 

@@ -40,14 +40,20 @@ func (e *Encoder) hasRoom(section uint32, pods []fwk.PodInfo) bool {
 // withoutHeaviest is a node without the pods of the namespace that weighs most. A tenant who fills
 // a section hides its own pods, not those of others.
 func withoutHeaviest(ni fwk.NodeInfo, weight func(*v1.Pod) int) fwk.NodeInfo {
-	sums, heaviest := map[string]int{}, ""
-	for _, p := range ni.GetPods() {
-		namespace := p.GetPod().Namespace
-		if sums[namespace] += weight(p.GetPod()); sums[namespace] > sums[heaviest] {
-			heaviest = namespace
+	namespace, _, _ := heaviest(ni.GetPods(), weight)
+	return WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace != namespace })
+}
+
+func heaviest(pods []fwk.PodInfo, weight func(*v1.Pod) int) (namespace string, most, all int) {
+	sums := map[string]int{}
+	for _, p := range pods {
+		of, n := p.GetPod().Namespace, weight(p.GetPod())
+		all += n
+		if sums[of] += n; sums[of] > most {
+			namespace, most = of, sums[of]
 		}
 	}
-	return WithPods(ni, func(pod *v1.Pod) bool { return pod.Namespace != heaviest })
+	return namespace, most, all
 }
 
 // Part is Node for what WithPods left of one: the record says that it lacks pods.

@@ -160,7 +160,7 @@ func TestOtherPodFullToTheBrim(t *testing.T) {
 		pod := st.MakePod().Namespace("evil").Name(text[:abi.MaxNameBytes]).UID(text[:36]).Node(node).NominatedNodeName(node).Obj()
 		for less := 0; less < 2*spareBytes; less += 8 {
 			pod.OwnerReferences = []metav1.OwnerReference{{Name: text[less:]}}
-			if _, err := e.OtherPod(nil, Placed(pod), nodeOf()); err != nil {
+			if _, err := e.OtherPod(nil, Other{PodInfo: Placed(pod), On: nodeOf()}); err != nil {
 				t.Errorf("node name of %d bytes, %d bytes less: %v", len(node), less, errors.Unwrap(err))
 				break
 			}

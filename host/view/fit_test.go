@@ -151,7 +151,7 @@ func TestOtherPod(t *testing.T) {
 	priority := int32(7)
 	p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", Labels: numbered(view.MaxEntries + 1)}, Spec: v1.PodSpec{Priority: &priority}}
 	table := newTable()
-	rec, err := view.NewEncoder(table, []string{"pod.labels", "pod.identity"}).OtherPod(nil, view.Placed(p), nodeInfo(&v1.Node{}))
+	rec, err := view.NewEncoder(table, []string{"pod.labels", "pod.identity"}).OtherPod(nil, firstOf(nodeInfo(&v1.Node{}, p)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -174,15 +174,19 @@ func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
 	ids := map[string]uint32{}
 	for _, p := range pods {
 		for _, port := range placedPorts(p.GetPod()) {
-			if len(port.HostIP) > maxAddress {
-				continue
-			}
-			if id, ok := e.strings.IDOf(p.GetPod().Namespace, port.HostIP); ok {
+			if id, ok := e.address(p.GetPod(), port); ok {
 				ids[port.HostIP] = id
 			}
 		}
 	}
 	return ids
+}
+
+func (e *Encoder) address(pod *v1.Pod, port v1.ContainerPort) (uint32, bool) {
+	if len(port.HostIP) > maxAddress {
+		return 0, false
+	}
+	return e.strings.IDOf(pod.Namespace, port.HostIP)
 }
 
 // usedPorts are those of a node. Only a Sketch takes them from its pods: if two pods

@@ -5,6 +5,7 @@ package view
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,14 +14,22 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 )
 
-// OtherPod is Pod for one that is added to a node or removed from it. A section without room here or there is marked, and
-// has what the node's record has of the pod. Policies take that off their sums, so its owner must not choose a difference.
-func (e *Encoder) OtherPod(dst []byte, pi fwk.PodInfo, on fwk.NodeInfo) ([]byte, error) {
-	pod := pi.GetPod()
+// Other is a pod that is added to a node or removed from it.
+type Other struct {
+	fwk.PodInfo
+	On         fwk.NodeInfo
+	Among      []fwk.PodInfo // the node's pods when the policy counted this one; nil if it didn't
+	Aggregates []string      // that the policy declares
+}
+
+// OtherPod is Pod for such a pod. A section without room here or on the node is marked, and has what the
+// policy may have counted of the pod. It takes that off its sums, so the pod's owner must not choose a difference.
+func (e *Encoder) OtherPod(dst []byte, o Other) ([]byte, error) {
+	pod := o.GetPod()
 	if record, ok := e.moved[pod]; ok {
 		return append(dst, record...), nil
 	}
-	b, err := e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.otherSections(pod, e.counted(pi), on.GetAllocatable()) })
+	b, err := e.record(dst, abi.PodRecord, abi.PodSections, nil, "pod", pod, func() { e.otherSections(o) })
 	if err == nil {
 		e.keepMoved(pod, b[len(dst):])
 	}
@@ -41,7 +50,8 @@ func (e *Encoder) counted(pi fwk.PodInfo) fwk.PodResource {
 	return pi.CalculateResource()
 }
 
-func (e *Encoder) otherSections(pod *v1.Pod, total fwk.PodResource, have fwk.Resource) {
+func (e *Encoder) otherSections(o Other) {
+	pod, total := o.GetPod(), e.counted(o.PodInfo)
 	e.owner = pod.Namespace
 	e.podMeta(pod)
 	e.full = false
@@ -50,6 +60,10 @@ func (e *Encoder) otherSections(pod *v1.Pod, total fwk.PodResource, have fwk.Res
 		section, at := &abi.PodSections[i], len(e.w.b)
 		switch {
 		case e.reads.Pod&(1<<section.Index) == 0:
+			continue
+		case e.crowdedOut(section.Index, o):
+			e.full = true
+			e.settle(section, at)
 			continue
 		case e.cutOnNode(section.Index, pod, total.Resource):
 			e.full = true
@@ -64,9 +78,9 @@ func (e *Encoder) otherSections(pod *v1.Pod, total fwk.PodResource, have fwk.Res
 		default:
 			e.podSection(section.Index, pod)
 		}
-		if section.List && (e.full || e.crowdsOut(at)) {
+		if section.List && (e.full || len(e.w.b)-at > e.room()) { // it must leave as much to the following ones
 			e.takeBack(section.Index, at)
-			e.asOnNode(section.Index, pod, total, have)
+			e.asOnNode(section.Index, o, total)
 			e.settle(section, at)
 		}
 	}
@@ -90,20 +104,42 @@ func (e *Encoder) cutOnNode(index uint32, pod *v1.Pod, total fwk.Resource) bool 
 	return index == abi.PodPodAffinity && e.reads.Node&(1<<abi.NodePodAffinity) != 0 && !showsTerms(pod)
 }
 
-// crowdsOut says whether the section that began at takes more than it leaves to the following ones.
-func (e *Encoder) crowdsOut(at int) bool { return len(e.w.b)-at > e.room() }
+// gathered are the sections of a pod that a node has for all its pods together.
+var gathered = map[uint32]uint32{abi.PodPorts: abi.NodePorts, abi.PodVolumes: abi.NodePVCs, abi.PodPodAffinity: abi.NodePodAffinity}
 
-// asOnNode writes a section with what nodePod and nodePodAffinity show.
-func (e *Encoder) asOnNode(index uint32, pod *v1.Pod, total fwk.PodResource, have fwk.Resource) {
-	shown := &v1.Pod{}
+// crowdedOut says whether the policy has seen such a section without the entries of the pod's namespace.
+func (e *Encoder) crowdedOut(index uint32, o Other) bool {
+	section, ok := gathered[index]
+	if !ok || e.reads.Node&(1<<section) == 0 || weights[section](o.GetPod()) == 0 {
+		return false
+	}
+	namespace, most, all := heaviest(o.Among, weights[section])
+	return all > maxHarmless && (namespace == o.GetPod().Namespace || all-most > maxHarmless)
+}
+
+// asOnNode writes a section with what a node shows of its pod.
+func (e *Encoder) asOnNode(index uint32, o Other, total fwk.PodResource) {
+	pod, shown := o.GetPod(), &v1.Pod{}
+	defer func() { e.owner = pod.Namespace }()
 	switch {
 	case index == abi.PodResources:
 		e.owner = ""
-		e.addLeast(pod, total.Resource, have)
+		e.addLeast(pod, total.Resource, o.On.GetAllocatable())
 		e.podAmounts(total)
-		e.owner = pod.Namespace
 		return
-	case index == abi.PodLabels && ShowsLabels(pod), index == abi.PodPodAffinity && showsTerms(pod):
+	case index == abi.PodLabels:
+		e.labelsAsCounted(o)
+		return
+	case index == abi.PodPorts && weights[abi.NodePorts](pod) <= maxHarmless:
+		ports := slices.DeleteFunc(slices.Clone(placedPorts(pod)), func(p v1.ContainerPort) bool { _, ok := e.address(pod, p); return !ok })
+		shown.Spec.Containers = []v1.Container{{Ports: ports}}
+	case index == abi.PodVolumes && weights[abi.NodePVCs](pod) <= maxHarmless:
+		for _, key := range placedClaims(pod) {
+			claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: strings.TrimPrefix(key, pod.Namespace+"/")}
+			shown.Spec.Volumes = append(shown.Spec.Volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}})
+		}
+		e.owner = "" // for the kind
+	case index == abi.PodPodAffinity && showsTerms(pod):
 		shown = pod
 	case index == abi.PodAnnotations:
 		notes, _ := e.declaredNotes(pod)
@@ -119,4 +155,21 @@ func (e *Encoder) asOnNode(index uint32, pod *v1.Pod, total fwk.PodResource, hav
 		}
 	}
 	e.podSection(index, shown)
+}
+
+// labelsAsCounted writes those on the node. If it has none, aggregates have still counted the pod by theirs.
+func (e *Encoder) labelsAsCounted(o Other) {
+	pod, at := o.GetPod(), len(e.w.b)
+	if ShowsLabels(pod) {
+		if e.pairSection(abi.PodLabels, pod.Labels); e.keep(at) {
+			return
+		}
+	}
+	var keys []string
+	for _, name := range o.Aggregates {
+		if key, ok := strings.CutPrefix(name, "label/"); ok {
+			keys = append(keys, key)
+		}
+	}
+	e.pairSection(abi.PodLabels, e.only(pod.Labels, keys))
 }

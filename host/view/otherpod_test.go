@@ -4,6 +4,7 @@ package view_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	fwk "k8s.io/kube-scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -18,6 +20,10 @@ import (
 	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/view"
 )
+
+func firstOf(ni fwk.NodeInfo) view.Other {
+	return view.Other{PodInfo: ni.GetPods()[0], On: ni, Among: ni.GetPods(), Aggregates: []string{"namespace", "label/team"}}
+}
 
 // However a pod is padded, a policy can take off its sums what it has counted on the node.
 func TestOtherPodAsOnNode(t *testing.T) {
@@ -30,6 +36,7 @@ func TestOtherPodAsOnNode(t *testing.T) {
 		}
 	}
 	paddings := map[string]func(*v1.Pod){
+		"labels":                  func(p *v1.Pod) { maps.Copy(p.Labels, numbered(view.MaxPodLabels)) },
 		"annotations":             func(p *v1.Pod) { p.Annotations = numbered(5000) },
 		"annotations without ids": func(p *v1.Pod) { p.Annotations = numbered(2000) },
 		"containers":              func(p *v1.Pod) { p.Spec.InitContainers = make([]v1.Container, 5000) },
@@ -43,10 +50,11 @@ func TestOtherPodAsOnNode(t *testing.T) {
 	for less := 0; less < 4096; less += 64 {
 		paddings[fmt.Sprint("an owner that leaves ", less, " bytes")] = func(p *v1.Pod) { p.OwnerReferences = []metav1.OwnerReference{{Name: text[less:]}} }
 	}
-	reads := []string{"node.pods", "node.pods/card", "node.pod_affinity", "pod.labels", "pod.annotations", "pod.owners", "pod.resources", "pod.pod_affinity"}
+	reads := strings.Fields("node.pods/card node.pod_affinity node.ports pod.labels pod.annotations pod.owners pod.resources pod.pod_affinity pod.ports pod.volumes")
 	for name, pad := range paddings {
 		pod := st.MakePod().Namespace("evil").Label("team", "a").Req(map[v1.ResourceName]string{"cpu": "2", gpu: "4"}).
-			PodAntiAffinityExists("team", "zone", st.PodAntiAffinityWithRequiredReq).Obj()
+			PodAntiAffinityExists("team", "zone", st.PodAntiAffinityWithRequiredReq).PVC("data").Obj()
+		pod.Spec.Containers[0].Ports = []v1.ContainerPort{{HostPort: 80}}
 		pad(pod)
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, "card", "3")
 		pod.OwnerReferences = append(pod.OwnerReferences, metav1.OwnerReference{Kind: "Job", Name: "job", Controller: new(true)})
@@ -55,7 +63,7 @@ func TestOtherPodAsOnNode(t *testing.T) {
 		if _, err := e.Node(nil, ni); err != nil { // which takes its strings first
 			t.Fatal(err)
 		}
-		rec, err := e.OtherPod(nil, ni.Pods[0], ni)
+		rec, err := e.OtherPod(nil, firstOf(ni))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -68,7 +76,7 @@ func TestOtherPodAsOnNode(t *testing.T) {
 			value          any
 		}{
 			{"pod.labels", "value", "a"}, {"pod.annotations", "key", "card"}, {"pod.owners", "name", "job"}, {"pod.pod_affinity", "topology_key", "zone"},
-			{"pod.resources", "request", int64(2000)}, {"pod.resources", "request", int64(4)},
+			{"pod.resources", "request", int64(2000)}, {"pod.resources", "request", int64(4)}, {"pod.ports", "host_port", int64(80)}, {"pod.volumes", "claim", "data"},
 		} {
 			if got := plain(r)[want.section]; !slices.ContainsFunc(got, func(f fields) bool { return f[want.field] == want.value }) {
 				t.Errorf("%s: want %v, got %.200s", name, want, fmt.Sprint(got))
@@ -89,10 +97,27 @@ func TestOtherPodNoMoreThanOnNode(t *testing.T) {
 		"node.pods/card node.pod_affinity": "0 1 0 0 [pod.labels pod.annotations pod.owners pod.resources pod.pod_affinity]",
 	} {
 		table, reads := newTable(), strings.Fields(ofNode+" pod.labels pod.annotations/card pod.annotations/protected pod.owners pod.resources pod.pod_affinity")
-		rec, _ := view.NewEncoder(table, reads).OtherPod(nil, ni.Pods[0], ni)
+		rec, _ := view.NewEncoder(table, reads).OtherPod(nil, firstOf(ni))
 		lens, incomplete := sections(t, rec, table, abi.PodSections)
 		if got := fmt.Sprint(lens["pod.labels"], lens["pod.annotations"], lens["pod.owners"], lens["pod.pod_affinity"], incomplete); got != want {
 			t.Errorf("%s: want %s, got %s", ofNode, want, got)
+		}
+	}
+}
+
+// A pod has its terms just if its node had room for those of its namespace.
+func TestOtherPodCrowdedOut(t *testing.T) {
+	pods := func(namespace string, n int) []*v1.Pod {
+		return slices.Repeat([]*v1.Pod{st.MakePod().Namespace(namespace).PodAntiAffinityIn("team", "zone", make([]string, 250), st.PodAntiAffinityWithRequiredReq).Obj()}, n)
+	}
+	for _, c := range []struct{ own, others, onNode, want int }{{2, 1, 3, 1}, {200, 1, 1, 0}, {1, 200, 1, 1}, {200, 201, 0, 0}} {
+		ni, table := nodeInfo(&v1.Node{}, append(pods("own", c.own), pods("other", c.others)...)...), newTable()
+		e := view.NewEncoder(table, []string{"node.pod_affinity", "pod.pod_affinity"})
+		node, _ := e.Node(nil, ni)
+		pod, _ := e.OtherPod(nil, firstOf(ni))
+		onNode, _ := sections(t, node, table, abi.NodeSections)
+		if got, marked := sections(t, pod, table, abi.PodSections); onNode["node.pod_affinity"] != c.onNode || got["pod.pod_affinity"] != c.want || len(marked) != 1-c.want {
+			t.Errorf("%+v: got %v and %v, marked %v", c, onNode, got, marked)
 		}
 	}
 }
@@ -103,7 +128,7 @@ func TestOtherPodPromised(t *testing.T) {
 	view.Promise(pod, map[string]*string{"card": new("given")})
 	ni := nodeInfo(&v1.Node{}, pod)
 	for _, read := range []string{"pod.annotations", "pod.annotations/card"} {
-		if rec, _ := view.NewEncoder(newTable(), []string{"node.pods/card", read}).OtherPod(nil, ni.Pods[0], ni); !strings.Contains(string(rec), "given") {
+		if rec, _ := view.NewEncoder(newTable(), []string{"node.pods/card", read}).OtherPod(nil, firstOf(ni)); !strings.Contains(string(rec), "given") {
 			t.Errorf("%s: want the given card, got %q", read, rec)
 		}
 	}

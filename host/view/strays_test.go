@@ -101,7 +101,7 @@ func TestWildRequestByRole(t *testing.T) {
 	e := view.NewEncoder(table, []string{"pod.resources"})
 	pending, _ := e.Pod(nil, pod)
 	ni := nodeInfo(&v1.Node{}, pod)
-	other, _ := e.OtherPod(nil, ni.Pods[0], ni)
+	other, _ := e.OtherPod(nil, firstOf(ni))
 	for want, rec := range map[int64][]byte{1 << 53: pending, ni.Requested.MilliCPU: other} {
 		r, err := dump.View(rec, table.Since(0))
 		if err != nil {

@@ -60,14 +60,14 @@ func TestTrial(t *testing.T) {
 
 // A pod that trials remove again and again is encoded once, and kept no longer than they last.
 func TestMovedPod(t *testing.T) {
-	pod, on, e := Placed(limited("p", 20, "2")), nodeOf(), NewEncoder(intern.New(intern.MaxBytes, intern.MaxCount), []string{"pod.resources"})
-	want, _ := e.OtherPod(nil, pod, on)
+	pod, e := Other{PodInfo: Placed(limited("p", 20, "2")), On: nodeOf()}, NewEncoder(intern.New(intern.MaxBytes, intern.MaxCount), []string{"pod.resources"})
+	want, _ := e.OtherPod(nil, pod)
 	got, err := e.Trial(nil, nodeOf())
-	if allocs := testing.AllocsPerRun(10, func() { clear(got); got, _ = e.OtherPod(got[:0], pod, on) }); err != nil || allocs > 0 || !bytes.Equal(got, want) {
+	if allocs := testing.AllocsPerRun(10, func() { clear(got); got, _ = e.OtherPod(got[:0], pod) }); err != nil || allocs > 0 || !bytes.Equal(got, want) {
 		t.Errorf("want the same record without allocations, got %v of them, %v\n%x\n%x", allocs, err, want, got)
 	}
 	e.EndTrials()
-	if _, err := e.OtherPod(nil, pod, on); err != nil || len(e.moved) > 0 {
+	if _, err := e.OtherPod(nil, pod); err != nil || len(e.moved) > 0 {
 		t.Errorf("after the trials: want no pod kept, got %d, %v", len(e.moved), err)
 	}
 }
