@@ -455,6 +455,7 @@ func (c *schemaChecker) format(field string, v any) {
 	switch name, ok := v.(string); {
 	case !ok:
 		c.fail(field, "want a string, got %s", quotedValue(v))
+	case !c.name(field, name): // dashes don't count in the look-up, and each error about a config repeats them
 	case !slices.Contains([]string{"int32", "int64", "float", "double"}, name) && !strfmt.Default.ContainsName(name):
 		c.fail(field, "format %s is not served", quoted(name))
 	}

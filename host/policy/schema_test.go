@@ -145,6 +145,7 @@ func TestCheckSchema(t *testing.T) {
 		{"pattern of any case", object{"type": "object", "pattern": "(?i)^[a-z]+$"}, ""},
 		{"letters of any case", object{"type": "object", "pattern": `(?si)[B-\x{1E942}]`}, "want only ASCII in a pattern that ignores case"},
 		{"long pattern", object{"type": "object", "pattern": strings.Repeat("a", 257)}, "want a string of at most 256 bytes"},
+		{"padded format", object{"type": "object", "format": "email" + strings.Repeat("-", MaxSchemaName)}, `schema.format: want printable text`},
 		{"format", object{"type": "object", "format": "colour"}, `schema.format: format "colour" is not served`},
 		{"enum without type", object{"type": "object", "properties": object{"a": object{"enum": list{"x"}}}}, "schema.properties.a: enum: want a type, too, got none"},
 		{"empty enum", object{"type": "object", "enum": list{}}, "schema.enum: want a list of strings, numbers or booleans, got []"},
