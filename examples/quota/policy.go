@@ -221,12 +221,14 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *b
 				delete(p.claims, other.UID()) // it is placed
 				delete(p.kept, other.UID())
 			}
-			u.hidden = u.hidden || q == &u.quotas[u.own] && other.Incomplete() // it may lack its devices
 			u.gang.count(other)
 			for i, before := range q.amounts {
 				a := &q.amounts[i]
 				if a.add(other.Requests().Get(a.resource), node, 1); other.Terminating() {
 					a.leaving += a.used - before.used
+				}
+				if a.used == before.used && q == &u.quotas[u.own] && other.Incomplete() && node.Resource(a.resource).Allocatable() == 0 {
+					u.hidden = true // only requests for the node's own resources are always shown
 				}
 			}
 		}

@@ -262,15 +262,19 @@ func TestOverflowingLoan(t *testing.T) {
 	}
 }
 
-// A pod that is shown in part may lack requests. The scheduler's sum has them.
+// A pod that is shown in part may lack requests that its node doesn't list. The scheduler's sum has them.
 func TestIncompletePodCounts(t *testing.T) {
-	h, cut := newHost(t, map[string]map[string]any{"evil": spec("2", "2")}), pod("evil", "cut")
+	const gpu = "example.com/gpu"
+	most := map[string]any{gpu: "2"}
+	h, cut := newHost(t, map[string]map[string]any{"evil": {"min": most, "max": most}}), pod("evil", "cut")
 	for i := range 65 {
 		cut.Label(strconv.Itoa(i), "")
 	}
-	h.SetAggregate(byNamespace, "evil", 1, map[string]int64{"cpu": 2000})
-	if got := h.Cycle(pod("evil", "new")).PreFilter(node("n").Pod(cut)); got.Code != berthtest.Unschedulable {
-		t.Errorf("want the quota used up, got %v", got)
+	h.SetAggregate(byNamespace, "evil", 1, map[string]int64{gpu: 2})
+	for listed, want := range map[int64]berthtest.Code{0: berthtest.Unschedulable, 8: berthtest.Success} {
+		if got := h.Cycle(pod("evil", "new").Request(gpu, 1)).PreFilter(node("n").Allocatable(gpu, listed).Pod(cut)); got.Code != want {
+			t.Errorf("the node lists %d GPUs: want %v, got %v", listed, want, got)
+		}
 	}
 }
 
