@@ -345,6 +345,9 @@ func (v *Version) other(c *world.Scene, pod fwk.PodInfo, on fwk.NodeInfo) view.O
 	o := view.Other{PodInfo: pod, On: on, Aggregates: v.Desc.Aggregates}
 	if slot, ok := c.World.Index.Slot(pod.GetPod().Spec.NodeName); ok && !c.Simulated() {
 		o.Among = c.World.Index.In(slot).GetPods()
+		if i := slices.IndexFunc(o.Among, func(p fwk.PodInfo) bool { return p.GetPod().UID == pod.GetPod().UID }); i >= 0 {
+			o.PodInfo = o.Among[i] // it has its sum, which can take seconds. For the pods of a group, preemption makes new ones.
+		}
 	}
 	return o
 }

@@ -36,22 +36,8 @@ func (e *Encoder) OtherPod(dst []byte, o Other) ([]byte, error) {
 	return b, err
 }
 
-var totalsOfMembers perPod[fwk.PodResource]
-
-// counted is the scheduler's sum, if the policy reads it. That can take seconds. A PodInfo keeps it, but
-// for the pods of a group, preemption makes new ones on each node that it tries.
-func (e *Encoder) counted(pi fwk.PodInfo) fwk.PodResource {
-	switch pod := pi.GetPod(); {
-	case e.reads.Pod&(1<<abi.PodResources) == 0:
-		return fwk.PodResource{}
-	case pod.Spec.SchedulingGroup != nil && pod.Spec.NodeName != "":
-		return totalsOfMembers.get(pod, func(*v1.Pod) fwk.PodResource { return pi.CalculateResource() })
-	}
-	return pi.CalculateResource()
-}
-
 func (e *Encoder) otherSections(o Other) {
-	pod, total := o.GetPod(), e.counted(o.PodInfo)
+	pod, total := o.GetPod(), o.CalculateResource()
 	e.owner = pod.Namespace
 	e.podMeta(pod)
 	e.full = false
