@@ -212,7 +212,7 @@ func Read(from io.Reader, pod string) (*Record, error) {
 	return r, err
 }
 
-// among gives an attempt the names of its nodes. It refuses one whose few bytes would take gigabytes to show.
+// among gives an attempt the names of its nodes. It refuses more rejections and scores than a scheduler records.
 func (a *Attempt) among(names []string) error {
 	rejected := 0
 	for i := range a.Rejected {
