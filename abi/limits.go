@@ -31,6 +31,8 @@ const (
 	MaxHoldBytes     = 512       // bytes of the name of a hold in permit
 	MaxReservedKeys  = 16        // labels and annotations that a policy patches in reserve
 	MaxReservedBytes = 2048      // bytes of the keys and values that a policy patches in reserve
+	MaxPatchKeys     = 64        // labels and annotations that a policy writes in pre_bind, or in bind
+	MaxPatchBytes    = 16384     // bytes of the keys and values that a policy writes in pre_bind, or in bind
 	MaxPodLabels     = 64        // labels of a pod that is shown among others; one with more is shown without any
 	MaxPodNoteBytes  = 1024      // bytes of the declared annotations of a pod that is shown among others; one with more is shown without any
 	MaxNamePartBytes = 317       // bytes of a label's or annotation's key

@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"fmt"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -73,10 +74,15 @@ func askBind(cs *run.CycleState, i int) (wants bool, with map[string]string, _ *
 		if len(intents) != want {
 			return nil, guest.Wrong("want %d action %s with %s, got %d", want, abi.IntentBind, t.Result.Code, len(intents))
 		}
-		if want == 1 {
-			wants = true
-			with, err = world.Annotations(intents[0])
+		patch, err := world.Written(&t.Result, abi.IntentBind)
+		if patch == nil {
+			return nil, err
 		}
+		if err := patch.Invalid(); err != nil {
+			return fwk.AsStatus(fmt.Errorf("%s: %w", t.Name, err)), nil
+		}
+		wants = true
+		with, err = world.Annotations(intents[0])
 		return nil, err
 	})
 	return wants, with, status

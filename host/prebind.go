@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,7 +95,7 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 			cp.Promised, wanted[i] = nil, world.Patch{}
 			continue
 		}
-		if err := cp.MayDo(abi.IntentPatch); err != nil {
+		if err := cmp.Or(cp.MayDo(abi.IntentPatch), wanted[i].Invalid()); err != nil {
 			return fwk.AsStatus(fmt.Errorf("%s: %w", cp.Name, err))
 		}
 		ctx = whilePermitted(ctx, &cp.Client, abi.IntentPatch)
@@ -119,13 +120,11 @@ func askPreBind(cs *run.CycleState, i int, changes *world.Patch) (patches bool, 
 		if err != nil || t.Result.Code != abi.Success {
 			return status, err
 		}
-		for _, v := range world.IntentsOf(&t.Result, abi.IntentPatch) {
-			patches = true
-			if err := changes.Add(v); err != nil {
-				return nil, err
-			}
+		patch, err := world.Written(&t.Result, abi.IntentPatch)
+		if patches = patch != nil; patches {
+			changes.Merge(patch)
 		}
-		return nil, nil
+		return nil, err
 	})
 	return patches, status
 }

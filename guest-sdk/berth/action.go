@@ -175,7 +175,7 @@ func (c *Cycle) Forget(key string) {
 }
 
 // PatchLabels sets labels of the pod, key after value, before it is bound: in
-// Reserve or PreBind.
+// Reserve or PreBind. docs/limits.md has the limits on their number and size.
 func (c *Cycle) PatchLabels(pairs ...string) { c.patch("labels", pairsOf(pairs)) }
 
 // PatchAnnotations is PatchLabels for annotations. NodePod.Annotation shows those of

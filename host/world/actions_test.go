@@ -265,3 +265,34 @@ func TestActivateLongName(t *testing.T) {
 		t.Errorf("-want +got\n%s", diff)
 	}
 }
+
+func TestWritten(t *testing.T) {
+	for _, intent := range []string{abi.IntentPatch, abi.IntentBind} {
+		for _, c := range []struct {
+			keys, bytes int // of each key with its value
+			want        string
+		}{
+			{abi.MaxPatchKeys, abi.MaxPatchBytes / abi.MaxPatchKeys, "<nil>"},
+			{abi.MaxPatchKeys + 1, 2, "want at most 64 keys and 16384 bytes, got 65"},
+			{1, abi.MaxPatchBytes + 1, "got 1 and 16385"},
+		} {
+			changes := map[string]any{}
+			for i := range c.keys {
+				changes[fmt.Sprintf("%02d", i)] = strings.Repeat("<", c.bytes-2)
+			}
+			r := &guest.Result{Intents: []guest.Intent{{Kind: intent, Value: hosttest.Value(t, map[string]any{"annotations": changes})}}}
+			if _, err := Written(r, intent); !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%s: want %s, got %v", intent, c.want, err)
+			}
+		}
+	}
+}
+
+func TestInvalidPatch(t *testing.T) {
+	key, value := map[string]*string{"!": new("a")}, map[string]*string{"a": new("!")}
+	for _, m := range []Patch{{Labels: key}, {Labels: value}, {Annotations: key}} {
+		if err := m.Invalid(); !strings.Contains(fmt.Sprint(err), `"!"`) {
+			t.Errorf("want the text named, got %v", err)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -89,7 +90,17 @@ func disputed(kind string, keys, own, other map[string]*string) string {
 // Promised is the patch that a policy asks for at reserve, nil if there is none. It is kept for each
 // pod that waits or is simulated, so it must be small.
 func Promised(r *guest.Result) (*Patch, error) {
-	intents := IntentsOf(r, abi.IntentPatch)
+	return patchOf(r, abi.IntentPatch, abi.MaxReservedKeys, abi.MaxReservedBytes, "request larger patches in pre_bind")
+}
+
+// Written is what a policy's intents patch or bind change later, nil without any. Thousands of such
+// requests may wait for their turns, and JSON has six bytes for some characters.
+func Written(r *guest.Result, intent string) (*Patch, error) {
+	return patchOf(r, intent, abi.MaxPatchKeys, abi.MaxPatchBytes, "write less to the pod")
+}
+
+func patchOf(r *guest.Result, intent string, mostKeys, mostBytes int, advice string) (*Patch, error) {
+	intents := IntentsOf(r, intent)
 	if len(intents) == 0 || r.Code != abi.Success {
 		return nil, nil
 	}
@@ -106,10 +117,26 @@ func Promised(r *guest.Result) (*Patch, error) {
 			}
 		}
 	}
-	if keys := len(m.Labels) + len(m.Annotations); keys > abi.MaxReservedKeys || size > abi.MaxReservedBytes {
-		return nil, guest.Wrong("action patch: want at most %d keys and %d bytes, got %d and %d; request larger patches in pre_bind", abi.MaxReservedKeys, abi.MaxReservedBytes, keys, size)
+	if keys := len(m.Labels) + len(m.Annotations); keys > mostKeys || size > mostBytes {
+		return nil, guest.Wrong("action %s: want at most %d keys and %d bytes, got %d and %d; %s", intent, mostKeys, mostBytes, keys, size, advice)
 	}
 	return m, nil
+}
+
+// Invalid is the first thing that no pod may have. The API server takes much memory to report all of a patch, and
+// doesn't check a binding: nobody could update the pod afterwards.
+func (m *Patch) Invalid() error {
+	for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
+		if value := m.Labels[key]; value != nil && len(validation.IsQualifiedName(key))+len(validation.IsValidLabelValue(*value)) > 0 {
+			return fmt.Errorf("want a valid label, got %.100q: %.100q", key, *value)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(m.Annotations)) {
+		if m.Annotations[key] != nil && len(validation.IsQualifiedName(strings.ToLower(key))) > 0 {
+			return fmt.Errorf("want a valid annotation key, got %.100q", key)
+		}
+	}
+	return nil
 }
 
 // ErrBound is why a pod that has a node isn't patched.

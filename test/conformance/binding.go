@@ -226,6 +226,8 @@ func testBinding(t *testing.T, e Engine) {
 		"permit":                 {"{permit: reject}", "told to reject"},
 		"permit pending":         {"{permit: pending}", "told to be pending"},
 		"pre_bind":               {"{preBind: reject}", "told to reject"},
+		"an invalid label":       {"{preBind: patch, tag: '!'}", "want a valid label"},
+		"an invalid annotation":  {"{bind: invalid}", "want a valid annotation key"},
 		"a timeout before today": {"{permit: wait, timeout: -1}", "permit: bad_result: timeout_ns: want 0 or more, got -1"},
 	} {
 		t.Run("refused at "+point, func(t *testing.T) {

@@ -261,6 +261,8 @@ func (b *binder) Bind(c *berth.Cycle, pod berth.Pod, _ berth.Node) *berth.Status
 		c.BindPod("bound-by", b.tag)
 	case "overwrite":
 		c.BindPod("reserve", b.tag)
+	case "invalid":
+		c.BindPod("!", b.tag)
 	case "twice":
 		c.BindPod()
 		c.BindPod()
