@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -112,15 +113,17 @@ func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state f
 	return status
 }
 
-// RunPlacementFeasiblePlugins gives up a set of nodes before its first pod if no more are to be tried. It isn't enough to
-// reject each pod: for a group that has its minimum already, the scheduler would keep all these rejections.
+// RunPlacementFeasiblePlugins is called before a group's first pod is tried on a set of nodes, and after each.
 func (f *wrapped) RunPlacementFeasiblePlugins(ctx context.Context, state fwk.PlacementCycleState, group fwk.PodGroupInfo, progress framework.PlacementProgress) *fwk.Status {
-	if group.GetPodGroup() != nil && progress.Remaining > 0 && progress.Remaining == len(group.GetUnscheduledPods()) {
-		if status := f.cycles.Overdue(state.GetPodGroupSchedulingCycle()); status != nil {
-			return status.WithPlugin(Name)
-		}
+	status := f.Framework.RunPlacementFeasiblePlugins(ctx, state, group, progress)
+	switch {
+	case group.GetPodGroup() == nil || len(group.GetUnscheduledPods()) == 0:
+	case progress.Remaining == len(group.GetUnscheduledPods()):
+		return cmp.Or(f.cycles.BeginSet(state.GetPodGroupSchedulingCycle(), group.GetKey()), status)
+	case progress.Remaining == 0 && status.IsSuccess():
+		f.cycles.KeepSet(state.GetPodGroupSchedulingCycle())
 	}
-	return f.Framework.RunPlacementFeasiblePlugins(ctx, state, group, progress)
+	return status
 }
 
 // TotalBatchedPods is what upstream's tests ask a profile for.

@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"math/big"
 	"runtime"
 	"slices"
 	"sync"
@@ -47,6 +48,7 @@ type Cycle struct {
 	shunning []*CyclePolicy // see CyclePolicy.shuns
 	without  []LeftOut      // policies that match, but can't run and are ignored
 	narrowed []string       // policies that left only the nodes of Order
+	within   big.Int        // a bit for each place of Order: thousands of cycles may be kept
 	sets     []*scoreSet    // one a PreScore
 	sampling sampling       // of slots at Filter
 	Rejected bool           // as unschedulable in PreFilter, so no node was tried

@@ -172,6 +172,9 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 	t := Part{Cp: cp, scene: c}.with(cp.lock(), abi.Unreserve)
 	defer t.end()
 	t.freeStates()
+	cp.reasonsMu.Lock()
+	cp.reasons = nil // the scheduler keeps the cycles of a group's rejected pods
+	cp.reasonsMu.Unlock()
 	if t.turn.keeps != nil {
 		*t.turn.keeps--
 	}

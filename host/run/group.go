@@ -29,6 +29,7 @@ type groupCycle struct {
 	ended  sync.Once           // by the next cycle, or when the root's state is gone
 	failed sets.Set[types.UID] // its pods, once its simulation is over and another plugin may look for victims
 	time   groupTime
+	kept   groupMemory
 }
 
 // groupRef is a group in the state of a root.
@@ -137,9 +138,9 @@ func (s *stage) turn(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, 
 		switch n := len(s.open); {
 		case n == 0:
 		case s.open[n-1].assumed.Load():
-			s.open[n-1].Pause()
+			g.kept.pause(s.open[n-1])
 		default:
-			g.time.rejected += 1 + int(s.open[n-1].Tried.Load())/NodesPerPlaced
+			g.kept.inSet += 1 + int(s.open[n-1].Tried.Load())/nodesPerPlaced
 			s.open[n-1].End()
 			s.open[n-1].MoveOn() // the scheduler keeps its state
 			s.open = s.open[:n-1]
@@ -279,6 +280,9 @@ func (x *Cycles) EndSimulation(set *ActiveSet, handle fwk.Handle) error {
 		c.End()
 	}
 	s.open = nil
+	if s.group != nil {
+		s.group.kept = groupMemory{}
+	}
 	if g := s.group; s.simulating && g != nil && s.own < len(g.cycles) {
 		for _, c := range g.cycles[s.own:] {
 			c.End()

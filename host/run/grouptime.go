@@ -4,7 +4,6 @@ package run
 
 import (
 	"math/rand/v2"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,8 +13,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/clip"
-	"github.com/berth-scheduler/berth/host/guest"
 )
 
 // A group's attempt has a cycle for each of its pods on each set of nodes, and nobody else is scheduled
@@ -24,19 +21,6 @@ import (
 const (
 	GroupTime  = 10 * time.Second
 	MemberTime = 100 * time.Millisecond
-)
-
-// MaxPlaced is how often a group's pods may be tried in the sets that a policy proposed. The scheduler
-// keeps their states for each time. For a rejected pod it also keeps a status per node: NodesPerPlaced take as much as a state.
-const (
-	MaxPlaced      = 1 << 15
-	NodesPerPlaced = 64
-)
-
-// It also keeps the reasons of each rejection. After GroupReasonBytes in an attempt, a policy's are cut to shortReason.
-const (
-	GroupReasonBytes = 4 << 20
-	shortReason      = 256
 )
 
 const (
@@ -52,7 +36,6 @@ type groupTime struct {
 	tried    sets.Set[types.UID]
 	took     map[*Version]*policyTime
 	out      sets.Set[*Version] // have no time left, however many pods follow
-	rejected int                // pods, as they count for MaxPlaced
 	preempts bool               // it has come to look for victims
 	cut      *fwk.Status        // why a cycle began without a policy, if one did
 
@@ -75,6 +58,7 @@ type proposal struct {
 	group string
 	at    time.Time
 	over  bool
+	begun sets.Set[string] // groups that have had a set since then
 }
 
 func newGroupTime() groupTime {
@@ -101,37 +85,12 @@ func (g *groupTime) admits(cp *CyclePolicy, pod *v1.Pod) bool {
 func (s *stage) overdue(pod *v1.Pod) bool {
 	g := &s.group.time
 	p := g.proposal
-	if p != nil && !p.over && (time.Since(p.at) > timeFor(len(g.tried)) || len(s.open)+g.rejected >= MaxPlaced) {
+	if p != nil && !p.over && (time.Since(p.at) > timeFor(len(g.tried)) || len(s.open)+s.group.kept.rejected >= MaxPlaced) {
 		p.over = true
 		s.overran.add(p.group, time.Now(), overranFor)
 		g.cutShort(p.by, pod, slowPlacements)
 	}
 	return p != nil && p.over
-}
-
-// Overdue is why no further set of nodes is tried for a group, or nil.
-func (x *Cycles) Overdue(state fwk.PodGroupCycleState) *fwk.Status {
-	d, _ := RootOf(state).Read(groupKey)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if g, ok := d.(*groupRef); ok && g.time.proposal != nil && g.time.proposal.over {
-		return fwk.NewStatus(fwk.Unschedulable, g.time.proposal.by.Name+": "+slowPlacements)
-	}
-	return nil
-}
-
-// brief is a verdict about a pod as it may be kept: see GroupReasonBytes.
-func (cp *CyclePolicy) brief(said guest.Verdict) guest.Verdict {
-	if cp.inGroup == nil {
-		return said
-	}
-	for _, reason := range said.Reasons {
-		if cp.inGroup.said.Add(int64(len(reason))) > GroupReasonBytes {
-			said.Reasons = []string{strings.Clone(clip.Dotted(said.Reasons[0], shortReason))}
-			break
-		}
-	}
-	return said
 }
 
 func (g *groupTime) cutShort(e *Entry, pod *v1.Pod, why string) {
@@ -184,7 +143,7 @@ func (c *Cycle) Proposed(cp *CyclePolicy, group string, placements []*fwk.Placem
 	defer c.Cycles.mu.Unlock()
 	g := &c.group.time
 	if g.proposal == nil {
-		g.proposal = &proposal{by: cp.Entry, group: group, at: time.Now()}
+		g.proposal = &proposal{by: cp.Entry, group: group, at: time.Now(), begun: sets.New[string]()}
 	}
 	if s.overran.has(g.proposal.group, time.Now()) {
 		rand.Shuffle(len(placements), func(i, j int) { placements[i], placements[j] = placements[j], placements[i] })

@@ -12,7 +12,6 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
-	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
@@ -71,12 +70,8 @@ func TestProposedSets(t *testing.T) {
 	for name, c := range map[string]struct {
 		proposed bool
 		ago      time.Duration
-		rejected int32 // on so many nodes
 		want     int
-	}{
-		"kube-scheduler's": {false, 0, 0, MaxPlaced + 1}, "many": {true, -time.Hour, 0, MaxPlaced}, "slow": {true, time.Hour, 0, 1},
-		"rejected": {true, -time.Hour, 7 * NodesPerPlaced, MaxPlaced / 8},
-	} {
+	}{"kube-scheduler's": {false, 0, MaxPlaced + 1}, "many": {true, -time.Hour, MaxPlaced}, "slow": {true, time.Hour, 1}} {
 		v := testVersion(t, "p", "failurePolicy: Ignore", abi.GeneratePlacements)
 		h, _, _ := testHost(entryOf(v))
 		group, pod, nodes, placed := framework.NewCycleState(), hosttest.Pod("p"), hosttest.Nodes("n"), 0
@@ -86,14 +81,10 @@ func TestProposedSets(t *testing.T) {
 				break
 			}
 			cs := StateOf(state)
-			cs.Tried.Store(c.rejected)
-			if cs.assumed.Store(c.rejected == 0); c.proposed && placed == 0 {
+			if cs.assumed.Store(true); c.proposed && placed == 0 {
 				cs.Proposed(cs.Policies[0], "g", nil)
 				cs.group.time.proposal.at = time.Now().Add(-c.ago)
 			}
-		}
-		if got := h.cycles.Overdue(group); got.IsRejected() != c.proposed {
-			t.Errorf("%s: want further sets given up only if a policy proposed them, got %v", name, got)
 		}
 		sets := make([]*fwk.Placement, 100)
 		for i := range sets {
@@ -105,17 +96,6 @@ func TestProposedSets(t *testing.T) {
 		}
 		if h.cycles.End(); placed != c.want {
 			t.Errorf("%s: want %d pods placed, got %d", name, c.want, placed)
-		}
-	}
-}
-
-func TestReasonsOfGroup(t *testing.T) {
-	const each = abi.MaxReasons * abi.MaxReasonBytes
-	said := guest.Verdict{Code: abi.Unschedulable, Reasons: slices.Repeat([]string{strings.Repeat("x", abi.MaxReasonBytes)}, abi.MaxReasons)}
-	talk := &Talk{session: &session{Result: guest.Result{Verdict: said}}, Part: Part{Cp: &CyclePolicy{inGroup: new(policyTime)}}}
-	for sum := each; sum <= 2*GroupReasonBytes; sum += each {
-		if got := talk.Judge(); !got.IsRejected() || (len(got.Message()) < 2*shortReason) != (sum > GroupReasonBytes) {
-			t.Fatalf("after %d bytes: want a rejection, short only beyond the limit, got %s with %d bytes", sum, got.Code(), len(got.Message()))
 		}
 	}
 }

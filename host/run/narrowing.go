@@ -57,6 +57,9 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 	}
 	if allowed != nil {
 		cs.Order, cs.narrowed = cs.World.Index.Places(allowed), narrowed
+		for _, place := range slices.Backward(cs.Order) { // so that it grows once
+			cs.within.SetBit(&cs.within, int(place), 1)
+		}
 	}
 	if cs.Rejected = rejected != nil; cs.Rejected {
 		return nil, rejected
@@ -79,10 +82,7 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 // outside is the status of a node that PreFilter left out, else nil. The scheduler tries such a node all the
 // same if the pod is nominated to it, and preempts there if another policy rejected the pod in PreFilter.
 func (c *Cycle) outside(ni fwk.NodeInfo) *fwk.Status {
-	if c.narrowed == nil {
-		return nil
-	}
-	if _, in := slices.BinarySearch(c.Order, c.World.Index.Place(ni)); in {
+	if c.narrowed == nil || c.within.Bit(int(c.World.Index.Place(ni))) == 1 {
 		return nil
 	}
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("the node isn't in the sets of the policies %v together", c.narrowed))

@@ -25,7 +25,7 @@ type Scene struct {
 
 	// Group is the number of the pod group's cycle that it is a part of, 0 for a pod by itself.
 	Group uint64
-	Order []int32 // places in World.Index of what PreFilter narrowed the nodes to; nil is all
+	Order []int32 // places in World.Index of what PreFilter narrowed the nodes to, until Pause; nil is all
 	Node  *Given  // at Reserve, if a policy is asked beside later cycles
 	Slot  uint32  // of Node
 
@@ -49,11 +49,21 @@ func (s *Scene) MoveOn() {
 	s.counts, s.left = nil, true
 }
 
-// Pause drops what can be read again, while the scheduler is at other pods of the group.
+// Pause drops what only saves time, while the scheduler is at other pods of the group.
 func (s *Scene) Pause() {
 	s.nominated.mu.Lock()
 	defer s.nominated.mu.Unlock()
-	s.nominated.by = nil
+	s.nominated.by, s.Order = nil, nil
+}
+
+// Domains is how many entries the counts of pods have that are kept until MoveOn.
+func (s *Scene) Domains() (n int) {
+	s.countsMu.Lock()
+	defer s.countsMu.Unlock()
+	for _, c := range s.counts {
+		n += len(c.Pods)
+	}
+	return n
 }
 
 // About is the cycle's pod, or one of its group, whose namespace all of them share.

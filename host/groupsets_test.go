@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
+)
+
+// fullSets is a framework that rejects each pod, and has one answer about each set of nodes.
+type fullSets struct {
+	framework.Framework
+	node, set *fwk.Status
+}
+
+func (f fullSets) RunFilterPluginsWithNominatedPods(context.Context, fwk.CycleState, *v1.Pod, fwk.NodeInfo) *fwk.Status {
+	return f.node
+}
+
+func (f fullSets) RunPlacementFeasiblePlugins(context.Context, fwk.PlacementCycleState, fwk.PodGroupInfo, framework.PlacementProgress) *fwk.Status {
+	return f.set
+}
+
+// Rejected pods count where the scheduler keeps them: in sets that fit. On a full cluster, a group can still preempt.
+func TestRejectedInSets(t *testing.T) {
+	const sets, pods, nodes = 24, 256, 7 * 64 // a pod counts 8 times, so 16 sets reach the limit
+	for code, want := range map[fwk.Code]int{fwk.Success: 18, fwk.Wait: sets} {
+		h, _, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", abi.GeneratePlacements)))
+		f := &wrapped{Framework: fullSets{node: fwk.NewStatus(fwk.Unschedulable), set: fwk.NewStatus(code)}, cycles: &h.cycles}
+		group, list, tried := framework.NewCycleState(), hosttest.Nodes("n"), 0
+		inGroup := func() *framework.CycleState {
+			state := framework.NewCycleState()
+			state.SetPodGroupSchedulingCycle(group)
+			return state
+		}
+		goesOn := func(name string, remaining int) bool {
+			info := &framework.PodGroupInfo{Name: name, PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: make([]*v1.Pod, pods)}
+			return f.RunPlacementFeasiblePlugins(t.Context(), inGroup(), info, framework.PlacementProgress{Remaining: remaining}).Code() == code
+		}
+		first := h.cycles.Begin(inGroup(), "berth", hosttest.Pod("first"), list)
+		first.Proposed(first.Policies[0], "g", nil)
+		for ; tried < sets && goesOn("g", pods); tried++ {
+			for i := range pods {
+				state, pod := inGroup(), hosttest.Pod(fmt.Sprint(i))
+				h.cycles.Begin(state, "berth", pod, list)
+				for range nodes {
+					f.RunFilterPluginsWithNominatedPods(t.Context(), state, pod, list[0])
+				}
+			}
+			goesOn("g", 0)
+		}
+		if tried != want || (first.CutShort() == nil) != (want == sets) || !goesOn("sibling", pods) {
+			t.Errorf("%s: want %d sets for a limit of %d and one for a sibling, got %d, %v", code, want, run.MaxPlaced, tried, first.CutShort())
+		}
+		h.cycles.End()
+	}
+}
