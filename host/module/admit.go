@@ -43,7 +43,8 @@ func Admit(d *abi.Description, p *policy.Policy, start func(config []byte) (in *
 	if err := in.SetPod(pod); err != nil {
 		return err
 	}
-	defer in.ReadWith(readNothing)() // what tenants have created must not decide either
+	undo := in.ReadWith(readNothing) // what tenants have created must not decide either
+	defer undo()
 	var result guest.Result
 	for _, point := range []abi.Point{abi.Filter, abi.Score} {
 		if !slices.Contains(d.Points, point.String()) {
