@@ -194,7 +194,7 @@ func (u apiServerSetup) flags(port string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	caFile := filepath.Join(u.dir, "ca.crt")
+	caFile := filepath.Join(u.dir, clientCAFile)
 	frontProxyFile := filepath.Join(u.dir, "front-proxy-ca.crt")
 	if err := errors.Join(
 		os.WriteFile(caFile, u.ca.certPEM, 0o600),

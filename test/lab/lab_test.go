@@ -91,7 +91,8 @@ func TestLifecycle(t *testing.T) {
 	if err := c.StartKubelet(KubeletOptions{Heartbeat: 100 * time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
-	s, err := c.StartScheduler(ctx, SchedulerOptions{})
+	// It knows its clients before it has read anything from the API server.
+	s, err := c.StartScheduler(ctx, SchedulerOptions{Args: []string{"--authentication-skip-lookup"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,8 +27,8 @@ const KubeSchedulerUser = "system:kube-scheduler"
 // one to two seconds on an idle machine.
 const schedulerTimeout = 90 * time.Second
 
-// knownTimeout bounds how long a scheduler may take to know who signs clients.
-const knownTimeout = 5 * time.Second
+// clientCAFile has the authority that signs clients, among the cluster's private files.
+const clientCAFile = "ca.crt"
 
 // SchedulerOptions configures StartScheduler. The zero value is the stock
 // scheduler with its default profile.
@@ -127,6 +127,9 @@ func (c *Cluster) startScheduler(opts SchedulerOptions) (*Scheduler, error) {
 		"--config="+configFile,
 		"--authentication-kubeconfig="+opts.Kubeconfig,
 		"--authorization-kubeconfig="+opts.Kubeconfig,
+		// It would read this and the front proxy's authority from the API server while it
+		// serves already, and answer 401 for as long as it has only the latter.
+		"--client-ca-file="+filepath.Join(c.dir, clientCAFile),
 		"--bind-address=127.0.0.1",
 		"--secure-port="+port,
 		"--tls-cert-file="+certFile,
@@ -144,8 +147,7 @@ func (c *Cluster) startScheduler(opts SchedulerOptions) (*Scheduler, error) {
 	return &Scheduler{Process: process, URL: "https://127.0.0.1:" + port, client: client}, nil
 }
 
-// schedulerClient makes requests as the cluster's administrator, whom a
-// scheduler recognises by the client CA that it reads from the API server. It
+// schedulerClient makes requests as the cluster's administrator. It
 // trusts the cluster's own authority only: another process that took the port
 // is not mistaken for the scheduler.
 func (c *Cluster) schedulerClient() (*http.Client, error) {
@@ -179,23 +181,14 @@ func (s *Scheduler) Get(ctx context.Context, path string) ([]byte, error) {
 	return body, nil
 }
 
-// waitReady returns when the scheduler is ready, and knows who asks: a connection from before it
-// had read who signs clients stays anonymous. Without an API server it may never know.
 func (s *Scheduler) waitReady(ctx context.Context) error {
 	var last error
-	known := time.Now().Add(knownTimeout)
 	err := wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, schedulerTimeout, true, func(ctx context.Context) (bool, error) {
 		if !s.Alive() {
 			return false, fmt.Errorf("ended before it was ready: %w", errors.Join(s.err, errors.New(s.LogTail())))
 		}
-		if _, last = s.Get(ctx, "/readyz"); last != nil {
-			return false, nil
-		}
-		if _, err := s.Get(ctx, "/metrics"); err != nil && time.Now().Before(known) {
-			s.client.CloseIdleConnections()
-			return false, nil
-		}
-		return true, nil
+		_, last = s.Get(ctx, "/readyz")
+		return last == nil, nil
 	})
 	if wait.Interrupted(err) {
 		return fmt.Errorf("not ready: %w (%w); %s", err, last, s.LogTail())
