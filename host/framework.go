@@ -119,7 +119,7 @@ func (f *wrapped) RunPlacementFeasiblePlugins(ctx context.Context, state fwk.Pla
 	switch {
 	case group.GetPodGroup() == nil || len(group.GetUnscheduledPods()) == 0:
 	case progress.Remaining == len(group.GetUnscheduledPods()):
-		return cmp.Or(f.cycles.BeginSet(state.GetPodGroupSchedulingCycle(), group.GetKey()), status)
+		return cmp.Or(f.cycles.BeginSet(state.GetPodGroupSchedulingCycle(), group), status)
 	case progress.Remaining == 0 && status.IsSuccess():
 		f.cycles.KeepSet(state.GetPodGroupSchedulingCycle())
 	}

@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -35,7 +36,7 @@ func (f fullSets) RunPlacementFeasiblePlugins(context.Context, fwk.PlacementCycl
 // Rejected pods count where the scheduler keeps them: in sets that fit. On a full cluster, a group can still preempt.
 func TestRejectedInSets(t *testing.T) {
 	const sets, pods, nodes = 24, 256, 7 * 64 // a pod counts 8 times, so 16 sets reach the limit
-	for code, want := range map[fwk.Code]int{fwk.Success: 18, fwk.Wait: sets} {
+	for code, want := range map[fwk.Code]int{fwk.Success: 16, fwk.Wait: sets} {
 		h, _, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", abi.GeneratePlacements)))
 		f := &wrapped{Framework: fullSets{node: fwk.NewStatus(fwk.Unschedulable), set: fwk.NewStatus(code)}, cycles: &h.cycles}
 		group, list, tried := framework.NewCycleState(), hosttest.Nodes("n"), 0
@@ -45,7 +46,7 @@ func TestRejectedInSets(t *testing.T) {
 			return state
 		}
 		goesOn := func(name string, remaining int) bool {
-			info := &framework.PodGroupInfo{Name: name, PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: make([]*v1.Pod, pods)}
+			info := &framework.PodGroupInfo{Name: name, PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: slices.Repeat([]*v1.Pod{hosttest.Pod("p")}, pods)}
 			return f.RunPlacementFeasiblePlugins(t.Context(), inGroup(), info, framework.PlacementProgress{Remaining: remaining}).Code() == code
 		}
 		first := h.cycles.Begin(inGroup(), "berth", hosttest.Pod("first"), list)

@@ -49,17 +49,22 @@ func RootOf(state fwk.PodGroupCycleState) fwk.PodGroupCycleState {
 	}
 }
 
+// isAt says whether a state belongs to the group's cycle that the scheduler is at.
+func (s *stage) isAt(state fwk.PodGroupCycleState) bool {
+	d, _ := RootOf(state).Read(groupKey)
+	r, ok := d.(*groupRef)
+	return ok && r.groupCycle == s.group
+}
+
 // groupOf finds the cycle of a group, or begins it. A simulation that looks for
 // victims is part of the cycle that failed, though the framework gives it a state of
 // its own: while this host runs it, and when another plugin does, which is seen by the
 // copies of the nodes.
 func (s *stage) groupOf(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, nodes []fwk.NodeInfo) *groupCycle {
-	root := RootOf(state)
-	if d, err := root.Read(groupKey); err == nil {
-		if r, ok := d.(*groupRef); ok && r.groupCycle == s.group {
-			return r.groupCycle
-		}
+	if s.isAt(state) {
+		return s.group
 	}
+	root := RootOf(state)
 	if g := s.group; g != nil && (s.simulating || g.failed.Has(pod.UID) && s.world.Index.Copied(nodes)) {
 		g.failed = nil // the next time it is another attempt
 		g.time.preempts = true
@@ -135,16 +140,7 @@ func (s *stage) turn(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, 
 		g = s.groupOf(state, profile, pod, nodes)
 	}
 	if g != nil && g == s.group {
-		switch n := len(s.open); {
-		case n == 0:
-		case s.open[n-1].assumed.Load():
-			g.kept.pause(s.open[n-1])
-		default:
-			g.kept.inSet += 1 + int(s.open[n-1].Tried.Load())/nodesPerPlaced
-			s.open[n-1].End()
-			s.open[n-1].MoveOn() // the scheduler keeps its state
-			s.open = s.open[:n-1]
-		}
+		s.afterPod()
 		return g
 	}
 	for _, c := range s.open {

@@ -30,11 +30,27 @@ type groupMemory struct {
 	rejected int // pods in sets that fit, as they count for MaxPlaced
 	inSet    int // the same in the set that is being tried
 	domains  int
+	counted  int // open cycles whose domains these are
 }
 
-// pause is for a cycle that has a node, when the scheduler goes on to the next pod.
-func (m *groupMemory) pause(c *Cycle) {
-	c.Pause()
+// afterPod pauses the last cycle of the group if its pod has a node, and else ends it.
+func (s *stage) afterPod() {
+	m, n := &s.group.kept, len(s.open)
+	if n == 0 {
+		return
+	}
+	c := s.open[n-1]
+	if !c.assumed.Load() {
+		m.inSet += 1 + int(c.Tried.Load())/nodesPerPlaced
+		c.End()
+		c.MoveOn() // the scheduler keeps its state
+		s.open = s.open[:n-1]
+		return
+	}
+	if c.Pause(); m.counted == n {
+		return
+	}
+	m.counted = n
 	if m.domains += c.Domains(); m.domains > MaxGroupDomains {
 		c.MoveOn()
 	}
@@ -42,37 +58,35 @@ func (m *groupMemory) pause(c *Cycle) {
 
 // BeginSet is called before a group is tried on a set of nodes, and says why it isn't. It wouldn't do to reject each
 // pod: any set fits a group that has its minimum already. The first set is always tried, for the sake of the group's parent.
-func (x *Cycles) BeginSet(state fwk.PodGroupCycleState, group string) *fwk.Status {
-	x.mu.Lock()
+func (x *Cycles) BeginSet(state fwk.PodGroupCycleState, group fwk.PodGroupInfo) *fwk.Status {
+	s := x.lock()
 	defer x.mu.Unlock()
-	g := proposing(state)
-	if g == nil {
+	if !s.triesSets(state) {
 		return nil
 	}
-	p := g.time.proposal
-	if g.kept.inSet = 0; p.over && p.begun.Has(group) {
+	s.afterPod()
+	s.group.kept.inSet = 0
+	p := s.group.time.proposal
+	if s.overdue(group.GetUnscheduledPods()[0]) && p.begun.Has(group.GetKey()) {
 		return fwk.NewStatus(fwk.Unschedulable, p.by.Name+": "+slowPlacements)
 	}
-	p.begun.Insert(group)
+	p.begun.Insert(group.GetKey())
 	return nil
 }
 
 // KeepSet is called after the last pod, if the set fits.
 func (x *Cycles) KeepSet(state fwk.PodGroupCycleState) {
-	x.mu.Lock()
+	s := x.lock()
 	defer x.mu.Unlock()
-	if g := proposing(state); g != nil {
-		g.kept.rejected += g.kept.inSet
+	if s.triesSets(state) {
+		s.afterPod()
+		s.group.kept.rejected += s.group.kept.inSet
 	}
 }
 
-// proposing is a group's cycle, nil unless a policy has proposed sets in it.
-func proposing(state fwk.PodGroupCycleState) *groupCycle {
-	d, _ := RootOf(state).Read(groupKey)
-	if g, ok := d.(*groupRef); ok && g.time.proposal != nil {
-		return g.groupCycle
-	}
-	return nil
+// triesSets says whether a policy has proposed sets in a group's cycle.
+func (s *stage) triesSets(state fwk.PodGroupCycleState) bool {
+	return s.isAt(state) && s.group.time.proposal != nil
 }
 
 // brief is a verdict about a pod as it may be kept: see GroupReasonBytes.

@@ -57,11 +57,14 @@ func TestCountsOfGroup(t *testing.T) {
 	factory.Start(t.Context().Done())
 	client := &world.Client{Desc: &abi.Description{}, Counts: []abi.PodCount{{Label: "app", By: "zone"}}}
 	w.Count(t.Context(), client)
-	m := groupMemory{domains: MaxGroupDomains - 1}
+	s := &stage{group: &groupCycle{kept: groupMemory{domains: MaxGroupDomains - 1}}}
 	for _, want := range []int{1, 0} {
 		c := &Cycle{Scene: world.Scene{World: w, Pod: pod}}
 		_, err := c.PodCounts(client.Counts)
-		if m.pause(c); c.Domains() != want || err != nil {
+		c.assumed.Store(true)
+		s.open = append(s.open, c)
+		s.afterPod() // at the end of a set, and again at the next pod
+		if s.afterPod(); c.Domains() != want || err != nil {
 			t.Errorf("want %d domains kept, got %d, %v", want, c.Domains(), err)
 		}
 	}

@@ -82,7 +82,10 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 // outside is the status of a node that PreFilter left out, else nil. The scheduler tries such a node all the
 // same if the pod is nominated to it, and preempts there if another policy rejected the pod in PreFilter.
 func (c *Cycle) outside(ni fwk.NodeInfo) *fwk.Status {
-	if c.narrowed == nil || c.within.Bit(int(c.World.Index.Place(ni))) == 1 {
+	if c.narrowed == nil {
+		return nil
+	}
+	if place := c.World.Index.Place(ni); place >= 0 && c.within.Bit(int(place)) == 1 {
 		return nil
 	}
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("the node isn't in the sets of the policies %v together", c.narrowed))
