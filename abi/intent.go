@@ -57,7 +57,7 @@ func Intents() []IntentInfo {
 		{IntentMetric, false, nil, []KeyInfo{{"name", "string", "snake_case", true}, {"add", "float", "counts up by this", false}, {"set", "float", "is this from now on", false}}, "changes a metric of the policy's own; either add or set"},
 		{IntentState, false, nil, []KeyInfo{{"key", "string", "at most max_state_key_bytes", true}, {"value", "any", "what read state gives; null deletes the key", false}, {"ttl_ns", "int", "how long it is kept; 0 is until the policy goes", false}}, "keeps a value in the host, over calls and versions"},
 		{IntentPatch, true, []Point{Reserve, PreBind}, []KeyInfo{{"labels", "map", "strings, or null to remove one", false}, {"annotations", "map", "strings, or null to remove one", false}}, "changes the pod's metadata before it is bound"},
-		{IntentBind, true, []Point{Bind}, []KeyInfo{{"annotations", "map", "strings, added to the pod", false}}, "binds the pod to the node"},
+		{IntentBind, true, []Point{Bind}, []KeyInfo{{"annotations", "map", "strings, added to the pod; no keys of kubernetes.io or k8s.io", false}}, "binds the pod to the node"},
 		{IntentEvict, true, []Point{PostFilter, PodGroupPostFilter}, victims, "evicts pods of lower priority to make room"},
 		{IntentReclaim, true, []Point{PostFilter}, victims, "as evict, of any priority: takes back what was only lent"},
 	}

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -29,38 +30,39 @@ func (b *Berth) Bind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nod
 		return fwk.AsStatus(run.ErrClosed)
 	}
 	for i, cp := range cs.Policies {
-		wants, with, status := askBind(cs, i)
+		patch, status := askBind(cs, i)
 		if status != nil {
 			return status
 		}
-		if !wants {
+		if patch == nil {
 			continue
 		}
-		if err := keepsPromises(cs, i, with); err != nil {
+		latest := cmp.Or(current(b.handle.SharedInformerFactory().Core().V1().Pods().Lister(), pod), pod) // it may have waited
+		if err := patch.Unbindable(latest, cs.Patched); err != nil {
+			return fwk.AsStatus(fmt.Errorf("%s: %w", cp.Name, err))
+		}
+		if err := keepsPromises(cs, i, patch); err != nil {
 			return fwk.AsStatus(err)
 		}
-		return fwk.AsStatus(b.bindPod(whilePermitted(ctx, &cp.Client, abi.IntentBind), pod, node, with))
+		return fwk.AsStatus(b.bindPod(whilePermitted(ctx, &cp.Client, abi.IntentBind), pod, node, patch))
 	}
 	return fwk.NewStatus(fwk.Skip)
 }
 
 // keepsPromises checks the annotations of a policy's binding as a patch: the API server copies them to the pod.
-func keepsPromises(cs *run.CycleState, i int, annotations map[string]string) error {
+func keepsPromises(cs *run.CycleState, i int, patch *world.Patch) error {
 	if !cs.Promises() {
 		return nil
 	}
-	wanted, patch := cs.Promised(), world.Patch{Annotations: map[string]*string{}}
-	for key, value := range annotations {
-		patch.Annotations[key] = &value
-	}
-	wanted[i].Merge(&patch)
+	wanted := cs.Promised()
+	wanted[i].Merge(patch)
 	_, err := cs.Join(wanted)
 	return err
 }
 
-// askBind asks one policy. A fault, or an error, that is to be ignored is as Skip:
-// what the guest asked for in such a call isn't done.
-func askBind(cs *run.CycleState, i int) (wants bool, with map[string]string, _ *fwk.Status) {
+// askBind asks one policy for its binding's annotations, nil if it doesn't bind. A fault, or an error, that is
+// to be ignored is as Skip: what the guest asked for in such a call isn't done.
+func askBind(cs *run.CycleState, i int) (patch *world.Patch, _ *fwk.Status) {
 	status := cs.Ask(i, abi.Bind, func(t *run.Talk) (*fwk.Status, error) {
 		status, err := t.About(nil)
 		if err != nil || t.Result.Code == abi.Error {
@@ -74,25 +76,20 @@ func askBind(cs *run.CycleState, i int) (wants bool, with map[string]string, _ *
 		if len(intents) != want {
 			return nil, guest.Wrong("want %d action %s with %s, got %d", want, abi.IntentBind, t.Result.Code, len(intents))
 		}
-		patch, err := world.Written(&t.Result, abi.IntentBind)
-		if patch == nil {
-			return nil, err
-		}
-		if err := patch.Invalid(); err != nil {
-			return fwk.AsStatus(fmt.Errorf("%s: %w", t.Name, err)), nil
-		}
-		wants = true
-		with, err = world.Annotations(intents[0])
+		patch, err = world.Written(&t.Result, abi.IntentBind)
 		return nil, err
 	})
-	return wants, with, status
+	return patch, status
 }
 
 // bindPod binds a pod, which the API server does at most once.
-func (b *Berth) bindPod(ctx context.Context, pod *v1.Pod, node string, annotations map[string]string) error {
+func (b *Berth) bindPod(ctx context.Context, pod *v1.Pod, node string, patch *world.Patch) error {
 	binding := &v1.Binding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, Annotations: annotations},
+		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
 		Target:     v1.ObjectReference{Kind: "Node", Name: node},
+	}
+	for key, value := range patch.Annotations {
+		metav1.SetMetaDataAnnotation(&binding.ObjectMeta, key, *value) // no action bind has a null
 	}
 	if api := b.handle.APICacher(); api != nil { // with asynchronous API calls
 		done, err := api.BindPod(binding)

@@ -104,6 +104,7 @@ func (b *Berth) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, 
 	if err != nil {
 		return fwk.AsStatus(err)
 	}
+	cs.Patched = changes
 	err = changes.Send(ctx, b.handle.ClientSet(), pod)
 	if errors.Is(err, world.ErrBound) {
 		return placedFirst(pod, err)

@@ -189,7 +189,7 @@ func (c *Cycle) RemoveLabels(keys ...string) { c.patch("labels", removed(keys)) 
 func (c *Cycle) RemoveAnnotations(keys ...string) { c.patch("annotations", removed(keys)) }
 
 // BindPod binds the pod to the node, in Bind, and adds annotations to it, key
-// after value. Return nil with it.
+// after value. Return nil with it. Keys of kubernetes.io and k8s.io fail the attempt: patch these in PreBind.
 func (c *Cycle) BindPod(annotations ...string) {
 	if c.point != abi.Bind {
 		panic("berth: BindPod in " + pointName(c.point) + ": want it in bind")

@@ -52,6 +52,7 @@ type Cycle struct {
 	sets     []*scoreSet    // one a PreScore
 	sampling sampling       // of slots at Filter
 	Rejected bool           // as unschedulable in PreFilter, so no node was tried
+	Patched  world.Patch    // by PreBind
 	apart    int            // the first policy that filters and isn't in the joint
 
 	nominated locked.Value[map[string]*Trial] // by node: see Filtered

@@ -32,8 +32,8 @@ var actions = map[string]action{
 	abi.IntentMetric:   {checkMetric, countMetric},
 	abi.IntentAllow:    {checkHeld, allow},
 	abi.IntentReject:   {checkHeld, reject},
-	abi.IntentPatch:    {check: func(_ *Asking, v abi.Value) error { return (&Patch{}).Add(v) }},
-	abi.IntentBind:     {check: func(_ *Asking, v abi.Value) error { _, err := Annotations(v); return err }},
+	abi.IntentPatch:    {check: func(_ *Asking, v abi.Value) error { return (&Patch{}).add(v) }},
+	abi.IntentBind:     {check: checkBind},
 }
 
 // Asking is a call whose intents are carried out.

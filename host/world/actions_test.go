@@ -194,7 +194,7 @@ func TestPatch(t *testing.T) {
 		{"labels": map[string]any{"a": "1", "b": "1"}},
 		{"labels": map[string]any{"b": nil}, "annotations": map[string]any{"c": "2"}},
 	} {
-		if err := m.Add(hosttest.Value(t, tree)); err != nil {
+		if err := m.add(hosttest.Value(t, tree)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -293,6 +293,24 @@ func TestInvalidPatch(t *testing.T) {
 	for _, m := range []Patch{{Labels: key}, {Labels: value}, {Annotations: key}} {
 		if err := m.Invalid(); !strings.Contains(fmt.Sprint(err), `"!"`) {
 			t.Errorf("want the text named, got %v", err)
+		}
+	}
+}
+
+func TestUnbindable(t *testing.T) {
+	pod := hosttest.Pod("p")
+	pod.Annotations = map[string]string{"a": strings.Repeat("x", 256<<10-3-20), "gone": ""}
+	for key, want := range map[string]string{
+		"container.apparmor.security.beta.kubernetes.io/main": "set it with a patch",
+
+		"K8s.io/x":              "set it with a patch",
+		"x-k8s.io/x":            "<nil>",
+		"!":                     "want a valid annotation key",
+		strings.Repeat("k", 20): "<nil>",
+		strings.Repeat("k", 21): "shorten the pod's annotations",
+	} {
+		if err := (&Patch{Annotations: map[string]*string{key: new("")}}).Unbindable(pod, Patch{Annotations: map[string]*string{"b": new("c"), "gone": nil}}); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: want %s, got %v", key, want, err)
 		}
 	}
 }

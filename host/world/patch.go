@@ -10,11 +10,13 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -31,8 +33,8 @@ type Patch struct {
 	Annotations map[string]*string `json:"annotations,omitempty"`
 }
 
-// Add takes over what an intent patch asks for.
-func (m *Patch) Add(v abi.Value) error {
+// add takes over what an intent patch asks for.
+func (m *Patch) add(v abi.Value) error {
 	for _, part := range []struct {
 		key string
 		to  *map[string]*string
@@ -106,7 +108,7 @@ func patchOf(r *guest.Result, intent string, mostKeys, mostBytes int, advice str
 	}
 	m, size := &Patch{}, 0
 	for _, v := range intents {
-		if err := m.Add(v); err != nil {
+		if err := m.add(v); err != nil {
 			return nil, err
 		}
 	}
@@ -123,8 +125,7 @@ func patchOf(r *guest.Result, intent string, mostKeys, mostBytes int, advice str
 	return m, nil
 }
 
-// Invalid is the first thing that no pod may have. The API server takes much memory to report all of a patch, and
-// doesn't check a binding: nobody could update the pod afterwards.
+// Invalid is the first thing that no pod may have. The API server takes much memory to report all of a patch.
 func (m *Patch) Invalid() error {
 	for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
 		if value := m.Labels[key]; value != nil && len(validation.IsQualifiedName(key))+len(validation.IsValidLabelValue(*value)) > 0 {
@@ -138,6 +139,30 @@ func (m *Patch) Invalid() error {
 	}
 	return nil
 }
+
+// Unbindable is Invalid for the annotations of a pod's binding, which passes neither the validation nor the admission
+// of pods. With Kubernetes' own keys it could turn off AppArmor, and a pod with too many bytes can't be preempted.
+// The pod may not show yet what was sent before.
+func (m *Patch) Unbindable(pod *v1.Pod, sent Patch) error {
+	all := maps.Collect(maps.All(pod.Annotations))
+	for key, value := range sent.Annotations {
+		if delete(all, key); value != nil {
+			all[key] = *value
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(m.Annotations)) {
+		if ofKubernetes.MatchString(key) {
+			return fmt.Errorf("want no annotation of kubernetes.io or k8s.io in a binding, got %.100q; set it with a patch in pre_bind", key)
+		}
+		all[key] = *m.Annotations[key] // see checkBind
+	}
+	if err := apivalidation.ValidateAnnotationsSize(all); err != nil {
+		return fmt.Errorf("with the binding: %w; shorten the pod's annotations", err)
+	}
+	return m.Invalid()
+}
+
+var ofKubernetes = regexp.MustCompile(`(?i)(^|\.)(kubernetes|k8s)\.io/`)
 
 // ErrBound is why a pod that has a node isn't patched.
 var ErrBound = errors.New("it is already assigned to a node")
@@ -170,16 +195,13 @@ func (m *Patch) Send(ctx context.Context, client kubernetes.Interface, pod *v1.P
 	return nil
 }
 
-// Annotations are those of an intent bind.
-func Annotations(v abi.Value) (map[string]string, error) {
+// checkBind refuses annotations that a binding can't have.
+func checkBind(_ *Asking, v abi.Value) error {
 	values, _ := v.Get("annotations")
-	m := make(map[string]string, values.Len())
 	for i := range values.Len() {
-		x := values.At(i)
-		if x.Kind() != abi.String {
-			return nil, fmt.Errorf("annotations: key %q: want a string, got %s", values.Key(i), x.Kind())
+		if kind := values.At(i).Kind(); kind != abi.String {
+			return fmt.Errorf("annotations: key %q: want a string, got %s", values.Key(i), kind)
 		}
-		m[values.Key(i)] = x.Text()
 	}
-	return m, nil
+	return nil
 }

@@ -220,15 +220,16 @@ func testBinding(t *testing.T, e Engine) {
 		order(t, "unpatched", p, "Reserve", "Permit", "PreBind", "Unreserve", "Reserve", "Permit", "PreBind", "Bind", "PostBind")
 	})
 	for point, row := range map[string]struct{ config, says string }{
-		"reserve":                {"{reserve: reject}", "told to reject"},
-		"reserve pending":        {"{reserve: pending}", "told to be pending"},
-		"reserve unresolvable":   {"{reserve: unresolvable}", "told to reject for good"},
-		"permit":                 {"{permit: reject}", "told to reject"},
-		"permit pending":         {"{permit: pending}", "told to be pending"},
-		"pre_bind":               {"{preBind: reject}", "told to reject"},
-		"an invalid label":       {"{preBind: patch, tag: '!'}", "want a valid label"},
-		"an invalid annotation":  {"{bind: invalid}", "want a valid annotation key"},
-		"a timeout before today": {"{permit: wait, timeout: -1}", "permit: bad_result: timeout_ns: want 0 or more, got -1"},
+		"reserve":                     {"{reserve: reject}", "told to reject"},
+		"reserve pending":             {"{reserve: pending}", "told to be pending"},
+		"reserve unresolvable":        {"{reserve: unresolvable}", "told to reject for good"},
+		"permit":                      {"{permit: reject}", "told to reject"},
+		"permit pending":              {"{permit: pending}", "told to be pending"},
+		"pre_bind":                    {"{preBind: reject}", "told to reject"},
+		"an invalid label":            {"{preBind: patch, tag: '!'}", "want a valid label"},
+		"an invalid annotation":       {"{bind: invalid}", "want a valid annotation key"},
+		"an annotation of kubernetes": {"{bind: unconfined}", "want no annotation of kubernetes.io"},
+		"a timeout before today":      {"{permit: wait, timeout: -1}", "permit: bad_result: timeout_ns: want 0 or more, got -1"},
 	} {
 		t.Run("refused at "+point, func(t *testing.T) {
 			ns := "no-" + strings.NewReplacer(" ", "-", "_", "-").Replace(point)

@@ -263,6 +263,8 @@ func (b *binder) Bind(c *berth.Cycle, pod berth.Pod, _ berth.Node) *berth.Status
 		c.BindPod("reserve", b.tag)
 	case "invalid":
 		c.BindPod("!", b.tag)
+	case "unconfined":
+		c.BindPod("container.apparmor.security.beta.kubernetes.io/main", "unconfined")
 	case "twice":
 		c.BindPod()
 		c.BindPod()
