@@ -182,8 +182,10 @@ func (e *Encoder) addresses(pods []fwk.PodInfo) map[string]uint32 {
 	return ids
 }
 
+func longAddress(port v1.ContainerPort) bool { return len(port.HostIP) > maxAddress }
+
 func (e *Encoder) address(pod *v1.Pod, port v1.ContainerPort) (uint32, bool) {
-	if len(port.HostIP) > maxAddress {
+	if longAddress(port) {
 		return 0, false
 	}
 	return e.strings.IDOf(pod.Namespace, port.HostIP)

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -86,12 +87,20 @@ func (e *Encoder) cutOnNode(index uint32, pod *v1.Pod, total fwk.Resource) bool 
 		return listed && owner != nil && longOwner(owner)
 	case abi.PodResources:
 		return listed && !fewResources(pod, total)
+	case abi.PodPorts, abi.PodVolumes:
+		return e.reads.Node&(1<<gathered[index]) != 0 && hasLongTexts[index](pod)
 	}
 	return index == abi.PodPodAffinity && e.reads.Node&(1<<abi.NodePodAffinity) != 0 && !showsTerms(pod)
 }
 
 // gathered are the sections of a pod that a node has for all its pods together.
 var gathered = map[uint32]uint32{abi.PodPorts: abi.NodePorts, abi.PodVolumes: abi.NodePVCs, abi.PodPodAffinity: abi.NodePodAffinity}
+
+// hasLongTexts says whether a node lacks entries of such a section, because no address or claim can be so long.
+var hasLongTexts = map[uint32]func(*v1.Pod) bool{
+	abi.PodPorts:   oncePerPod(func(pod *v1.Pod) bool { return slices.ContainsFunc(placedPorts(pod), longAddress) }),
+	abi.PodVolumes: oncePerPod(func(pod *v1.Pod) bool { return len(slices.Collect(framework.PodPVCKeys(pod))) > len(placedClaims(pod)) }),
+}
 
 // crowdedOut says whether the policy has seen such a section without the entries of the pod's namespace.
 func (e *Encoder) crowdedOut(index uint32, o Other) bool {

@@ -105,6 +105,19 @@ func TestOtherPodNoMoreThanOnNode(t *testing.T) {
 	}
 }
 
+func TestOtherPodWithLongTexts(t *testing.T) {
+	long := strings.Repeat("1", abi.MaxNamePartBytes+1)
+	ni := nodeInfo(&v1.Node{}, st.MakePod().PVC("data").PVC(long).ContainerPort([]v1.ContainerPort{{HostPort: 80}, {HostPort: 81, HostIP: long}}).Obj())
+	for ofNode, want := range map[string]string{"node.labels": "2 2 []", "node.ports": "1 2 [pod.ports]", "node.pvcs": "2 1 [pod.volumes]"} {
+		table := newTable()
+		rec, _ := view.NewEncoder(table, []string{ofNode, "pod.ports", "pod.volumes"}).OtherPod(nil, firstOf(ni))
+		lens, incomplete := sections(t, rec, table, abi.PodSections)
+		if got := fmt.Sprint(lens["pod.ports"], lens["pod.volumes"], incomplete); got != want {
+			t.Errorf("%s: want %s, got %s", ofNode, want, got)
+		}
+	}
+}
+
 // A pod has its terms just if its node had room for those of its namespace.
 func TestOtherPodCrowdedOut(t *testing.T) {
 	pods := func(namespace string, n int) []*v1.Pod {
