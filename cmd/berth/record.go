@@ -116,7 +116,7 @@ func (a *schedulerAccess) addTo(cmd *cobra.Command) {
 }
 
 // errNoScheduler is for a cluster whose scheduler can't be found.
-var errNoScheduler = errors.New("want the scheduler's pod")
+var errNoScheduler = errors.New("the scheduler's pod can't be found")
 
 // record asks the scheduler for its record. See record.Path for what can be asked.
 func (l *liveCluster) record(ctx context.Context, a schedulerAccess, ask url.Values) (io.ReadCloser, error) {
@@ -218,11 +218,11 @@ func (l *liveCluster) leader(ctx context.Context) (*v1.Pod, error) {
 	lease, err := l.client.CoordinationV1().Leases(namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		return nil, fmt.Errorf("%w, which holds lease %s/%s, got no lease; give its URL by --scheduler", errNoScheduler, namespace, name)
+		return nil, fmt.Errorf("%w: want the lease %s/%s, got no lease; pass the scheduler's URL with --scheduler", errNoScheduler, namespace, name)
 	case err != nil:
 		return nil, err
 	case lease.Spec.HolderIdentity == nil || *lease.Spec.HolderIdentity == "":
-		return nil, fmt.Errorf("%w, which holds lease %s/%s, got a free lease: no scheduler works", errNoScheduler, namespace, name)
+		return nil, fmt.Errorf("%w: want a holder of the lease %s/%s, got a free lease: no scheduler works", errNoScheduler, namespace, name)
 	}
 	host, _, _ := strings.Cut(*lease.Spec.HolderIdentity, "_")
 	pods, err := l.client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
@@ -235,7 +235,7 @@ func (l *liveCluster) leader(ctx context.Context) (*v1.Pod, error) {
 			return &pods.Items[i], nil
 		}
 	}
-	return nil, fmt.Errorf("%w %s, which holds lease %s/%s, got no such pod in the namespace; give its URL by --scheduler", errNoScheduler, host, namespace, name)
+	return nil, fmt.Errorf("%w: want pod %s, which holds the lease %s/%s, got no such pod in the namespace; pass the scheduler's URL with --scheduler", errNoScheduler, host, namespace, name)
 }
 
 func leaseOf(cfg *config.KubeSchedulerConfiguration) (namespace, name string) {

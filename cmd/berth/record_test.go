@@ -33,9 +33,9 @@ func TestLeader(t *testing.T) {
 	}{
 		{"deployment", []runtime.Object{lease("berth-b_1234"), pod("berth-a", "n1", false, 1), pod("berth-b", "n1", false, 2)}, "berth-b", 2, ""},
 		{"static pod", []runtime.Object{lease("n2_1234"), pod("kube-scheduler-n1", "n1", true, 1), pod("etcd-n2", "n2", true, 3), pod("kube-scheduler-n2", "n2", true, 2)}, "kube-scheduler-n2", 2, ""},
-		{"process", []runtime.Object{lease("laptop_1234"), pod("berth-a", "n1", false, 1)}, "", 0, "want the scheduler's pod laptop"},
+		{"process", []runtime.Object{lease("laptop_1234"), pod("berth-a", "n1", false, 1)}, "", 0, "want pod laptop"},
 		{"nobody", []runtime.Object{lease("")}, "", 0, "no scheduler works"},
-		{"no lease", nil, "", 0, "give its URL by --scheduler"},
+		{"no lease", nil, "", 0, "pass the scheduler's URL with --scheduler"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := &liveCluster{client: fake.NewClientset(c.objects...)}

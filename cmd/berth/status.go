@@ -51,8 +51,8 @@ Exit codes if you give a NAME or --wait:
   0  the newest version of each policy is active
   1  the cluster can't be reached, or a permission is missing
   2  the command line is wrong
-  3  a policy isn't active: it has failed, it is suspended, the scheduler never asks
-     it, or the scheduler rejected the newest version and still uses an older one
+  3  a policy isn't active: it is Failed, Quarantined or Suspended, the scheduler never
+     asks it, or the scheduler rejected the newest version and still uses an older one
   4  the scheduler hasn't decided on the newest version, with --wait: within --timeout
   5  there is no policy with this name`,
 		Example: `  berth status

@@ -104,11 +104,23 @@ func joinOr(list []string) string {
 	return s
 }
 
-func writeJSON(to interface{ Write([]byte) (int, error) }, v any) error {
-	e := json.NewEncoder(to)
+// controls are the characters that JSON may have as they are. YAML may not, and terminals obey some.
+var controls = regexp.MustCompile(`[\x7f-\x9f\x{fffe}\x{ffff}]`)
+
+func escapeControls(text []byte) []byte {
+	return controls.ReplaceAllFunc(text, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, bytes.Runes(c)[0]) })
+}
+
+func writeJSON(to io.Writer, v any) error {
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
 	e.SetEscapeHTML(false) // signatures have arrows
 	e.SetIndent("", "  ")
-	return e.Encode(v)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := to.Write(escapeControls(text.Bytes()))
+	return err
 }
 
 // writeAs writes a value as json or yaml.
@@ -123,14 +135,11 @@ func writeAs(out io.Writer, format string, v any) error {
 	return err
 }
 
-// controls are the characters that JSON has as they are, and YAML doesn't.
-var controls = regexp.MustCompile(`[\x7f-\x9f\x{fffe}\x{ffff}]`)
-
 // toYAML is yaml.Marshal, which reads JSON as YAML, for texts that users may have written.
 func toYAML(v any) ([]byte, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
-	return yaml.JSONToYAML(controls.ReplaceAllFunc(text, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, bytes.Runes(c)[0]) }))
+	return yaml.JSONToYAML(escapeControls(text))
 }

@@ -61,3 +61,10 @@ func TestToYAML(t *testing.T) {
 		t.Errorf("want %q, got %q, %v", want, got, err)
 	}
 }
+
+func TestJSONForTerminals(t *testing.T) {
+	var out strings.Builder
+	if err := writeJSON(&out, "\u009b2J"); err != nil || out.String() != `"\u009b2J"`+"\n" {
+		t.Errorf("want the control character escaped, got %q, %v", &out, err)
+	}
+}

@@ -185,7 +185,7 @@ func (e *Explanation) happened(pod string, a *Attempt) string {
 	if e.Pod.Node != "" {
 		said := fmt.Sprintf("%s runs on node %s. The scheduler chose it %s, in attempt %d.", pod, e.Pod.Node, e.ago(a.Time), a.Number)
 		if now.Node != "" && !slices.Contains(now.Best(), e.Pod.Node) {
-			said += fmt.Sprintf(" It would choose node %s now, since the cluster has changed.", now.Node)
+			said += fmt.Sprintf(" It would choose node %s now.", now.Node)
 		}
 		return said
 	}

@@ -95,11 +95,11 @@ func (e *Explanation) outcome() string {
 		}
 		return fmt.Sprintf("%s runs on node %s, which the scheduler would also choose now.", pod, e.Pod.Node)
 	case e.Pod.Node != "" && d.Node != "":
-		return fmt.Sprintf("%s runs on node %s. The scheduler would choose node %s now, since the cluster has changed.", pod, e.Pod.Node, d.Node)
+		return fmt.Sprintf("%s runs on node %s. The scheduler would choose node %s now.", pod, e.Pod.Node, d.Node)
 	case e.Pod.Node != "" && d.Failure != "":
 		return fmt.Sprintf("%s runs on node %s. In a new attempt, %s.", pod, e.Pod.Node, Unfit(d))
 	case e.Pod.Node != "":
-		return fmt.Sprintf("%s runs on node %s. It would fit no node now, since the cluster has changed.", pod, e.Pod.Node)
+		return fmt.Sprintf("%s runs on node %s. It would fit no node now.", pod, e.Pod.Node)
 	case len(d.Gates) > 0:
 		return pending + ": the scheduler doesn't try it yet."
 	case d.Nodes == 0:
