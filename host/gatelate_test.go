@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
@@ -35,7 +36,7 @@ func TestLateAnswer(t *testing.T) {
 	}
 	asked := run.QuarantineAfter
 	for ; !v.Health.Quarantined(hosttest.Now); asked-- {
-		v.Health.FaultAt(abi.PreEnqueue, hosttest.Now)
+		v.FaultedAt(abi.PreEnqueue, &guest.Fault{Cause: guest.Trap, Err: errors.New("again")}, pod)
 	}
 	if asked != 1 {
 		t.Errorf("want the policy asked once, got %d", asked)

@@ -44,11 +44,11 @@ func (m *Manager) saysTo(policy string) func(namespace string, level uint32, lin
 		}
 		switch level {
 		case abi.LogError:
-			logger.Error(errors.New(line), "Policy says")
+			logger.Error(errors.New(line), "Policy says", "namespace", namespace)
 		case abi.LogWarning, abi.LogInfo:
-			logger.Info("Policy says", "line", line)
+			logger.Info("Policy says", "line", line, "namespace", namespace)
 		default:
-			logger.V(4).Info("Policy says", "line", line)
+			logger.V(4).Info("Policy says", "line", line, "namespace", namespace)
 		}
 	}
 }

@@ -3,8 +3,9 @@
 package fleet
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -21,9 +22,13 @@ func (m *Manager) restoreQuarantine(d *source.Document, v *run.Version) (goOn fu
 	if c, err := m.storedCopy(d); err == nil && c != nil && c.Quarantine != nil {
 		now := m.World.Clock()
 		if left := remaining(c.Quarantine, v, now); left > 0 {
-			v.Health.Restore(c.Quarantine.Times, now.Add(left), c.Quarantine.Namespaces)
+			q := run.Quarantine{Namespace: cmp.Or(c.Quarantine.Namespaces...), For: left}
+			v.Health.Restore(c.Quarantine.Times, now.Add(left), q.Namespace)
 			v.NoteFault(run.InCycles, c.Quarantine.Reason)
-			return func() { go m.awaitRelease(v, left, c.Quarantine.Reason) }
+			return func() {
+				m.wakeAfter(v, q)
+				go m.awaitRelease(v, left, c.Quarantine.Reason)
+			}
 		}
 	}
 	return func() {}
@@ -39,31 +44,38 @@ func remaining(q *store.Quarantine, v *run.Version, now time.Time) time.Duration
 }
 
 // Quarantine records that a policy is in quarantine. Nobody waits for that.
-func (m *Manager) Quarantine(v *run.Version, d time.Duration, times int, reason string) {
+func (m *Manager) Quarantine(v *run.Version, q run.Quarantine, reason string) {
+	if m.wakeAfter(v, q); q.Alone {
+		m.Logger.Info("Policy quarantined for one namespace", "policy", v.Name, "namespace", q.Namespace, "for", q.For)
+		return
+	}
 	go func() {
 		m.Scheduler.Swapped()
 		if p := m.policies.RLock(); m.store != nil && p.of(v) != nil { // the copy may be its successor's by now
-			m.store.SetQuarantine(v.Key, &store.Quarantine{ModuleDigest: v.Module.Digest, PolicyHash: v.Policy.Hash(), Times: times, Until: m.World.Clock().Add(d), Namespaces: v.Health.Namespaces(), Reason: reason})
+			m.store.SetQuarantine(v.Key, &store.Quarantine{ModuleDigest: v.Module.Digest, PolicyHash: v.Policy.Hash(), Times: q.Times, Until: m.World.Clock().Add(q.For), Namespaces: strings.Fields(q.Namespace), Reason: reason})
 		}
 		m.policies.RUnlock()
-		m.awaitRelease(v, d, reason)
+		m.awaitRelease(v, q.For, reason)
 	}()
 }
 
-// QuarantineFor tries the pods of a namespace again when the quarantine for them is over.
-// The policy goes on deciding about all others.
-func (m *Manager) QuarantineFor(v *run.Version, namespace string, d time.Duration) {
-	m.Logger.Info("Policy quarantined for one namespace, since it works for others", "policy", v.Name, "namespace", namespace, "for", d)
-	time.AfterFunc(d, func() {
-		if !m.World.Closed.Load() {
-			m.Scheduler.TryAgain(v.Name, namespace)
-			m.offerRoom(v, namespace)
+// wakeAfter tries the pods of a quarantine again when it is over. A policy that was ignored has
+// rejected none, but may be the only one that can make room for them.
+func (m *Manager) wakeAfter(v *run.Version, q run.Quarantine) {
+	time.AfterFunc(q.For, func() {
+		if m.World.Closed.Load() {
+			return
+		}
+		m.Scheduler.TryAgain(v.Name, q.Namespace)
+		if makesRoom(nil, v) && v.Ignores(abi.PostFilter, nil) {
+			m.Scheduler.TryPending(func(pod *v1.Pod) bool {
+				return (q.Namespace == "" || q.Namespace == pod.Namespace) && v.Policy.Matches(pod.Spec.SchedulerName, pod, nil)
+			})
 		}
 	})
 }
 
-// awaitRelease reports a policy as quarantined and, when the time is over, frees
-// its pods: the policy is on probation.
+// awaitRelease reports a policy as quarantined and, when the time is over, as on probation.
 func (m *Manager) awaitRelease(v *run.Version, d time.Duration, reason string) {
 	note := func(why string) (decides bool) {
 		return m.change(func(p *policies) effects { return p.quarantined(v, why) }).standing != nil
@@ -76,24 +88,9 @@ func (m *Manager) awaitRelease(v *run.Version, d time.Duration, reason string) {
 	case <-time.After(d):
 	}
 	if v.Health.Quarantined(m.World.Clock()) {
-		return // again, by a cycle that was under way
+		return // again
 	}
-	if !note("") {
-		return // replaced
-	}
-	if m.store != nil {
+	if note("") && m.store != nil {
 		m.store.SetQuarantine(v.Key, nil)
-	}
-	m.Scheduler.TryAgain(v.Name, "")
-	m.offerRoom(v, v.Health.Namespaces()...)
-}
-
-// offerRoom wakes the pods of some namespaces, or of all, after a quarantine. A policy that was ignored has
-// rejected none, but may be the only one that can make room for them.
-func (m *Manager) offerRoom(v *run.Version, namespaces ...string) {
-	if makesRoom(nil, v) && v.Ignores(abi.PostFilter, nil) {
-		m.Scheduler.TryPending(func(pod *v1.Pod) bool {
-			return (len(namespaces) == 0 || slices.Contains(namespaces, pod.Namespace)) && v.Policy.Matches(pod.Spec.SchedulerName, pod, nil)
-		})
 	}
 }

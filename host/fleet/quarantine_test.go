@@ -5,6 +5,7 @@ package fleet
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -46,7 +47,7 @@ func TestClockJump(t *testing.T) {
 			t.Errorf("%s: want %v left, got %v", name, test.want, got)
 		}
 	}
-	v.Health.Restore(3, now.Add(remaining(of(time.Hour), v, now)), nil)
+	v.Health.Restore(3, now.Add(remaining(of(time.Hour), v, now)), "")
 	if !v.Health.Quarantined(now.Add(run.QuarantineMax-time.Second)) || v.Health.Quarantined(now.Add(run.QuarantineMax)) {
 		t.Errorf("want it over after %v", run.QuarantineMax)
 	}
@@ -76,6 +77,8 @@ func (r *messages) after(d time.Duration) (last string, count int) {
 	return r.list[len(r.list)-1], len(r.list)
 }
 
+var ends = regexp.MustCompile(` until \S+Z`)
+
 // failFor has a policy fail for pods of a namespace. With a large pod that is a matter of the namespace alone.
 func failFor(v *run.Version, namespace string, large bool, times int) {
 	pod := hosttest.PodOn("", namespace, "p", nil)
@@ -91,12 +94,15 @@ func TestStatusOfOwnQuarantines(t *testing.T) {
 	v, r := testVersion(t, "p", "", abi.Filter), &messages{m: m}
 	m.World.Clock, v.World, v.Keeper = time.Now, m.World, r
 	synctest.Test(t, func(t *testing.T) {
-		for i := range 100 {
-			failFor(v, fmt.Sprintf("n%02d", i), true, run.QuarantineAfter+2) // for 40 seconds
-			time.Sleep(time.Millisecond)
+		for _, pause := range []time.Duration{run.QuarantineBase, 0} { // the second lasts 20 seconds
+			for i := range 100 {
+				failFor(v, fmt.Sprintf("n%02d", i), true, run.QuarantineAfter)
+				time.Sleep(time.Millisecond)
+			}
+			time.Sleep(pause)
 		}
 		const want = "quarantined for namespaces: n00, n01, n02, n03, n04, 95 more; last fault: "
-		if got, _ := r.after(15 * time.Second); !strings.HasPrefix(got, want) {
+		if got, _ := r.after(15 * time.Second); !strings.HasPrefix(ends.ReplaceAllString(got, ""), want) {
 			t.Errorf("want %q first, got %.100q", want, got)
 		}
 		if got, count := r.after(time.Minute); strings.Contains(got, "quarantined") || count > 7 {
@@ -122,7 +128,7 @@ func TestScopeOfQuarantine(t *testing.T) {
 	} {
 		failFor(v, c.namespace, false, c.faults)
 		r.Report(v)
-		if got := r.list[len(r.list)-1]; !strings.HasPrefix(got, c.want) {
+		if got := r.list[len(r.list)-1]; !strings.HasPrefix(ends.ReplaceAllString(got, ""), c.want) {
 			t.Errorf("want %q first, got %.100q", c.want, got)
 		}
 	}
@@ -138,7 +144,7 @@ func TestRoomAfterQuarantine(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m, scheduler := testManager(t, klog.Logger{})
 			defer m.queue.ShutDown()
-			m.QuarantineFor(testVersion(t, "p", "failurePolicy: Ignore", point), "a", time.Second)
+			m.Quarantine(testVersion(t, "p", "failurePolicy: Ignore", point), run.Quarantine{Namespace: "a", For: time.Second, Alone: true}, "")
 			time.Sleep(2 * time.Second)
 			wakes := func(namespace string) bool {
 				wanted := scheduler.wanted.Load()

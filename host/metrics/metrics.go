@@ -38,6 +38,7 @@ var (
 	MemoEvictions    = counter("memo_evictions_total", "Pod specs whose answers were removed from the answer cache to make room, by policy.", "policy")
 	MemoAudits       = counter("memo_audits_total", "Cached answers that were checked by asking the policy again, by policy and result (same, different).", "policy", "result")
 	Faults           = counter("faults_total", "Failed calls by policy, extension point and cause.", "policy", "extension_point", "cause")
+	Quarantines      = counter("quarantines_total", "Quarantines that began, for one namespace or for all, by policy.", "policy")
 	Swaps            = counter("swaps_total", "New versions of a policy, by policy and result (active, failed).", "policy", "result")
 	Instances        = counter("instances_total", "Module instances that were started, by policy.", "policy")
 	LiveVersions     = gauge("live_versions", "Loaded versions of a policy: the active one, and older ones that some pods still need.", "policy")
@@ -107,7 +108,7 @@ type vector interface {
 }
 
 // byPolicy are the metrics with a policy's name among their labels.
-var byPolicy = []vector{Calls, CallSeconds, Fuel, Verdicts, CacheHits, MemoMisses, MemoBytes, MemoEvictions, MemoAudits, Faults, Swaps, Instances, LiveVersions, GuestMemory, ViewsEncoded, ViewBytes, State, Evictions, BudgetViolations, DataSetAge, PolicyEvents, Count, Gauge, BoundWithout, ShadowPods, Limits, QueueWait}
+var byPolicy = []vector{Calls, CallSeconds, Fuel, Verdicts, CacheHits, MemoMisses, MemoBytes, MemoEvictions, MemoAudits, Faults, Quarantines, Swaps, Instances, LiveVersions, GuestMemory, ViewsEncoded, ViewBytes, State, Evictions, BudgetViolations, DataSetAge, PolicyEvents, Count, Gauge, BoundWithout, ShadowPods, Limits, QueueWait}
 
 var register sync.Once
 

@@ -21,7 +21,7 @@ func use() {
 	Register() // as a second scheduler of the process does
 	ModuleLoads.WithLabelValues("hit").Inc()
 	const p = "touched"
-	for _, v := range []*metrics.CounterVec{Instances, ViewsEncoded, ViewBytes, BudgetViolations, MemoEvictions} {
+	for _, v := range []*metrics.CounterVec{Instances, ViewsEncoded, ViewBytes, BudgetViolations, MemoEvictions, Quarantines, QueueWait} {
 		v.WithLabelValues(p).Inc()
 	}
 	for _, v := range []*metrics.CounterVec{Calls, Fuel, CacheHits, MemoMisses, MemoAudits, Swaps, Evictions, ShadowPods} {

@@ -122,10 +122,9 @@ func (quiet) EndAll(string, string, bool, string)      {}
 // nobody loaded a version.
 type nobody struct{}
 
-func (nobody) Report(*Version)                                 {}
-func (nobody) LogFault(*Version, *guest.Fault, *v1.Pod)        {}
-func (nobody) Quarantine(*Version, time.Duration, int, string) {}
-func (nobody) QuarantineFor(*Version, string, time.Duration)   {}
+func (nobody) Report(*Version)                          {}
+func (nobody) LogFault(*Version, *guest.Fault, *v1.Pod) {}
+func (nobody) Quarantine(*Version, Quarantine, string)  {}
 
 // testVersion is a version without an instance: what it answers must be known
 // before it is asked.

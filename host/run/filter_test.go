@@ -228,10 +228,7 @@ func TestTooLarge(t *testing.T) {
 			node.Labels = large
 			x.nodes[place].SetNode(node)
 			health := func() int {
-				h := &x.versions[0].Health
-				h.mu.Lock()
-				defer h.mu.Unlock()
-				return h.faults.rows[InCycles] + h.faults.rounds
+				return x.versions[0].Health.counted()
 			}
 			for i := range QuarantineAfter + 1 {
 				pod := hosttest.ClusterPod("large", fmt.Sprint("large-", i))

@@ -16,6 +16,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -39,9 +40,9 @@ const worksFor = time.Minute
 
 // Health counts the faults of a version. It is safe for concurrent use.
 //
-// Whoever knows a pod on which a policy fails could have it quarantined for everybody. So
-// while it works for others it is quarantined for the pods of that namespace alone, and
-// else for those of all namespaces in which it failed: others are still tried.
+// Whoever knows a pod on which a policy fails could have it quarantined for everybody. So each
+// namespace has its own quarantine, whose length follows from its own faults. If the policy works
+// for no other namespace, that quarantine is also the policy's state, which outlives a restart.
 type Health struct {
 	troubled atomic.Bool // there may be a quarantine: else nobody needs mu to know
 
@@ -51,16 +52,18 @@ type Health struct {
 
 // faults are what counts of those of a version, and the quarantines that they led to.
 type faults struct {
-	served [2]served // the last two namespaces for which it worked
-	alone  map[string]spell
-	rows   [64]int   // by point: attempts with a fault in a row
-	rounds int       // quarantines in a row
-	cause  abi.Point // of the last one
-	loaded bool      // it is from before a restart: cause isn't known
-	until  time.Time
-	failed map[string]bool // the namespaces of the faults that count; nil: all
+	served [2]served        // the last two namespaces for which it worked
+	spells map[string]spell // by namespace; "" is for all
+	state  spell            // the last that became the policy's state
+	forAll bool             // that one
+}
 
-	probation map[string]bool // the namespaces of the last quarantine, whatever has worked for them since; nil: all
+// Quarantine is one that begins.
+type Quarantine struct {
+	Namespace string // "": all
+	For       time.Duration
+	Times     int  // in a row
+	Alone     bool // it isn't the policy's state
 }
 
 // served is a namespace for which the policy worked, and when.
@@ -69,52 +72,68 @@ type served struct {
 	at        time.Time
 }
 
-// spell is what a policy does wrong for one namespace.
+// spell is faults without a success between them.
 type spell struct {
-	row, rounds int
-	cause       abi.Point // of the last fault: only a success there ends the spell
-	until       time.Time
+	row, rounds int       // faults and quarantines
+	cause       abi.Point // of the last fault
+	loaded      bool      // it is from before a restart: cause isn't known
+	until       time.Time // the end of the quarantine, or the last fault
 }
 
-// maxSpells is for how many namespaces a policy can be quarantined alone; with more it
-// isn't a matter of theirs.
+// endsAt says whether a success at a point ends the spell.
+func (s spell) endsAt(p abi.Point) bool { return s.cause == p || s.loaded }
+
+// maxSpells is with how many spells a policy that works for nobody is quarantined for all.
 const maxSpells = 256
 
-// faultOf is FaultAt for a pod of a namespace. alone says that the quarantine is for that
-// namespace only, as it always is for a pod that is very large.
-func (h *Health) faultOf(p abi.Point, namespace string, large bool, now time.Time) (d time.Duration, times int, alone bool) {
+// faultOf is FaultAt for a pod of a namespace. One that is very large never sets the policy's state.
+func (h *Health) faultOf(p abi.Point, namespace string, large bool, now time.Time) (q Quarantine) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	d, times, alone = h.faults.add(p, namespace, large, now)
-	if d > 0 {
+	f := &h.faults
+	if f.outFor(namespace, now) { // the attempt was under way
+		return q
+	}
+	if len(f.spells) >= maxSpells {
+		maps.DeleteFunc(f.spells, func(_ string, s spell) bool { return now.Sub(s.until) > QuarantineMax })
+	}
+	broken := !large && !f.worksBeside(namespace, now)
+	if broken && len(f.spells) >= maxSpells {
+		namespace = ""
+	}
+	last := f.spells[namespace]
+	s := spell{row: last.row + 1, cause: p, until: now}
+	if s.row >= QuarantineAfter || last.rounds > 0 || broken && now.Before(f.state.until) {
+		q = Quarantine{Namespace: namespace, For: pace.Backoff(QuarantineBase, QuarantineMax, last.rounds), Times: last.rounds + 1}
+		s = spell{rounds: q.Times, cause: p, until: now.Add(q.For)}
+		// Many namespaces may fail within moments, and each new state is written down.
+		if q.Alone = namespace != "" && (!broken || s.until.Sub(f.state.until) < QuarantineBase); !q.Alone {
+			f.state, f.forAll = s, namespace == ""
+		}
 		h.troubled.Store(true)
 	}
-	return d, times, alone
+	f.set(namespace, s)
+	return q
 }
 
-func (f *faults) add(p abi.Point, namespace string, large bool, now time.Time) (d time.Duration, times int, alone bool) {
-	others := large
-	for _, s := range f.served {
-		others = others || s.namespace != "" && s.namespace != namespace && now.Sub(s.at) < worksFor
+func (f *faults) set(namespace string, s spell) {
+	if f.spells == nil {
+		f.spells = map[string]spell{}
 	}
-	if len(f.alone) >= maxSpells {
-		maps.DeleteFunc(f.alone, func(_ string, s spell) bool { return now.Sub(s.until) > QuarantineMax })
-	}
-	s, known := f.alone[namespace]
-	if !others || namespace == "" || !known && len(f.alone) >= maxSpells {
-		d, times = f.addForAll(p, namespace, now)
-		return d, times, false
-	}
-	if s.row++; s.row >= QuarantineAfter || s.rounds > 0 {
-		d = quarantineFor(s.rounds)
-		s = spell{rounds: s.rounds + 1, until: now.Add(d)}
-	}
-	if f.alone == nil {
-		f.alone = map[string]spell{}
-	}
-	s.cause = p
-	f.alone[namespace] = s
-	return d, s.rounds, true
+	f.spells[namespace] = s
+}
+
+func (f *faults) worksBeside(namespace string, now time.Time) bool {
+	return slices.ContainsFunc(f.served[:], func(s served) bool {
+		return s.namespace != "" && s.namespace != namespace && now.Sub(s.at) < worksFor
+	})
+}
+
+func (f *faults) outForAll(now time.Time) bool { return f.forAll && now.Before(f.state.until) }
+
+func (f *faults) outFor(namespace string, now time.Time) bool {
+	s := f.spells[namespace]
+	return s.rounds > 0 && now.Before(s.until) || f.outForAll(now)
 }
 
 // okOf is OkAt for a pod of a namespace.
@@ -127,114 +146,53 @@ func (h *Health) okOf(p abi.Point, namespace string, now time.Time) {
 		f.served[1] = f.served[0]
 	}
 	f.served[0] = served{namespace, now}
-	if f.alone[namespace].cause == p {
-		delete(f.alone, namespace)
-	}
-	delete(f.failed, namespace)
-	h.troubled.Store(len(f.alone) > 0 || now.Before(f.until))
+	f.end(namespace, p)
+	h.troubled.Store(len(f.spells) > 0 || now.Before(f.state.until))
 }
 
 // quarantinedFor says whether the policy is out for the pods of a namespace, and whether
-// for them alone.
+// not for all.
 func (h *Health) quarantinedFor(namespace string, now time.Time) (out, alone bool) {
 	if !h.troubled.Load() {
 		return false, false
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if now.Before(h.faults.until) && (h.faults.failed == nil || namespace == "" || h.faults.failed[namespace]) {
-		return true, false
-	}
-	alone = len(h.faults.alone) > 0 && now.Before(h.faults.alone[namespace].until)
-	return alone, alone
-}
-
-// quarantineFor is how long a quarantine lasts after so many in a row.
-func quarantineFor(rounds int) time.Duration {
-	return pace.Backoff(QuarantineBase, QuarantineMax, rounds)
+	out = h.faults.outFor(namespace, now)
+	return out, out && !h.faults.outForAll(now)
 }
 
 // FaultAt notes a cycle that had a fault, or a call beside the cycles at one of their
-// points. It returns how long the policy is quarantined from now, 0 if it is not, and for
+// points. It returns how long the policy is quarantined from now, 0 if no quarantine begins, and for
 // which time in a row.
 func (h *Health) FaultAt(p abi.Point, now time.Time) (d time.Duration, times int) {
-	d, times, _ = h.faultOf(p, "", false, now)
-	return d, times
-}
-
-// addForAll counts a fault that isn't a matter of its pod's namespace alone.
-func (f *faults) addForAll(p abi.Point, namespace string, now time.Time) (d time.Duration, times int) {
-	out := now.Before(f.until)
-	if f.rows[p] == 0 && !out {
-		if namespace != "" && f.probation != nil && !f.probation[namespace] {
-			f.rounds = 0
-		}
-		f.failed = map[string]bool{}
-	}
-	switch {
-	case namespace == "" || len(f.failed) >= maxSpells:
-		f.failed = nil
-	case f.failed != nil:
-		f.failed[namespace] = true
-		if out {
-			if f.probation != nil {
-				f.probation[namespace] = true
-			}
-			return 0, 0 // the first fault of this namespace, whose pods were still tried
-		}
-	}
-	f.rows[p]++
-	if f.rows[p] < QuarantineAfter && f.rounds == 0 {
-		return 0, 0
-	}
-	d = quarantineFor(f.rounds)
-	f.rounds++
-	f.rows[p] = 0
-	f.cause, f.loaded, f.probation = p, false, maps.Clone(f.failed)
-	f.until = now.Add(d)
-	return d, f.rounds
+	q := h.faultOf(p, "", false, now)
+	return q.For, q.Times
 }
 
 // Restore sets a quarantine from before a restart. times is as somebody may have
 // written it.
-func (h *Health) Restore(times int, until time.Time, namespaces []string) {
+func (h *Health) Restore(times int, until time.Time, namespace string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.faults.rounds, h.faults.until, h.faults.loaded, h.faults.failed = max(times, 1), until, true, nil
-	if len(namespaces) > 0 {
-		h.faults.failed = map[string]bool{}
-	}
-	for _, n := range namespaces {
-		h.faults.failed[n] = true
-	}
-	h.faults.probation = maps.Clone(h.faults.failed)
+	f := &h.faults
+	f.state, f.forAll = spell{rounds: max(times, 1), until: until, loaded: true}, namespace == ""
+	f.set(namespace, f.state)
 	h.troubled.Store(true)
-}
-
-// Namespaces are those for whose pods the policy is in quarantine; none: all.
-func (h *Health) Namespaces() []string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.faults.failed != nil && len(h.faults.failed) == 0 {
-		return []string{""} // it has worked for each of them since, which mustn't read as all
-	}
-	return slices.Sorted(maps.Keys(h.faults.failed))
 }
 
 // Scope is what the status says of the namespaces whose pods the policy is in quarantine for, "" if there are none.
 func (h *Health) Scope(now time.Time) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var out []string
-	if now.Before(h.faults.until) {
-		if h.faults.failed == nil {
-			return "quarantined for all namespaces"
-		}
-		out = slices.DeleteFunc(slices.Collect(maps.Keys(h.faults.failed)), func(n string) bool { return n == "" }) // see Namespaces
+	f := &h.faults
+	if f.outForAll(now) {
+		return "quarantined for all namespaces"
 	}
-	for namespace, s := range h.faults.alone {
-		if now.Before(s.until) {
-			out = append(out, namespace)
+	var out []string
+	for namespace, s := range f.spells {
+		if f.outFor(namespace, now) {
+			out = append(out, namespace+" until "+s.until.UTC().Format(time.RFC3339))
 		}
 	}
 	if len(out) == 0 {
@@ -247,9 +205,14 @@ func (h *Health) Scope(now time.Time) string {
 func (h *Health) OkAt(p abi.Point) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.faults.rows[p] = 0
-	if h.faults.cause == p || h.faults.loaded {
-		h.faults.rounds = 0
+	if h.faults.end("", p); h.faults.state.endsAt(p) {
+		h.faults.state.rounds = 0
+	}
+}
+
+func (f *faults) end(namespace string, success abi.Point) {
+	if f.spells[namespace].endsAt(success) {
+		delete(f.spells, namespace)
 	}
 }
 
@@ -257,7 +220,7 @@ func (h *Health) OkAt(p abi.Point) {
 func (h *Health) onProbation(now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.faults.rounds > 0 && !now.Before(h.faults.until)
+	return h.faults.state.rounds > 0 && !now.Before(h.faults.state.until)
 }
 
 // Quarantined says whether the policy is out at this time. After its time is
@@ -268,7 +231,7 @@ func (h *Health) Quarantined(now time.Time) bool {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return now.Before(h.faults.until)
+	return now.Before(h.faults.state.until)
 }
 
 // FaultedAt reports a fault that counts at a point and quarantines the policy if it has had
@@ -286,16 +249,16 @@ func (v *Version) FaultedAt(at abi.Point, f *guest.Fault, pod *v1.Pod) {
 	if f.Foreign || f.Unprepared || f.Long {
 		return // others can cause these. MakingShare bounds the time of long searches for victims
 	}
-	d, times, alone := v.Health.faultOf(at, world.NamespaceOf(pod), f.Large, v.World.Clock())
-	switch {
-	case d == 0:
-	case alone:
-		v.Keeper.QuarantineFor(v, pod.Namespace, d)
-		v.reportLater() // the fault may have been reported before it counted
-		time.AfterFunc(d, v.reportLater)
-	default:
-		v.Keeper.Quarantine(v, d, times, fmt.Sprintf("faults in %d attempts in a row, the last one %v", QuarantineAfter, f))
+	now := v.World.Clock()
+	q := v.Health.faultOf(at, world.NamespaceOf(pod), f.Large, now)
+	if q.For == 0 {
+		return
 	}
+	metrics.Quarantines.WithLabelValues(v.Name).Inc()
+	v.Keeper.Quarantine(v, q, fmt.Sprintf("faults in %d attempts in a row, the last one %v", QuarantineAfter, f))
+	v.trouble.keep(now.Add(q.For))
+	v.reportLater() // the fault may have been reported before it counted
+	time.AfterFunc(q.For, v.reportLater)
 }
 
 // OutFor says whether a version isn't asked about a pod, because it is in quarantine.

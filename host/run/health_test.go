@@ -15,6 +15,16 @@ import (
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
+// counted is how many faults and quarantines count.
+func (h *Health) counted() (n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range h.faults.spells {
+		n += s.row + s.rounds
+	}
+	return n
+}
+
 // Faults in a row quarantine; each quarantine is longer than the one before it;
 // one good cycle forgives all.
 func TestHealth(t *testing.T) {
@@ -53,14 +63,14 @@ func TestHealth(t *testing.T) {
 	fault(QuarantineBase)
 
 	var restored Health
-	restored.Restore(2, now.Add(time.Minute), nil)
+	restored.Restore(2, now.Add(time.Minute), "")
 	if !restored.Quarantined(now) || restored.Quarantined(now.Add(time.Minute)) {
 		t.Error("want the quarantine from before")
 	}
-	if d, times := restored.FaultAt(InCycles, now); d != 40*time.Second || times != 3 {
+	if d, times := restored.FaultAt(InCycles, now.Add(time.Minute)); d != 40*time.Second || times != 3 {
 		t.Errorf("want the next one in the row, got %s, %d", d, times)
 	}
-	restored.Restore(-7, now, nil)
+	restored.Restore(-7, now, "")
 	if d, times := restored.FaultAt(InCycles, now); d != 20*time.Second || times != 2 {
 		t.Errorf("a number that can't be: want it taken for the first, got %s, %d", d, times)
 	}
@@ -73,14 +83,58 @@ func TestProbationNotInherited(t *testing.T) {
 	var last time.Duration
 	for range 3 * QuarantineAfter {
 		h.okOf(abi.QueueKey, "evil", now)
-		last, _, _ = h.faultOf(InCycles, "evil", false, now)
+		last = h.faultOf(InCycles, "evil", false, now).For
 		now = now.Add(last)
 	}
 	if last != QuarantineMax {
 		t.Errorf("want its own quarantine to grow to %s, got %s", QuarantineMax, last)
 	}
-	if d, _, _ := h.faultOf(InCycles, "honest", false, now); d > 0 {
+	if d := h.faultOf(InCycles, "honest", false, now).For; d > 0 {
 		t.Errorf("want no quarantine after one fault, got %s", d)
+	}
+	h.faultOf(InCycles, "evil", false, now)
+	now = now.Add(worksFor)
+	h.faultOf(InCycles, "joins", false, now)
+	for after, want := range map[time.Duration]bool{0: true, QuarantineBase: false} {
+		if out, _ := h.quarantinedFor("joins", now.Add(after)); out != want {
+			t.Errorf("%s after a fault during that quarantine: want it out: %t", after, want)
+		}
+	}
+}
+
+// Namespaces that fail in turns don't start each other's quarantines anew, and attempts that were under way add none.
+func TestQuarantinesInTurns(t *testing.T) {
+	var h Health
+	now, got := hosttest.Now, map[string][]time.Duration{}
+	for range 3 {
+		for _, namespace := range []string{"a", "b"} {
+			for range 2 * QuarantineAfter {
+				if d := h.faultOf(InCycles, namespace, false, now).For; d > 0 {
+					got[namespace] = append(got[namespace], d/time.Second)
+				}
+			}
+			now = now.Add(time.Minute)
+		}
+	}
+	if diff := cmp.Diff(map[string][]time.Duration{"a": {10, 20, 40}, "b": {10, 20, 40}}, got); diff != "" {
+		t.Errorf("seconds: -want +got\n%s", diff)
+	}
+}
+
+// While a policy works for somebody, no number of namespaces has it quarantined for all.
+func TestManySpells(t *testing.T) {
+	var h Health
+	h.okOf(InCycles, "good", hosttest.Now)
+	for i := range 3 * maxSpells * QuarantineAfter {
+		h.faultOf(InCycles, fmt.Sprint(i/QuarantineAfter), false, hosttest.Now)
+	}
+	for namespace, want := range map[string]bool{"good": false, fmt.Sprint(3*maxSpells - 1): true} {
+		if out, _ := h.quarantinedFor(namespace, hosttest.Now); out != want {
+			t.Errorf("%s: want it out: %t", namespace, want)
+		}
+	}
+	if h.faultOf(InCycles, "late", false, hosttest.Now.Add(time.Hour)); len(h.faults.spells) != 1 {
+		t.Errorf("want the others forgotten, got %d", len(h.faults.spells))
 	}
 }
 
@@ -92,11 +146,11 @@ func TestHealthClock(t *testing.T) {
 	for range QuarantineAfter {
 		h.FaultAt(InCycles, now)
 	}
-	if until := h.faults.until; until.String() == until.Round(0).String() {
+	if until := h.faults.state.until; until.String() == until.Round(0).String() {
 		t.Error("want the end of a quarantine with the monotonic clock's reading")
 	}
-	h.Restore(3, now.Add(time.Hour), nil)
-	if until := h.faults.until; until.String() == until.Round(0).String() {
+	h.Restore(3, now.Add(time.Hour), "")
+	if until := h.faults.state.until; until.String() == until.Round(0).String() {
 		t.Error("want the end of a restored quarantine with the monotonic clock's reading")
 	}
 }
@@ -112,14 +166,14 @@ func TestHealthByPoint(t *testing.T) {
 			t.Errorf("fault %d: want quarantine after %d, got %s", i, QuarantineAfter, d)
 		}
 	}
-	if h.OkAt(InCycles); h.faults.rounds != 1 {
+	if h.OkAt(InCycles); h.faults.state.rounds != 1 {
 		t.Error("want the probation to last until its cause works")
 	}
-	if h.OkAt(abi.PreEnqueue); h.faults.rounds != 0 {
+	if h.OkAt(abi.PreEnqueue); h.faults.state.rounds != 0 {
 		t.Error("want the probation over")
 	}
-	h.Restore(2, hosttest.Now, nil)
-	if h.OkAt(InCycles); h.faults.rounds != 0 {
+	h.Restore(2, hosttest.Now, "")
+	if h.OkAt(InCycles); h.faults.state.rounds != 0 {
 		t.Error("want any success to end a probation from before a restart")
 	}
 }
@@ -147,7 +201,7 @@ func TestHealthByNamespace(t *testing.T) {
 	out := func(namespace string) bool { out, _ := h.quarantinedFor(namespace, now); return out }
 	h.okOf(InCycles, "good", now)
 	for i := range 3 * QuarantineAfter {
-		if _, _, alone := h.faultOf(InCycles, "bad", false, now); !alone {
+		if h.faultOf(InCycles, "bad", false, now); h.Quarantined(now) {
 			t.Fatalf("fault %d: want it a matter of the namespace", i)
 		}
 	}
@@ -164,15 +218,16 @@ func TestHealthByNamespace(t *testing.T) {
 	if !out("bad") || !h.Quarantined(now) || out("good") {
 		t.Error("want a policy that may work for nobody in quarantine, and others' pods tried")
 	}
-	until := h.faults.until
-	if h.faultOf(InCycles, "good", false, now); !out("good") || out("new") || h.faults.until != until {
+	until := h.faults.state.until
+	if h.faultOf(InCycles, "good", false, now); !out("good") || out("new") || h.faults.state.until != until {
 		t.Error("want one fault enough for another namespace, and the quarantine no longer for it")
 	}
-	if diff := cmp.Diff([]string{"bad", "good"}, h.Namespaces()); diff != "" {
+	after := func(d time.Duration) string { return now.Add(d).UTC().Format(time.RFC3339) }
+	if diff := cmp.Diff("quarantined for namespaces: bad until "+after(2*QuarantineBase)+", good until "+after(QuarantineBase), h.Scope(now)); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
 	var restored Health
-	restored.Restore(1, until, h.Namespaces())
+	restored.Restore(1, until, "bad")
 	if out, _ := restored.quarantinedFor("bad", now); !out {
 		t.Error("want it out after a restart")
 	}
@@ -200,17 +255,20 @@ func TestLongSearch(t *testing.T) {
 	}
 }
 
-// A quarantine is written down later than it begins. An attempt that was under way may have
-// ended it for its only namespace by then.
-func TestQuarantineOfNobody(t *testing.T) {
-	var h, restored Health
-	now := time.Now()
-	for range QuarantineAfter {
-		h.faultOf(InCycles, "bad", false, now)
+// A policy that works for nobody is in the state Quarantined for about as long as it is out for somebody.
+func TestLongerQuarantineIsState(t *testing.T) {
+	var h Health
+	now := hosttest.Now
+	h.Restore(3, now, "long")
+	for range QuarantineAfter - 1 {
+		h.faultOf(InCycles, "short", false, now)
 	}
-	h.okOf(InCycles, "bad", now)
-	restored.Restore(1, h.faults.until, h.Namespaces())
-	if out, _ := restored.quarantinedFor("good", now); out {
-		t.Error("want others' pods tried after a restart")
+	if q := h.faultOf(InCycles, "other", false, now); q.For > 0 {
+		t.Errorf("want only its own faults to count, got %+v", q)
+	}
+	for _, want := range []Quarantine{{"short", QuarantineBase, 1, false}, {"other", QuarantineBase, 1, true}, {"long", 8 * QuarantineBase, 4, false}, {"", QuarantineBase, 1, false}} {
+		if now = now.Add(time.Second); h.faultOf(InCycles, want.Namespace, false, now) != want {
+			t.Errorf("want %+v, got %+v", want, h.faults)
+		}
 	}
 }

@@ -9,14 +9,18 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/component-base/metrics/testutil"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/metrics"
 )
 
 // A policy's status has its last fault from the first one on, and until it has worked for
 // a while. However often it fails, the status is reported once in a while.
 func TestLastFaultInStatus(t *testing.T) {
+	metrics.Register()
 	h, _, _ := testHost()
 	h.world.Clock = time.Now
 	v := testVersion(t, "p", "", abi.Filter)
@@ -50,6 +54,22 @@ func TestLastFaultInStatus(t *testing.T) {
 		}
 		time.Sleep(2 * faultPause)
 		want("it works again", [2]string{})
+
+		before, _ := testutil.GetCounterMetricValue(metrics.Quarantines.WithLabelValues("p"))
+		for range 3 { // the last quarantine takes 40 seconds
+			time.Sleep(time.Minute)
+			for range QuarantineAfter {
+				v.FaultedAt(InCycles, &guest.Fault{Cause: guest.Trap, Point: abi.Filter, Large: true, Err: errText("three")}, hosttest.Pod("p"))
+			}
+		}
+		if got, _ := testutil.GetCounterMetricValue(metrics.Quarantines.WithLabelValues("p")); got-before != 3 {
+			t.Errorf("want 3 quarantines counted, got %v", got-before)
+		}
+		v.worked(InCycles)
+		time.Sleep(4*QuarantineBase - time.Second)
+		want("it works, but not for one namespace", [2]string{"failing", "last fault: filter: trap: three"})
+		time.Sleep(2 * faultPause)
+		want("after that quarantine", [2]string{})
 	})
 }
 

@@ -131,7 +131,7 @@ func TestPoolFaults(t *testing.T) {
 			lost = i
 		}
 	}
-	if lost != 100 || v.pool.made != 0 || cp.inSession.faults != 0 || v.Health.faults.rows[InCycles] != 0 {
+	if lost != 100 || v.pool.made != 0 || cp.inSession.faults != 0 || v.Health.counted() != 0 {
 		t.Fatalf("want the worker lost at its 101st node and no fault charged, got node %d, %d workers, %d faults", lost, v.pool.made, cp.inSession.faults)
 	}
 	if s := x.plugin.Filter(t.Context(), state, pod, x.nodes[lost]); s.Code() == fwk.Error {

@@ -21,9 +21,9 @@ type trouble struct {
 	mu    sync.Mutex
 	fault string
 	at    abi.Point // where it counts, as in health
-	since time.Time
-	works bool // there, since then
-	due   bool // the status is about to be reported
+	until time.Time // it is shown at least so long
+	works bool      // there, since the fault
+	due   bool      // the status is about to be reported
 }
 
 // note takes a fault. report says to report the status after a time.
@@ -33,10 +33,24 @@ func (t *trouble) note(at abi.Point, fault string, now time.Time) (after time.Du
 	if t.fault != "" {
 		after = faultPause
 	}
-	t.fault, t.at, t.since, t.works = fault, at, now, false
+	t.fault, t.at, t.until, t.works = fault, at, later(t.until, now.Add(faultPause)), false
 	t.some.Store(true)
 	report, t.due = !t.due, true
 	return after, report
+}
+
+// keep has a fault shown until a namespace's quarantine ends, although the policy works for others.
+func (t *trouble) keep(until time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.until = later(t.until, until)
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // worked notes that the policy does what it failed to do.
@@ -67,7 +81,7 @@ func (t *trouble) changed() (report bool) {
 func (t *trouble) settle(now time.Time) (again bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.works && now.Sub(t.since) >= faultPause {
+	if t.works && !now.Before(t.until) {
 		t.fault = ""
 		t.some.Store(false)
 	}

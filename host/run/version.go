@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -40,9 +39,8 @@ type keeper interface {
 	Report(v *Version)
 	// LogFault logs what went wrong in a call.
 	LogFault(v *Version, f *guest.Fault, pod *v1.Pod)
-	// Quarantine sets a policy aside for a time, QuarantineFor for the pods of one namespace.
-	Quarantine(v *Version, d time.Duration, times int, reason string)
-	QuarantineFor(v *Version, namespace string, d time.Duration)
+	// Quarantine reports one, and has its pods tried again afterwards.
+	Quarantine(v *Version, q Quarantine, reason string)
 }
 
 // Version is one policy as it was swapped in: module, policy.yaml, and the

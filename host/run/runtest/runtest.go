@@ -27,10 +27,7 @@ func (Nobody) Report(*run.Version) {}
 func (Nobody) LogFault(*run.Version, *guest.Fault, *v1.Pod) {}
 
 // Quarantine does nothing.
-func (Nobody) Quarantine(*run.Version, time.Duration, int, string) {}
-
-// QuarantineFor does nothing.
-func (Nobody) QuarantineFor(*run.Version, string, time.Duration) {}
+func (Nobody) Quarantine(*run.Version, run.Quarantine, string) {}
 
 // Loaded is what a version is made from that has no module.
 func Loaded(t testing.TB, name, spec string) run.Loaded {
