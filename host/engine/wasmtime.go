@@ -39,11 +39,11 @@ import (
 	"runtime"
 	"syscall"
 
-	"github.com/bytecodealliance/wasmtime-go/v39"
+	"github.com/bytecodealliance/wasmtime-go/v48"
 )
 
 // wasmtimeVersion is that of go.mod; a test compares them.
-const wasmtimeVersion = "v39.0.1"
+const wasmtimeVersion = "v48.0.0"
 
 // wasmStack is what wasmtime lets a guest take of its thread's stack. What package
 // weave counts is used up long before.
@@ -72,7 +72,7 @@ func newWasmtimeWith(ownFuel bool) (*Wasmtime, error) {
 		return nil, fmt.Errorf("wasmtime: stacks of %d bytes for threads: %w", C.STACK_BYTES, syscall.Errno(err))
 	}
 	config := wasmtime.NewConfig()
-	config.SetMaxWasmStack(wasmStack)
+	setStack(config, wasmStack)
 	config.SetConsumeFuel(ownFuel)
 	config.SetWasmThreads(false)
 	config.SetWasmSIMD(false)
@@ -82,6 +82,8 @@ func newWasmtimeWith(ownFuel bool) (*Wasmtime, error) {
 	config.SetWasmTailCall(false)
 	config.SetWasmFunctionReferences(false)
 	config.SetWasmGC(false)
+	config.SetWasmExceptions(false)
+	config.SetWasmWideArithmetic(false)
 	return &Wasmtime{engine: wasmtime.NewEngineWithConfig(config), ownFuel: ownFuel}, nil
 }
 

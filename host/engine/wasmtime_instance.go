@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/bytecodealliance/wasmtime-go/v39"
+	"github.com/bytecodealliance/wasmtime-go/v48"
 )
 
 type wasmtimeModule struct {
@@ -247,18 +247,13 @@ var wasmtimeReasons = map[wasmtime.TrapCode]Reason{
 	wasmtime.StackOverflow:          ReasonStack,
 }
 
-// maxFrames is how many of a trap's functions are named; a guest may have got
-// deep.
-const maxFrames = 32
-
 // trap classifies wasmtime's error. That of a host function has no stack.
 func (i *wasmtimeInstance) trap(err error) *Trap {
 	t := &Trap{}
 	var from *wasmtime.Trap
 	if errors.As(err, &from) {
 		var names []string
-		frames := from.Frames()
-		for _, f := range frames[:min(len(frames), maxFrames)] {
+		for _, f := range from.Frames() { // wasmtime keeps only the innermost
 			name := fmt.Sprintf("$%d", f.FuncIndex())
 			if n := f.FuncName(); n != nil {
 				name = *n

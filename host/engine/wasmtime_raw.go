@@ -22,7 +22,7 @@ extern wasmtime_error_t *wasmtime_func_call_unchecked(wasmtime_context_t *, cons
 	wasmtime_val_raw_t *, size_t, wasm_trap_t **);
 extern void wasmtime_global_get(wasmtime_context_t *, const wasmtime_global_t *, wasmtime_val_t *);
 extern wasmtime_error_t *wasmtime_global_set(wasmtime_context_t *, const wasmtime_global_t *, const wasmtime_val_t *);
-extern uint8_t *wasmtime_memory_data(const wasmtime_context_t *, const wasmtime_memory_t *);
+extern uint8_t *wasmtime_memory_data(wasmtime_context_t *, const wasmtime_memory_t *);
 extern size_t wasmtime_memory_data_size(const wasmtime_context_t *, const wasmtime_memory_t *);
 typedef struct wasmtime_linker wasmtime_linker_t;
 typedef struct wasmtime_caller wasmtime_caller_t;
@@ -32,6 +32,8 @@ extern void *wasmtime_context_get_data(const wasmtime_context_t *);
 extern wasm_trap_t *wasmtime_trap_new(const char *, size_t);
 extern wasmtime_error_t *wasmtime_linker_define_func_unchecked(wasmtime_linker_t *, const char *, size_t, const char *, size_t,
 	const wasm_functype_t *, wasm_trap_t *(*)(void *, wasmtime_caller_t *, wasmtime_val_raw_t *, size_t), void *, void (*)(void *));
+typedef struct wasm_config_t wasm_config_t;
+extern void wasmtime_config_async_stack_size_set(wasm_config_t *, size_t);
 
 // In Go.
 extern int berthHost(uint64_t, uint64_t, uint64_t, uint64_t *);
@@ -85,6 +87,8 @@ static void berth_call(berth_frame *f, uint64_t store, uint64_t private, wasmtim
 	berth_look(f, globals, n);
 }
 
+static void berth_async_stack(uint64_t config, size_t n) { wasmtime_config_async_stack_size_set((wasm_config_t *)config, n); }
+
 static uint64_t berth_store(uint64_t context) { return (uint64_t)wasmtime_context_get_data((wasmtime_context_t *)context); }
 
 static wasm_trap_t *berth_host(void *function, wasmtime_caller_t *caller, wasmtime_val_raw_t *values, size_t n) {
@@ -106,7 +110,7 @@ import (
 	"runtime/cgo"
 	"unsafe"
 
-	"github.com/bytecodealliance/wasmtime-go/v39"
+	"github.com/bytecodealliance/wasmtime-go/v48"
 )
 
 // frame crosses from Go to C and back with each call, globals and the memory's
@@ -221,13 +225,20 @@ func define(linker *wasmtime.Linker, h *HostFunc, t *wasmtime.FuncType) error {
 	return nil
 }
 
+// setStack limits the stack of guests. wasmtime wants as much for asynchronous calls, also if there
+// are none, and wasmtime-go can't set that.
+func setStack(config *wasmtime.Config, bytes int) {
+	C.berth_async_stack(pointer(config), C.size_t(bytes))
+	config.SetMaxWasmStack(bytes)
+}
+
 // storeOf is the number that wasmtime-go gave a store.
 func storeOf(store *wasmtime.Store) uint64 {
 	return uint64(C.berth_store(C.uint64_t(uintptr(unsafe.Pointer(store.Context())))))
 }
 
 // pointer is C's object of wasmtime-go's: the first in its struct.
-func pointer[T wasmtime.Linker | wasmtime.FuncType](object *T) C.uint64_t {
+func pointer[T wasmtime.Linker | wasmtime.FuncType | wasmtime.Config](object *T) C.uint64_t {
 	return C.uint64_t(*(*uintptr)(unsafe.Pointer(object)))
 }
 

@@ -35,7 +35,7 @@ func TestWasmtimeVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := regexp.MustCompile(`github.com/bytecodealliance/wasmtime-go/v39 (\S+)`).FindSubmatch(mod)
+	want := regexp.MustCompile(`github.com/bytecodealliance/wasmtime-go/v48 (\S+)`).FindSubmatch(mod)
 	if want == nil || string(want[1]) != wasmtimeVersion {
 		t.Errorf("want the version of go.mod, %s, got %s", want, wasmtimeVersion)
 	}

@@ -62,7 +62,7 @@ func field(name, key string) string {
 func versions(ctx context.Context) map[string]string {
 	v := map[string]string{"go": runtime.Version()}
 	for name, module := range map[string]string{
-		"kubernetes": "k8s.io/kubernetes", "wazero": "github.com/tetratelabs/wazero", "wasmtime": "github.com/bytecodealliance/wasmtime-go/v39",
+		"kubernetes": "k8s.io/kubernetes", "wazero": "github.com/tetratelabs/wazero", "wasmtime": "github.com/bytecodealliance/wasmtime-go/v48",
 	} {
 		out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Version}}", module).Output()
 		if err == nil {
