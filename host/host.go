@@ -332,7 +332,7 @@ func (h *Host) Close() {
 
 // forgetRates drops all of a policy that is gone.
 func (h *Host) forgetRates(policy string) {
-	for _, r := range []*pace.Rates{&h.world.Events, &h.desk.Early, &h.ungated.events} {
+	for _, r := range []*pace.Rates{&h.world.Events.OfPolicies, &h.desk.Early, &h.ungated.events} {
 		r.Forget(policy)
 	}
 	h.desk.Forget(policy)

@@ -141,6 +141,7 @@ var callLimits = []limit{
 	{"events that a policy causes, per second", world.EventsSecond, "", "berth_policy_events_total", "eventBurst", "host/leftout_test.go TestLeftOutStorm"},
 	{"one part in so many of these events, logged failures and early pods stays free for each namespace", pace.OwnPart, "", "", "ownPart", "host/pace/rates_test.go TestRatesOfNamespaces"},
 	{"sums and counts of pods that a module declares", abi.MaxCounted, "", refusedLoad, "want at most 8 together", "abi/describe_test.go TestParseDescriptionErrors"},
+	{"events that all policies request together, as a multiple of the limits of one. For one policy and for all, the parts of the namespaces add at most as much again.", world.AllEvents, "", "berth_policy_events_total", "AllEvents", "host/world/event_test.go TestEventsOfAll"},
 	{"events that the queue keeps for all pods that wait after `reserve`, if a policy matches them. If one is rejected after they were dropped, it is tried again as after an error.", keptEvents, "", "", "got in flight", "host/inflight_test.go TestKeptEvents"},
 	{"metrics that a policy defines. Further names are dropped. The next policy update then deletes all these metrics.", abi.MaxMetrics, "", noFault + `{limit="metrics"}`, "want at most 32", "host/world/actions_test.go TestOwnMetrics"},
 	{"size of all stored values of a policy, bytes", abi.MaxStateBytes, "spec.limits.state", noFault + `{limit="state"}`, "want at most 1048576 bytes in all", "host/world/state_test.go TestStateFull"},

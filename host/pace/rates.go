@@ -14,6 +14,8 @@ import (
 type Rates struct {
 	PerSecond float32
 	Burst     int
+	// Capped gives the namespaces' own parts of a policy only as much again together.
+	Capped bool
 
 	mu sync.Mutex
 	by map[string]*rate
@@ -25,8 +27,9 @@ const maxRates = 10_000
 
 type rate struct {
 	tokens  flowcontrol.PassiveRateLimiter
-	dropped int    // since the last that was taken
-	own     *Rates // of the namespaces that came too late
+	dropped int                            // since the last that was taken
+	own     *Rates                         // of the namespaces that came too late
+	parts   flowcontrol.PassiveRateLimiter // all of own
 }
 
 // OwnPart is the part of a policy's rate that each namespace has in addition, for when
@@ -67,11 +70,13 @@ func (r *Rates) TakeFor(policy, namespace string) (ok bool, dropped int) {
 	}
 	if x.own == nil {
 		x.own = &Rates{PerSecond: r.PerSecond / OwnPart, Burst: r.Burst / OwnPart}
+		x.parts = flowcontrol.NewTokenBucketPassiveRateLimiter(r.PerSecond, r.Burst)
 	}
-	if ok, _ = x.own.Take(namespace); ok {
-		x.dropped--
+	if ok, _ = x.own.Take(namespace); !ok || r.Capped && !x.parts.TryAccept() {
+		return false, 0
 	}
-	return ok, 0
+	x.dropped--
+	return true, 0
 }
 
 // Forget drops a policy that is gone.

@@ -119,7 +119,7 @@ func TestCarryOut(t *testing.T) {
 		if n := len(handle.Events()); n < EventBurst || n > EventBurst+EventBurst/2 {
 			t.Errorf("want about %d Events, got %d", EventBurst, n)
 		}
-		w.Events.Forget("shouts")
+		w.Events.OfPolicies.Forget("shouts")
 		if writeEvent(a, good.Value); len(handle.Events()) != 1 {
 			t.Error("want a policy that is gone forgotten")
 		}

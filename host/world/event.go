@@ -12,6 +12,7 @@ import (
 	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // A policy may write this many Events at once, and so many a second in the long
@@ -20,6 +21,27 @@ const (
 	EventBurst   = 100
 	EventsSecond = 5
 )
+
+// AllEvents is for how many policies at their limit all together have room. The recorder keeps a goroutine for each Event
+// beyond the client's 50 requests per second, and those of all pods wait behind them.
+const AllEvents = 3
+
+// eventRates bound the Events that policies ask for.
+type eventRates struct{ OfPolicies, all pace.Rates }
+
+func newEventRates() eventRates {
+	return eventRates{
+		OfPolicies: pace.Rates{PerSecond: EventsSecond, Burst: EventBurst, Capped: true},
+		all:        pace.Rates{PerSecond: AllEvents * EventsSecond, Burst: AllEvents * EventBurst, Capped: true},
+	}
+}
+
+func (r *eventRates) take(policy, namespace string) (ok bool) {
+	if ok, _ = r.OfPolicies.TakeFor(policy, namespace); ok {
+		ok, _ = r.all.TakeFor("", policy+"/"+namespace)
+	}
+	return ok
+}
 
 // MaxNote is what the API server takes as an Event's note.
 const MaxNote = 1024
@@ -63,7 +85,7 @@ func writeEvent(a *Asking, v abi.Value) {
 		return
 	}
 	name := a.Client.Name
-	if ok, _ := a.World.Events.TakeFor(name, a.Pod.Namespace); !ok {
+	if !a.World.Events.take(name, a.Pod.Namespace) {
 		metrics.PolicyEvents.WithLabelValues(name, "dropped").Inc()
 		return
 	}

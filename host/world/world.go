@@ -19,7 +19,6 @@ import (
 
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/nodes"
-	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // World is what the policies of one scheduler read beside what a call shows them, and what
@@ -52,7 +51,7 @@ type World struct {
 	Delays     Delays
 	Leaving    evictor.Leaving
 	State      policyState
-	Events     pace.Rates // that policies ask for
+	Events     eventRates
 }
 
 // Scheduler is what the world needs from the one that it is around.
@@ -79,7 +78,7 @@ type Scheduler interface {
 // Open makes the world of a scheduler.
 func (w *World) Open(s Scheduler) {
 	w.scheduler, w.Clock = s, time.Now
-	w.Events = pace.Rates{PerSecond: EventsSecond, Burst: EventBurst}
+	w.Events = newEventRates()
 	w.Aggregates.tally = newTally()
 	w.Aggregates.offered, w.Aggregates.device = w.allocatable, w.hasDeviceClass
 	w.State.expired = func(policy string) { s.Changed(policy, nil, nil) }

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// No number of policies and namespaces gets more Events than the client can send. A few leave room to others.
+func TestEventsOfAll(t *testing.T) {
+	const seconds = 200
+	for _, c := range []struct {
+		policies, namespaces, times int
+		served                      string // a policy that still writes for another namespace
+	}{{1, 400, 2, "other"}, {8, 1, 2 * AllEvents, "0"}, {20, 20, 2 * AllEvents, ""}} {
+		synctest.Test(t, func(t *testing.T) {
+			r, written := newEventRates(), 0
+			for range seconds {
+				time.Sleep(time.Second)
+				for i := range 400 {
+					if r.take(fmt.Sprint(i%c.policies), fmt.Sprint(i/c.policies%c.namespaces)) {
+						written++
+					}
+				}
+			}
+			if most := c.times * (EventBurst + seconds*EventsSecond); written > most || written < most/2 {
+				t.Errorf("%+v: want up to %d events, got %d", c, most, written)
+			}
+			if c.served != "" && !r.take(c.served, "quiet") {
+				t.Errorf("%+v: want another's event written", c)
+			}
+		})
+	}
+}
