@@ -99,6 +99,9 @@ func TestCollectionWithoutCulprit(t *testing.T) {
 	if ignored := waiting.leftOut(); s.IsSuccess() || len(ignored) > 0 || v.tenants() != "" {
 		t.Errorf("want the pod tried again and nobody isolated, got %v, ignored %v, and %q", s, ignored, v.tenants())
 	}
+	if failing, said := v.Remarks(false); !failing {
+		t.Errorf("want the crash in the status, got %q", said)
+	}
 }
 
 // The states of waiting pods may fill the memory, so that the pod of another namespace is the one without room.

@@ -226,6 +226,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 		s.cycles = 0
 		if err := s.inst.GC(); err != nil { // this pod isn't to blame, and a new instance has no garbage
 			s.Log("", abi.LogError, "gc: "+err.Error())
+			s.NoteFault(InCycles, "last fault: the module crashed in gc and was restarted; the log has the cause")
 			if !s.blameStates(HeavyText, "") {
 				s.culprit = "any namespace" // so all that lost states are tried again
 			}
