@@ -14,6 +14,7 @@ import (
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
@@ -86,7 +87,7 @@ func newCluster(tb testing.TB, s settings) *cluster {
 func (x *cluster) load(tb testing.TB, g *guestModule, p *policy.Policy) *run.Version {
 	tb.Helper()
 	var v *run.Version
-	if err := module.Admit(g.desc, p, func(config []byte) (*guest.Instance, []byte, error) {
+	if err := module.Admit(g.desc, p, func(config []byte) (*guest.Instance, *intern.Table, error) {
 		v = run.NewVersion(&x.host.world, runtest.Nobody{}, run.Loaded{Key: p.Name, Policy: p, Module: g.module, Desc: g.desc, Config: config, Memo: 1 << 20, Instances: 1, Log: func(string, uint32, string) {}, Close: func() {}})
 		return v.First(context.Background())
 	}); err != nil {

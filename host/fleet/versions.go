@@ -10,6 +10,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
@@ -27,7 +28,7 @@ func (m *Manager) build(ctx context.Context, key string, wasm []byte, digest str
 		m.Logger.Info("Policy warning", "policy", p.Name, "source", key, "warning", w)
 	}
 	var v *run.Version
-	err = module.Admit(shared.Desc, p, func(config []byte) (*guest.Instance, []byte, error) {
+	err = module.Admit(shared.Desc, p, func(config []byte) (*guest.Instance, *intern.Table, error) {
 		v = m.newVersion(key, shared, p, config)
 		if err := m.provide(ctx, v); err != nil {
 			if errors.As(err, new(*data.Unready)) {

@@ -24,11 +24,11 @@ func (e ConfigError) Unwrap() error { return e.error }
 
 // Admit decides whether a policy can become active with a module that was loaded and
 // described: policy.yaml gives what the module asks for, and the config fits; start
-// makes an instance, by [Module.Start], and the record of a pod of which nothing is
-// said; and that instance answers for the pod and no nodes at the points that are
+// makes an instance, by [Module.Start], and returns it with its strings;
+// and that instance answers for an empty pod and no nodes at the points that are
 // asked about many. The scheduler and berth check both ask Admit, so that they refuse
 // the same.
-func Admit(d *abi.Description, p *policy.Policy, start func(config []byte) (in *guest.Instance, pod []byte, err error)) error {
+func Admit(d *abi.Description, p *policy.Policy, start func(config []byte) (*guest.Instance, *intern.Table, error)) error {
 	if err := CheckPolicy(d, p); err != nil {
 		return err
 	}
@@ -36,7 +36,11 @@ func Admit(d *abi.Description, p *policy.Policy, start func(config []byte) (in *
 	if err != nil {
 		return ConfigError{err}
 	}
-	in, pod, err := start(config)
+	in, strings, err := start(config)
+	if err != nil {
+		return err
+	}
+	pod, err := view.NewEncoder(strings, d.Reads).Pod(nil, &v1.Pod{})
 	if err != nil {
 		return err
 	}
@@ -91,13 +95,10 @@ func (m *Module) Try(ctx context.Context, d *abi.Description, p *policy.Policy) 
 			_ = in.Close() // it was made for this
 		}
 	}()
-	return Admit(d, p, func(config []byte) (_ *guest.Instance, pod []byte, err error) {
+	return Admit(d, p, func(config []byte) (_ *guest.Instance, _ *intern.Table, err error) {
 		strings := intern.New(intern.MaxBytes, intern.MaxCount)
-		if pod, err = view.NewEncoder(strings, d.Reads).Pod(nil, &v1.Pod{}); err != nil {
-			return nil, nil, err
-		}
 		in, err = m.Start(ctx, p, config, guest.Options{Strings: strings})
-		return in, pod, err
+		return in, strings, err
 	})
 }
 

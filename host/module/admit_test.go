@@ -28,9 +28,10 @@ func TestProbeReadsNoCluster(t *testing.T) {
 	var in *guest.Instance
 	reads := 0
 	cluster := func(abi.Read, string) ([]byte, int64, int64) { reads++; return nil, abi.ReadAbsent, 0 }
-	err = Admit(&description, p, func(config []byte) (_ *guest.Instance, _ []byte, err error) {
-		in, err = m.Start(t.Context(), p, config, guest.Options{Strings: intern.New(1<<10, 1<<10), Read: cluster})
-		return in, nil, err
+	err = Admit(&description, p, func(config []byte) (_ *guest.Instance, _ *intern.Table, err error) {
+		strings := intern.New(1<<10, 1<<10)
+		in, err = m.Start(t.Context(), p, config, guest.Options{Strings: strings, Read: cluster})
+		return in, strings, err
 	})
 	if err != nil || reads > 0 {
 		t.Fatalf("want a probe without the cluster, got %d reads, %v", reads, err)

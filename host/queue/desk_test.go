@@ -10,6 +10,7 @@ import (
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
@@ -72,7 +73,7 @@ func runningVersion(t *testing.T, w *world.World) (*run.Version, *starts) {
 		t.Fatal(err)
 	}
 	var v *run.Version
-	err = module.Admit(x.Desc, x.Policy, func(config []byte) (*guest.Instance, []byte, error) {
+	err = module.Admit(x.Desc, x.Policy, func(config []byte) (*guest.Instance, *intern.Table, error) {
 		x.Config = config
 		v = run.NewVersion(w, runtest.Nobody{}, x)
 		return v.First(context.Background())

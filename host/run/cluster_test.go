@@ -20,6 +20,7 @@ import (
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -214,7 +215,7 @@ func (x *cluster) load(name, fields string) {
 	x.tb.Helper()
 	p := hosttest.Policy(x.tb, name, fields)
 	var v *Version
-	err := module.Admit(x.guest.desc, p, func(config []byte) (*guest.Instance, []byte, error) {
+	err := module.Admit(x.guest.desc, p, func(config []byte) (*guest.Instance, *intern.Table, error) {
 		v = NewVersion(&x.host.world, nobody{}, Loaded{
 			Key: name, Policy: p, Module: x.guest.module, Desc: x.guest.desc, Config: config, Stamp: uint64(len(x.versions) + 1),
 			Memo: x.settings.memo << 20, Instances: max(x.settings.most, 1),

@@ -14,10 +14,10 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
-	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -235,17 +235,15 @@ func (v *Version) Close() {
 	v.pool.close()
 }
 
-// First makes the first instance, and the record of a pod of which nothing is said for
-// its probe. Nobody else knows the version yet.
-func (v *Version) First(ctx context.Context) (*guest.Instance, []byte, error) {
+// First makes the first instance, for module.Admit. Nobody else knows the version yet.
+func (v *Version) First(ctx context.Context) (*guest.Instance, *intern.Table, error) {
 	s := v.lock()
 	defer s.unlock()
 	if err := s.newInstance(ctx); err != nil {
 		return nil, nil, err
 	}
 	s.chores = 0 // no attempt has waited for it
-	record, err := v.views.otherPod(view.Other{PodInfo: view.Placed(&v1.Pod{}), On: view.Sketch(&v1.Node{}, nil, nil)})
-	return s.inst, record, err
+	return s.inst, s.shown.table(), nil
 }
 
 // keepsState says whether Filter and Score may go by a state of the cycle.
