@@ -179,8 +179,8 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 	case memory >= most*3/4: // where memory is refused to a thread's start, the process just crashes
 		return took, memory, c.memoryError()
 	default:
-		first, _, _ := strings.Cut(said, "\n")
-		return took, memory, fmt.Errorf("compile: child process: %w: %s", err, first)
+		lines := strings.SplitN(strings.TrimSpace(said), "\n", 3) // Rust names the cause in the second
+		return took, memory, fmt.Errorf("compile: child process: %w: %s", err, strings.Join(lines[:min(len(lines), 2)], " "))
 	}
 }
 

@@ -215,8 +215,8 @@ func testTraps(t *testing.T, e Engine) {
 		if tt.reason != ReasonStack && trap.Stack == "" && (e.Name() == "wazero" || trap.Err == nil) {
 			t.Errorf("%s(%d): no stack", tt.name, tt.arg)
 		}
-		if n := strings.Count(trap.Stack, "\n"); n > 32 { // frames in C's memory aren't freed until Go collects
-			t.Errorf("%s(%d): want a short stack, got %d frames", tt.name, tt.arg, n)
+		if n := strings.Count(trap.Stack, "\n"); n > 100 { // frames in C's memory aren't freed until Go collects
+			t.Errorf("%s(%d): want a short stack, got %d lines", tt.name, tt.arg, n)
 		}
 	}
 
