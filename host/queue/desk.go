@@ -42,7 +42,7 @@ type Desk struct {
 func (d *Desk) Open(w *world.World, c *run.Cycles) {
 	d.world, d.cycles, d.floors = w, c, newFloors()
 	d.Early = pace.Rates{PerSecond: EarlySecond, Burst: EarlyBurst}
-	d.Hearings.ask, d.Hearings.docket = d.helps, locked.New(docket{event: &event{}, other: &event{}, changed: map[string]time.Time{}})
+	d.Hearings.ask, d.Hearings.docket = d.helps, locked.New(docket{event: &event{}, other: &event{}, missed: map[sender]*hearing{}, changed: map[string]time.Time{}})
 	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[fwk.EntityKey]int{}
 	d.Rejections.entity = d.entity
 	d.Waker = newWaker(d)

@@ -26,6 +26,8 @@ const (
 	// HearingMost is how long a hearing may take, its waits for the floor included. What it means
 	// to pods that weren't asked about by then isn't known.
 	HearingMost = 5 * time.Second
+	// missedDelay is for how long hearings that never got the floor are gathered.
+	missedDelay = 500 * time.Millisecond
 	// hearingSlice is how much of a hearing the pods of one namespace may take. The rest of them get
 	// a hearing of their own, so that a tenant with many pods doesn't delay those of others.
 	hearingSlice = 20 * time.Millisecond
@@ -89,9 +91,10 @@ type hearings struct {
 // docket is what the hearings have.
 type docket struct {
 	by      map[sender]*hearing
-	event   *event    // that came last, once for each pod
-	other   *event    // before it: an update may have two names, which take turns
-	last    happening // of summon: all policies share its encoding
+	missed  map[sender]*hearing // without the sender's namespace
+	event   *event              // that came last, once for each pod
+	other   *event              // before it: an update may have two names, which take turns
+	last    happening           // of summon: all policies share its encoding
 	weights weights
 	changed map[string]time.Time // by policy: when an object that it declared last did
 }
@@ -301,13 +304,47 @@ func (d *Desk) convene(of sender) {
 		return
 	}
 	s := d.floors.speaker(of.policy, party{sends, of.namespace}, of.about(), time.Now().Add(HearingMost))
-	s.await() // to list the pods takes time, too
-	helped, unsure := d.helped(of, d.Hearings.next(of), s)
+	if s.await() { // to list the pods takes time, too
+		d.decide(of, d.Hearings.next(of), s)
+	} else {
+		d.miss(sender{policy: of.policy, apart: of.apart}, d.Hearings.next(of), s)
+	}
+	time.AfterFunc(hearingDelay, func() { d.convene(of) })
+}
+
+// decide has the pods tried that a hearing may help.
+func (d *Desk) decide(of sender, r *hearing, s *speaker) {
+	helped, unsure := d.helped(of, r, s)
 	slices.SortStableFunc(helped, byPriority) // the scheduler begins with the first that are back
 	s.leave()
 	d.TryAgain(of.policy, helped)
 	d.Waker.wakeInTurn(unsure)
-	time.AfterFunc(hearingDelay, func() { d.convene(of) })
+}
+
+// miss joins a hearing whose time is over with the policy's other such ones. Each of hundreds of senders would else
+// list thousands of pods at once. Their speaker asks nothing any more.
+func (d *Desk) miss(of sender, r *hearing, over *speaker) {
+	x := d.Hearings.docket.Lock()
+	defer d.Hearings.docket.Unlock()
+	joined := x.missed[of]
+	if joined == nil {
+		joined = &hearing{}
+		x.missed[of] = joined
+		time.AfterFunc(missedDelay, func() {
+			if d.world.Closed.Load() {
+				return
+			}
+			d.world.Closing.Begin()
+			defer d.world.Closing.End()
+			delete(d.Hearings.docket.Lock().missed, of)
+			d.Hearings.docket.Unlock()
+			d.decide(of, joined, over)
+		})
+	}
+	joined.all = joined.all || r.all
+	for _, a := range r.pods {
+		joined.invite(a)
+	}
 }
 
 // dismiss forgets a sender of which there is nothing to hear, and says whether it did.

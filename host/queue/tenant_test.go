@@ -4,6 +4,7 @@ package queue
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -196,6 +197,35 @@ func TestHearingGivesUp(t *testing.T) {
 			other.leave()
 		}
 	})
+}
+
+// However many hearings miss the floor, the pods are listed once.
+func TestMissedHearings(t *testing.T) {
+	allocated := func(senders int) (bytes uint64) {
+		synctest.Test(t, func(t *testing.T) {
+			e, pods := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint)), podsOf("a", 5000)
+			h, _ := testHost(e)
+			for _, p := range pods {
+				h.desk.Rejections.Gate(p, e)
+			}
+			h.desk.floors.speaker("p", party{}, party{}, time.Time{}).await()
+			for i := range senders {
+				h.desk.ResourceChanged("p", nil, hosttest.PodOn("", fmt.Sprint(i), "x", nil))
+			}
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			time.Sleep(HearingMost + 2*missedDelay)
+			synctest.Wait()
+			runtime.ReadMemStats(&after)
+			if bytes = after.TotalAlloc - before.TotalAlloc; len(h.desk.Waker.Agenda.inLine) != len(pods) {
+				t.Errorf("want all pods in line, got %d", len(h.desk.Waker.Agenda.inLine))
+			}
+		})
+		return bytes
+	}
+	if one, many := allocated(1), allocated(300); many > 20*one {
+		t.Errorf("want about the %d bytes of one sender, got %d", one, many)
+	}
 }
 
 // A tenant with pods that wait and with events has two hearings, each with one party of an honest third.
