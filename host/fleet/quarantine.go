@@ -77,20 +77,21 @@ func (m *Manager) wakeAfter(v *run.Version, q run.Quarantine) {
 
 // awaitRelease reports a policy as quarantined and, when the time is over, as on probation.
 func (m *Manager) awaitRelease(v *run.Version, d time.Duration, reason string) {
-	note := func(why string) (decides bool) {
-		return m.change(func(p *policies) effects { return p.quarantined(v, why) }).standing != nil
-	}
 	m.Logger.Info("Policy quarantined", "policy", v.Name, "scope", v.Health.Scope(m.World.Clock()), "for", d, "reason", reason)
-	note(fmt.Sprintf("%s; tried again at %s", reason, m.World.Clock().Add(d).UTC().Format(time.RFC3339))) // the status isn't written again until then
+	why := fmt.Sprintf("%s; tried again at %s", reason, m.World.Clock().Add(d).UTC().Format(time.RFC3339))
+	m.change(func(p *policies) effects { return p.quarantined(v, why) })
 	select {
 	case <-m.Ctx.Done():
 		return
 	case <-time.After(d):
 	}
-	if v.Health.Quarantined(m.World.Clock()) {
-		return // again
-	}
-	if note("") && m.store != nil {
-		m.store.SetQuarantine(v.Key, nil)
-	}
+	m.change(func(p *policies) effects { // its pods are being tried, so the next one may begin at any moment
+		if v.Health.Quarantined(m.World.Clock()) || p.of(v) == nil {
+			return effects{}
+		}
+		if m.store != nil {
+			m.store.SetQuarantine(v.Key, nil)
+		}
+		return p.quarantined(v, "")
+	})
 }

@@ -53,9 +53,10 @@ type Health struct {
 // faults are what counts of those of a version, and the quarantines that they led to.
 type faults struct {
 	served [2]served        // the last two namespaces for which it worked
-	spells map[string]spell // by namespace; "" is for all
+	spells map[string]spell // by namespace; "" is for faults without a pod, and holds for all
+	rows   [64]int          // by point: faults in a row of all namespaces, while it works for none
 	state  spell            // the last that became the policy's state
-	forAll bool             // that one
+	forAll bool             // state is the spell of ""
 }
 
 // Quarantine is one that begins.
@@ -83,8 +84,8 @@ type spell struct {
 // endsAt says whether a success at a point ends the spell.
 func (s spell) endsAt(p abi.Point) bool { return s.cause == p || s.loaded }
 
-// maxSpells is with how many spells a policy that works for nobody is quarantined for all.
-const maxSpells = 256
+// manySpells is from how many on old spells are forgotten.
+const manySpells = 256
 
 // faultOf is FaultAt for a pod of a namespace. One that is very large never sets the policy's state.
 func (h *Health) faultOf(p abi.Point, namespace string, large bool, now time.Time) (q Quarantine) {
@@ -94,22 +95,23 @@ func (h *Health) faultOf(p abi.Point, namespace string, large bool, now time.Tim
 	if f.outFor(namespace, now) { // the attempt was under way
 		return q
 	}
-	if len(f.spells) >= maxSpells {
+	if len(f.spells) >= manySpells {
 		maps.DeleteFunc(f.spells, func(_ string, s spell) bool { return now.Sub(s.until) > QuarantineMax })
 	}
 	broken := !large && !f.worksBeside(namespace, now)
-	if broken && len(f.spells) >= maxSpells {
-		namespace = ""
+	if broken {
+		f.rows[p]++
 	}
 	last := f.spells[namespace]
 	s := spell{row: last.row + 1, cause: p, until: now}
-	if s.row >= QuarantineAfter || last.rounds > 0 || broken && now.Before(f.state.until) {
+	if s.row >= QuarantineAfter || last.rounds > 0 || broken && (f.rows[p] >= QuarantineAfter || now.Before(f.state.until)) {
 		q = Quarantine{Namespace: namespace, For: pace.Backoff(QuarantineBase, QuarantineMax, last.rounds), Times: last.rounds + 1}
 		s = spell{rounds: q.Times, cause: p, until: now.Add(q.For)}
 		// Many namespaces may fail within moments, and each new state is written down.
 		if q.Alone = namespace != "" && (!broken || s.until.Sub(f.state.until) < QuarantineBase); !q.Alone {
 			f.state, f.forAll = s, namespace == ""
 		}
+		f.rows[p] = 0
 		h.troubled.Store(true)
 	}
 	f.set(namespace, s)
@@ -205,6 +207,7 @@ func (h *Health) Scope(now time.Time) string {
 func (h *Health) OkAt(p abi.Point) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.faults.rows[p] = 0
 	if h.faults.end("", p); h.faults.state.endsAt(p) {
 		h.faults.state.rounds = 0
 	}
@@ -216,15 +219,14 @@ func (f *faults) end(namespace string, success abi.Point) {
 	}
 }
 
-// onProbation says whether one more fault quarantines the policy again.
+// onProbation says whether the policy hasn't worked since it was Quarantined.
 func (h *Health) onProbation(now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.faults.state.rounds > 0 && !now.Before(h.faults.state.until)
 }
 
-// Quarantined says whether the policy is out at this time. After its time is
-// over the policy is on probation: one more fault quarantines it again.
+// Quarantined says whether that is the policy's state at this time.
 func (h *Health) Quarantined(now time.Time) bool {
 	if !h.troubled.Load() {
 		return false

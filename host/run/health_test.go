@@ -121,14 +121,13 @@ func TestQuarantinesInTurns(t *testing.T) {
 	}
 }
 
-// While a policy works for somebody, no number of namespaces has it quarantined for all.
+// No number of namespaces has a policy quarantined for all.
 func TestManySpells(t *testing.T) {
 	var h Health
-	h.okOf(InCycles, "good", hosttest.Now)
-	for i := range 3 * maxSpells * QuarantineAfter {
+	for i := range 3 * manySpells * QuarantineAfter {
 		h.faultOf(InCycles, fmt.Sprint(i/QuarantineAfter), false, hosttest.Now)
 	}
-	for namespace, want := range map[string]bool{"good": false, fmt.Sprint(3*maxSpells - 1): true} {
+	for namespace, want := range map[string]bool{"good": false, fmt.Sprint(3*manySpells - 1): true} {
 		if out, _ := h.quarantinedFor(namespace, hosttest.Now); out != want {
 			t.Errorf("%s: want it out: %t", namespace, want)
 		}
@@ -234,12 +233,6 @@ func TestHealthByNamespace(t *testing.T) {
 	if out, _ := restored.quarantinedFor("new", now); out {
 		t.Error("want others' pods tried after a restart, too")
 	}
-	for i := range maxSpells {
-		h.faultOf(InCycles, fmt.Sprint("more-", i), false, now)
-	}
-	if !out("new") {
-		t.Error("want a policy that fails for everybody out for all")
-	}
 }
 
 // Others can make a search for victims too long. Pods that need none are still decided about.
@@ -260,11 +253,8 @@ func TestLongerQuarantineIsState(t *testing.T) {
 	var h Health
 	now := hosttest.Now
 	h.Restore(3, now, "long")
-	for range QuarantineAfter - 1 {
-		h.faultOf(InCycles, "short", false, now)
-	}
-	if q := h.faultOf(InCycles, "other", false, now); q.For > 0 {
-		t.Errorf("want only its own faults to count, got %+v", q)
+	for i := range QuarantineAfter - 1 { // each namespace may have just one pod
+		h.faultOf(InCycles, fmt.Sprint(i), false, now)
 	}
 	for _, want := range []Quarantine{{"short", QuarantineBase, 1, false}, {"other", QuarantineBase, 1, true}, {"long", 8 * QuarantineBase, 4, false}, {"", QuarantineBase, 1, false}} {
 		if now = now.Add(time.Second); h.faultOf(InCycles, want.Namespace, false, now) != want {

@@ -95,7 +95,7 @@ type Quarantine struct {
 	Times int `json:"times"`
 	// Until is when it is tried again.
 	Until time.Time `json:"until"`
-	// Namespaces are those whose pods it is about; none: all.
+	// Namespaces has the one whose pods it is about; none: all.
 	Namespaces []string `json:"namespaces,omitempty"`
 	// Reason is the fault that led to it.
 	Reason string `json:"reason"`
