@@ -56,7 +56,6 @@ type way struct {
 	desk   *queue.Desk
 	places *places
 	keys   *sortKeys
-	events pace.Rates // by namespace
 	times  locked.Value[attemptTimes]
 	writes statusWrites
 	group  wholeGroup
@@ -88,8 +87,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	w := &way{
 		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers, recalls: &h.recalls,
-		events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst},
-		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
+		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(),
 	}
@@ -445,9 +443,8 @@ func (w *way) tell(pods []*v1.Pod, why string) {
 		if w.desk.Rejections.Gone(pod.UID) {
 			continue
 		}
-		if ok, _ := w.events.Take(pod.Namespace); ok {
-			w.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, delayedReason, world.EventAction, "%s", world.CutNote(
-				"other pods go first, because "+why+". Policies involved: "+strings.Join(w.policies(pod), ", ")))
-		}
+		w.world.Tell(pod, v1.EventTypeWarning, delayedReason, func() string {
+			return "other pods go first, because " + why + ". Policies involved: " + strings.Join(w.policies(pod), ", ")
+		})
 	}
 }

@@ -132,7 +132,7 @@ func New(options Options) *Host {
 		h.world.Clock = options.Clock
 	}
 	h.world.Sampling = 64 - run.SamplingBits
-	h.ungated = ungated{world: &h.world, events: pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst}}
+	h.ungated = ungated{world: &h.world}
 	h.ended = newEndings(&h.world, h.schedules)
 	h.cycles.Init(&h.world, h.desk.TurnedDown, h.holds.Drop)
 	h.desk.Open(&h.world, &h.cycles)
@@ -332,7 +332,7 @@ func (h *Host) Close() {
 
 // forgetRates drops all of a policy that is gone.
 func (h *Host) forgetRates(policy string) {
-	for _, r := range []*pace.Rates{&h.world.Events.OfPolicies, &h.desk.Early, &h.ungated.events} {
+	for _, r := range []*pace.Rates{&h.world.Events.OfPolicies, &h.desk.Early} {
 		r.Forget(policy)
 	}
 	h.desk.Forget(policy)

@@ -13,7 +13,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/metrics"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -25,8 +24,7 @@ const leftOutReason = "PolicyIgnored"
 // ungated are pods that came into the queue although a policy couldn't say
 // whether they may. It is safe for concurrent use, also under the queue's lock.
 type ungated struct {
-	world  *world.World
-	events pace.Rates // by policy
+	world *world.World
 
 	mu sync.Mutex
 	by map[types.UID][]run.LeftOut
@@ -64,14 +62,9 @@ func (u *ungated) tell(state fwk.CycleState, pod *v1.Pod) {
 		return
 	}
 	said := make([]string, len(list))
-	write := false
 	for i, l := range list {
 		metrics.BoundWithout.WithLabelValues(l.Policy).Inc()
-		ok, _ := u.events.TakeFor(l.Policy, pod.Namespace)
-		write = write || ok
 		said[i] = fmt.Sprintf("%s (%s)", l.Policy, l.Why)
 	}
-	if write {
-		u.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, leftOutReason, world.EventAction, "%s", world.CutNote("bound without "+strings.Join(said, ", ")))
-	}
+	u.world.Tell(pod, v1.EventTypeWarning, leftOutReason, func() string { return "bound without " + strings.Join(said, ", ") })
 }

@@ -14,7 +14,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/metrics"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -58,14 +57,13 @@ func endedUnseen(pod *v1.Pod) bool {
 
 // endings are the pods that ended before the scheduler saw them start.
 type endings struct {
-	world  *world.World
-	ours   func(*v1.Pod) bool // whether this process has a say about the pod
-	pods   chan *v1.Pod
-	events pace.Rates // by namespace
+	world *world.World
+	ours  func(*v1.Pod) bool // whether this process has a say about the pod
+	pods  chan *v1.Pod
 }
 
 func newEndings(w *world.World, ours func(*v1.Pod) bool) *endings {
-	return &endings{w, ours, make(chan *v1.Pod, maxEnded), pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst}}
+	return &endings{w, ours, make(chan *v1.Pod, maxEnded)}
 }
 
 // gone has a pod looked at that the scheduler's informer doesn't show any more.
@@ -104,9 +102,9 @@ func (x *endings) look(ctx context.Context, pod *v1.Pod) {
 		return
 	}
 	metrics.LostPlacements.WithLabelValues(metrics.RejectionReason(now.Status.Reason)).Inc()
-	if ok, _ := x.events.Take(pod.Namespace); ok {
-		x.world.Handle.EventRecorder().Eventf(now, nil, v1.EventTypeWarning, lostReason, world.EventAction, "%s", world.CutNote(fmt.Sprintf(
+	x.world.Tell(now, v1.EventTypeWarning, lostReason, func() string {
+		return fmt.Sprintf(
 			"node %s rejected the pod (%s), though it had room for it when the pod was scheduled. Does another scheduler use this node? The pod is not tried again: its controller creates a new one.",
-			now.Spec.NodeName, now.Status.Reason)))
-	}
+			now.Spec.NodeName, now.Status.Reason)
+	})
 }

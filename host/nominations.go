@@ -19,7 +19,6 @@ import (
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
-	"github.com/berth-scheduler/berth/host/world"
 )
 
 // A nomination keeps room from other pods until an attempt of its pod or a higher priority ends it. Policies nominate pods
@@ -200,10 +199,9 @@ func (q *boundedQueue) sweep() {
 			continue
 		}
 		go q.clearStatus(pod)
-		if ok, _ := q.way.events.Take(pod.Namespace); ok {
-			q.way.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeWarning, lapsedReason, world.EventAction,
-				"node %s is no longer kept free for the pod, because the pod can't enter the scheduling queue", pod.Status.NominatedNodeName)
-		}
+		q.way.world.Tell(pod, v1.EventTypeWarning, lapsedReason, func() string {
+			return "node " + pod.Status.NominatedNodeName + " is no longer kept free for the pod, because the pod can't enter the scheduling queue"
+		})
 	}
 	n := q.nominations.Lock()
 	defer q.nominations.Unlock()

@@ -15,7 +15,6 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/locked"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -35,7 +34,6 @@ type Holds struct {
 	world     *world.World
 	cycles    *run.Cycles
 	scheduler Scheduler
-	events    pace.Rates // by namespace
 	table     locked.Value[table]
 }
 
@@ -57,7 +55,6 @@ type Scheduler interface {
 // Open makes the holds of a scheduler, in whose framework the plugin has this name.
 func (h *Holds) Open(plugin string, w *world.World, c *run.Cycles, s Scheduler) {
 	h.plugin, h.world, h.cycles, h.scheduler = plugin, w, c, s
-	h.events = pace.Rates{PerSecond: world.EventsSecond, Burst: world.EventBurst}
 }
 
 // holdName is a name that a policy gave to its holds on pods, "" where it gave

@@ -11,8 +11,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
-
-	"github.com/berth-scheduler/berth/host/world"
 )
 
 // noticeAfter is how long a pod waits in Permit until an Event says so: most waits are
@@ -29,7 +27,7 @@ const waitReason = "WaitingForApproval"
 var otherPolicy = regexp.MustCompile(`; ([a-z0-9.-]+): `)
 
 // tellWaiting writes an Event about a pod that waits in Permit: for which policies, why,
-// and how long at most. Each namespace has a budget of its own: for a pod above it the time
+// and how long at most. If there is no room for the Event, its time
 // comes later. The API server's client adds up those of one pod's later attempts.
 func (h *Holds) tellWaiting(w *Waiting) {
 	if !h.scheduler.Leads() {
@@ -40,12 +38,10 @@ func (h *Holds) tellWaiting(w *Waiting) {
 	if len(reasons) == 0 {
 		return
 	}
-	if ok, _ := h.events.Take(pod.Namespace); !ok {
+	note := func() string { return strings.Join(reasons, "; ") + ", at most " + duration.HumanDuration(latest) }
+	if !h.world.Tell(pod, v1.EventTypeNormal, waitReason, note) {
 		time.AfterFunc(noticeAgain, func() { h.tellWaiting(w) })
-		return
 	}
-	h.world.Handle.EventRecorder().Eventf(pod, nil, v1.EventTypeNormal, waitReason, world.EventAction, "%s",
-		world.CutNote(strings.Join(reasons, "; ")+", at most "+duration.HumanDuration(latest)))
 }
 
 // reasons are why a pod still waits, by policy, and after which time it waits no longer.

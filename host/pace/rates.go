@@ -14,8 +14,6 @@ import (
 type Rates struct {
 	PerSecond float32
 	Burst     int
-	// Capped gives the namespaces' own parts of a policy only as much again together.
-	Capped bool
 
 	mu sync.Mutex
 	by map[string]*rate
@@ -33,7 +31,7 @@ type rate struct {
 }
 
 // OwnPart is the part of a policy's rate that each namespace has in addition, for when
-// others have used up the policy's: a tenth.
+// others have used up the policy's: a tenth. All namespaces together have as much as the policy.
 const OwnPart = 10
 
 // Take says whether it may be done once more, and how often it wasn't since it
@@ -72,7 +70,7 @@ func (r *Rates) TakeFor(policy, namespace string) (ok bool, dropped int) {
 		x.own = &Rates{PerSecond: r.PerSecond / OwnPart, Burst: r.Burst / OwnPart}
 		x.parts = flowcontrol.NewTokenBucketPassiveRateLimiter(r.PerSecond, r.Burst)
 	}
-	if ok, _ = x.own.Take(namespace); !ok || r.Capped && !x.parts.TryAccept() {
+	if ok, _ = x.own.Take(namespace); !ok || !x.parts.TryAccept() {
 		return false, 0
 	}
 	x.dropped--

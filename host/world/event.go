@@ -22,23 +22,35 @@ const (
 	EventsSecond = 5
 )
 
-// AllEvents is for how many policies at their limit all together have room. The recorder keeps a goroutine for each Event
+// AllEvents is for how many policies at their limit there is room in all, those of Tell included. The recorder keeps a goroutine for each Event
 // beyond the client's 50 requests per second, and those of all pods wait behind them.
 const AllEvents = 3
 
-// eventRates bound the Events that policies ask for.
-type eventRates struct{ OfPolicies, all pace.Rates }
+// eventRates bound the Events about pods.
+type eventRates struct{ OfPolicies, own, all pace.Rates }
 
 func newEventRates() eventRates {
 	return eventRates{
-		OfPolicies: pace.Rates{PerSecond: EventsSecond, Burst: EventBurst, Capped: true},
-		all:        pace.Rates{PerSecond: AllEvents * EventsSecond, Burst: AllEvents * EventBurst, Capped: true},
+		OfPolicies: pace.Rates{PerSecond: EventsSecond, Burst: EventBurst},
+		own:        pace.Rates{PerSecond: EventsSecond, Burst: EventBurst},
+		all:        pace.Rates{PerSecond: AllEvents * EventsSecond, Burst: AllEvents * EventBurst},
 	}
 }
 
 func (r *eventRates) take(policy, namespace string) (ok bool) {
 	if ok, _ = r.OfPolicies.TakeFor(policy, namespace); ok {
 		ok, _ = r.all.TakeFor("", policy+"/"+namespace)
+	}
+	return ok
+}
+
+// Tell writes one of the host's own Events about a pod, if there is room. Each namespace has a rate for each reason.
+func (w *World) Tell(pod *v1.Pod, kind, reason string, note func() string) (ok bool) {
+	if ok, _ = w.Events.own.Take(reason + "/" + pod.Namespace); ok {
+		ok, _ = w.Events.all.TakeFor("", pod.Namespace)
+	}
+	if ok {
+		w.Handle.EventRecorder().Eventf(pod, nil, kind, reason, EventAction, "%s", CutNote(note()))
 	}
 	return ok
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
 // No number of policies and namespaces gets more Events than the client can send. A few leave room to others.
@@ -31,6 +33,21 @@ func TestEventsOfAll(t *testing.T) {
 			}
 			if c.served != "" && !r.take(c.served, "quiet") {
 				t.Errorf("%+v: want another's event written", c)
+			}
+		})
+	}
+}
+
+func TestOwnEventsOfAll(t *testing.T) {
+	for namespaces, want := range map[int]int{1: EventBurst, 300: 2 * AllEvents * EventBurst} {
+		synctest.Test(t, func(t *testing.T) {
+			handle := &hosttest.Handle{}
+			w := &World{Handle: handle, Events: newEventRates()}
+			for i := range 3000 {
+				w.Tell(hosttest.PodOn("", fmt.Sprint(i%namespaces), "p", nil), "Normal", "Waiting", func() string { return "" })
+			}
+			if got := len(handle.Events()); got != want {
+				t.Errorf("%d namespaces: want %d events, got %d", namespaces, want, got)
 			}
 		})
 	}
