@@ -126,6 +126,21 @@ func (f *wrapped) RunPlacementFeasiblePlugins(ctx context.Context, state fwk.Pla
 	return status
 }
 
+// RunPlacementScorePlugins never returns the scores of an attempt that was stopped.
+func (f *wrapped) RunPlacementScorePlugins(ctx context.Context, state fwk.PodGroupCycleState, group fwk.PodGroupInfo, placements []*fwk.PodGroupAssignments, states []fwk.PlacementCycleState) ([]fwk.PlacementPluginScores, *fwk.Status) {
+	scores, status := f.Framework.RunPlacementScorePlugins(ctx, state, group, placements, states)
+	return unlessStopped(ctx, scores, status)
+}
+
+// unlessStopped makes an error of scores that may be empty. The framework leaves them so once the context has ended, and
+// reports success. The scheduler then picks a node without a name, or crashes on a placement that is nil.
+func unlessStopped[Score any](ctx context.Context, scores []Score, status *fwk.Status) ([]Score, *fwk.Status) {
+	if ctx.Err() != nil {
+		return nil, fwk.AsStatus(context.Cause(ctx))
+	}
+	return scores, status
+}
+
 // TotalBatchedPods is what upstream's tests ask a profile for.
 func (f *wrapped) TotalBatchedPods() int64 {
 	if b, ok := f.Framework.(interface{ TotalBatchedPods() int64 }); ok {

@@ -115,7 +115,7 @@ func (f *wrapped) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod
 	if f.cycles.StateOf(state).Forgave() {
 		f.unsigned = true
 	}
-	return scores, status
+	return unlessStopped(ctx, scores, status)
 }
 
 // StoreScheduleResults keeps the ranking of the pod that GetNodeHint was called for, for equal pods.

@@ -37,6 +37,7 @@ var cases = []struct {
 	{"Equal", testEqual},
 	{"Gang", testGang},
 	{"Placement", testPlacement},
+	{"A scheduler that stops", testStopping},
 	{"Group preemption", testGroupPreemption},
 	{"A preemptor that others disturb", testDisturbedPreemptor},
 	{"A filter that changes its answer", testUnsteadyFilter},
