@@ -102,13 +102,13 @@ func TestNotAtOnce(t *testing.T) {
 		t.Error("want a busy policy not asked")
 	}
 	v.Aside.mu.Unlock()
-	if v.Health.counted() != 0 {
+	if v.Health.faults.rows != [64]int{} {
 		t.Error("want nothing of that counted as a fault")
 	}
 	if !asked() { // it has no such point, which is a fault
 		t.Error("want it asked")
 	}
-	if asked() || v.Health.counted() != 1 {
+	if asked() || v.Health.faults.rows[abi.PreEnqueue] != 1 {
 		t.Error("want one fault counted, and no instance started")
 	}
 }

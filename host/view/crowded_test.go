@@ -5,6 +5,7 @@ package view
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -145,6 +146,25 @@ func TestMadeUpImages(t *testing.T) {
 	}
 	if Incomplete(shared) != 1<<abi.NodeImages || !bytes.Equal(shared[abi.RecordTable:], alone[abi.RecordTable:]) {
 		t.Errorf("a shared node: want the images of %x, marked incomplete, got %x", alone, shared)
+	}
+}
+
+// A tenant can size its pod to the byte. It is still shown in the attempts of others, which would else fail.
+func TestOtherPodFullToTheBrim(t *testing.T) {
+	var reads []string
+	for _, s := range abi.PodSections[abi.PodOwners:abi.PodCounts] {
+		reads = append(reads, s.Name)
+	}
+	e, text := NewEncoder(intern.New(1<<20, 1<<10), reads), strings.Repeat("x", MaxRecordBytes)
+	for _, node := range []string{text[:63], text[:abi.MaxNameBytes]} {
+		pod := st.MakePod().Namespace("evil").Name(text[:abi.MaxNameBytes]).UID(text[:36]).Node(node).NominatedNodeName(node).Obj()
+		for less := 0; less < 2*spareBytes; less += 8 {
+			pod.OwnerReferences = []metav1.OwnerReference{{Name: text[less:]}}
+			if _, err := e.OtherPod(nil, Other{PodInfo: Placed(pod), On: nodeOf()}); err != nil {
+				t.Errorf("node name of %d bytes, %d bytes less: %v", len(node), less, errors.Unwrap(err))
+				break
+			}
+		}
 	}
 }
 

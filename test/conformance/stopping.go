@@ -4,6 +4,8 @@ package conformance
 
 import (
 	"context"
+	"k8s.io/kubernetes/pkg/scheduler/apis/config"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -19,7 +21,10 @@ import (
 func testStopping(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload, features.TopologyAwareWorkloadScheduling)
 	for step, stopped := 1, true; stopped; step++ {
-		w := e.NewWorld(t, Setting{Watch: true, Gang: true, Generator: host.PlacementName, Objects: append(objects(zonedNodes()...), gang("g", 1))})
+		w := e.NewWorld(t, Setting{
+			Watch: true, Gang: true, Generator: host.PlacementName, Objects: append(objects(zonedNodes()...), gang("g", 1)),
+			Scorers: []config.Plugin{{Name: names.ImageLocality, Weight: 1}},
+		})
 		w.Load(placerTwin(t, true).policy)
 		w.Eventually("the gate is open", w.gateOpen)
 		w.Create(members("g", 1)...)
