@@ -238,6 +238,9 @@ func (h *Host) podGone(obj any) {
 		h.desk.Gone(pod)
 		h.evictor.Gone(pod.UID)
 		h.leftovers.gone(pod.UID)
+		if _, missed := obj.(cache.DeletedFinalStateUnknown); missed && h.leftovers.has(pod.UID) {
+			h.world.Handle.RejectWaitingPod(pod.UID) // the scheduler only frees its node: it would keep its devices
+		}
 		h.forgetPod(pod.UID)
 		deleted := h.deleted.Lock()
 		*deleted = append(*deleted, pod.UID)
