@@ -5,7 +5,6 @@ package host
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -31,6 +30,7 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, evictor: h.evictor, way: newWay(h, q),
 		events: h.events(), flight: locked.New(flight{placed: sets.New[types.UID](), ended: sets.New[types.UID]()}),
 
+		crowds:      sync.Pool{New: func() any { return queue.NewCrowd() }},
 		nominations: locked.New(nominations{held: map[types.UID]*lease{}, ended: map[types.UID]ended{}}),
 		schedules:   func() bool { return h.gate.isOpen() && h.leads() },
 	}
@@ -46,6 +46,7 @@ type boundedQueue struct {
 	evictor *evictor.Evictor
 	events  []eventRow
 	flight  locked.Value[flight]
+	crowds  sync.Pool
 
 	members  sync.Mutex // is locked before nominations, while the member of a group returns or is updated
 	releases releases
@@ -113,34 +114,23 @@ func (q *boundedQueue) kept(events int) {
 	clear(f.placed)
 }
 
-var crowds = sync.Pool{New: func() any { return queue.Crowd{} }}
-
 // move has the queue pass over pods that wait for policies alone, if they are many: see queue/alone.go.
 func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
-	crowd := crowds.Get().(queue.Crowd)
-	defer crowds.Put(crowd)
-	defer clear(crowd)
-	if !framework.ClusterEventIsWildCard(event) {
-		q.desk.Rejections.Crowd(crowd)
-	}
-	if len(crowd) == 0 {
+	crowd := q.crowds.Get().(*queue.Crowd)
+	defer q.crowds.Put(crowd)
+	if framework.ClusterEventIsWildCard(event) || !q.desk.Rejections.Gather(crowd) {
 		q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
 		return
 	}
-	alone := make([]*v1.Pod, 0, len(crowd))
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, func(pod *v1.Pod) bool {
-		if crowd.Has(pod) {
-			alone = append(alone, pod)
-			return false
-		}
-		return check == nil || check(pod)
+		return !crowd.PassOver(pod) && (check == nil || check(pod))
 	})
 	if check != nil {
-		alone = slices.DeleteFunc(alone, func(pod *v1.Pod) bool { return !check(pod) })
+		crowd.Keep(check)
 	}
 	for _, row := range q.events {
 		if framework.MatchClusterEvents(row.event(), event) {
-			q.desk.HearOfAll(alone, row.name, before, after, row.interests)
+			q.desk.HearOfAll(crowd, row.name, before, after, row.interests)
 		}
 	}
 }

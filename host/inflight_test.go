@@ -163,9 +163,8 @@ func TestPassedOver(t *testing.T) {
 			for _, pod := range pods {
 				q.Done(pod.UID)
 			}
-			left := queue.Crowd{}
-			if h.desk.Rejections.Crowd(left); len(left) > 0 {
-				t.Errorf("want no pod counted that has left the queue, got %d", len(left))
+			if h.desk.Rejections.Gather(queue.NewCrowd()) {
+				t.Error("want no pod counted that has left the queue")
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
@@ -24,11 +25,13 @@ const MaxWalked = 64
 type loners struct {
 	pods   map[*v1.Pod]loner // as the queue has them: by UID it takes about three times as long
 	counts map[string]*int   // by namespace
+	serial uint64            // moves on with each change
 }
 
 type loner struct {
 	entry *framework.QueuedPodInfo // the queue's; nil if a policy gates the pod
 	count *int                     // its namespace's
+	by    []*run.Entry
 }
 
 // put notes the pod of a record, if a policy has turned it down.
@@ -45,7 +48,8 @@ func (l *loners) put(rec *rejection, pod *v1.Pod, entry *framework.QueuedPodInfo
 		l.counts[pod.Namespace] = count
 	}
 	*count++
-	rec.alone, l.pods[pod] = pod, loner{entry, count}
+	l.serial++
+	rec.alone, l.pods[pod] = pod, loner{entry, count, rec.by}
 }
 
 func (l *loners) drop(rec *rejection) {
@@ -57,6 +61,7 @@ func (l *loners) drop(rec *rejection) {
 		delete(l.counts, rec.alone.Namespace)
 	}
 	delete(l.pods, rec.alone)
+	l.serial++
 	rec.alone = nil
 }
 
@@ -91,46 +96,76 @@ func (r *rejections) Updated(pod *v1.Pod) {
 // Crowd are the pods that the queue passes over for one event. It is a copy, made outside the queue's lock: to look each
 // pod up in the records would take their lock, and miss the processor's cache. [measured: queue_lock_ms]
 // A pod that is tried or gated after the copy is made has seen what the event is about.
-type Crowd map[*v1.Pod]*framework.QueuedPodInfo
-
-// Crowd fills an empty one, if over MaxMoved pods wait for policies alone, or have moved and weren't tried since.
-func (r *rejections) Crowd(c Crowd) {
-	all := &r.records.RLock().alone
-	defer r.records.RUnlock()
-	if len(all.pods) <= MaxMoved {
-		return
-	}
-	for pod, l := range all.pods {
-		if *l.count*len(all.counts) > MaxWalked {
-			c[pod] = l.entry
-		}
-	}
+//
+// It serves further events until these pods change. New pods of all namespaces reach the queue behind
+// each event, so time outside the lock counts, too. [measured: queue_event_vs_gates]
+type Crowd struct {
+	serial uint64
+	pods   map[*v1.Pod]*framework.QueuedPodInfo
+	by     sets.Set[*run.Entry] // who turned any of them down
+	passed []*v1.Pod            // for this event
 }
 
-// Has needs the queue's lock: the entry says whether a plugin has gated the pod since.
-func (c Crowd) Has(pod *v1.Pod) bool {
-	entry, alone := c[pod]
-	return alone && (entry == nil || entry.GatingPlugin == "")
+// NewCrowd is an empty one, for one desk.
+func NewCrowd() *Crowd {
+	return &Crowd{pods: map[*v1.Pod]*framework.QueuedPodInfo{}, by: sets.New[*run.Entry]()}
+}
+
+// Gather prepares a crowd for an event, and says whether it has pods. It has none unless over MaxMoved pods wait for
+// policies alone, or have moved and weren't tried since.
+func (r *rejections) Gather(c *Crowd) bool {
+	all := &r.records.RLock().alone
+	defer r.records.RUnlock()
+	clear(c.passed)
+	if c.passed = c.passed[:0]; c.serial != all.serial {
+		c.copy(all)
+	}
+	return len(c.pods) > 0
+}
+
+func (c *Crowd) copy(all *loners) {
+	clear(c.pods)
+	clear(c.by)
+	if c.serial = all.serial; len(all.pods) <= MaxMoved {
+		return
+	}
+	var last []*run.Entry
+	for pod, l := range all.pods {
+		if *l.count*len(all.counts) <= MaxWalked {
+			continue
+		}
+		if c.pods[pod] = l.entry; !slices.Equal(l.by, last) {
+			c.by.Insert(l.by...)
+			last = l.by
+		}
+	}
+	c.passed = slices.Grow(c.passed, len(c.pods))
+}
+
+// PassOver notes a pod if it is of the crowd. It needs the queue's lock: the entry says whether a plugin has gated the pod since.
+func (c *Crowd) PassOver(pod *v1.Pod) bool {
+	if entry, alone := c.pods[pod]; !alone || entry != nil && entry.GatingPlugin != "" {
+		return false
+	}
+	c.passed = append(c.passed, pod)
+	return true
+}
+
+// Keep drops the pods that were passed over, but that the event isn't for.
+func (c *Crowd) Keep(concerned func(*v1.Pod) bool) {
+	c.passed = slices.DeleteFunc(c.passed, func(pod *v1.Pod) bool { return !concerned(pod) })
 }
 
 // HearOfAll is Hear for pods that the queue has passed over, and isn't called under its lock. None moves at once.
-func (d *Desk) HearOfAll(pods []*v1.Pod, name string, before, after any, interests func(*run.Version) bool) {
-	var last []*run.Entry
-	entries := map[*run.Entry]bool{}
-	for _, pod := range pods {
-		if by := d.Rejections.By(pod.UID); !slices.Equal(by, last) {
-			for _, e := range by {
-				entries[e] = true
-			}
-			last = by
-		}
+func (d *Desk) HearOfAll(c *Crowd, name string, before, after any, interests func(*run.Version) bool) {
+	by := slices.DeleteFunc(c.by.UnsortedList(), func(e *run.Entry) bool { return e.Version == nil || !interests(e.Version) })
+	if len(by) == 0 || len(c.passed) == 0 {
+		return
 	}
-	all := audienceOf(pods)
+	all := audienceOf(c.passed)
 	x := d.Hearings.docket.Lock()
 	defer d.Hearings.docket.Unlock()
-	for e := range entries {
-		if e.Version != nil && interests(e.Version) {
-			x.summon(d, e.Name, name, before, after).invite(all)
-		}
+	for _, e := range by {
+		x.summon(d, e.Name, name, before, after).invite(all)
 	}
 }

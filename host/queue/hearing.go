@@ -227,7 +227,7 @@ func (x *docket) hearing(d *Desk, of sender) *hearing {
 		}
 		r = &hearing{}
 		x.by[of] = r
-		time.AfterFunc(hearingDelay, func() { d.convene(of) })
+		d.after(hearingDelay, func() { d.convene(of) })
 	}
 	return r
 }
@@ -293,13 +293,20 @@ func (r *hearing) keep(x *happening, updates []*happening, more bool) {
 	}
 }
 
+// after does something later, unless the host is closed by then.
+func (d *Desk) after(delay time.Duration, do func()) {
+	time.AfterFunc(delay, func() {
+		if d.world.Closed.Load() {
+			return
+		}
+		d.world.Closing.Begin()
+		defer d.world.Closing.End()
+		do()
+	})
+}
+
 // convene asks a policy about what it has to hear, and sees to the next time.
 func (d *Desk) convene(of sender) {
-	if d.world.Closed.Load() {
-		return
-	}
-	d.world.Closing.Begin()
-	defer d.world.Closing.End()
 	if d.Hearings.dismiss(of) {
 		return
 	}
@@ -309,7 +316,7 @@ func (d *Desk) convene(of sender) {
 	} else {
 		d.miss(sender{policy: of.policy, apart: of.apart}, d.Hearings.next(of), s)
 	}
-	time.AfterFunc(hearingDelay, func() { d.convene(of) })
+	d.after(hearingDelay, func() { d.convene(of) })
 }
 
 // decide has the pods tried that a hearing may help.
@@ -330,12 +337,7 @@ func (d *Desk) miss(of sender, r *hearing, over *speaker) {
 	if joined == nil {
 		joined = &hearing{}
 		x.missed[of] = joined
-		time.AfterFunc(missedDelay, func() {
-			if d.world.Closed.Load() {
-				return
-			}
-			d.world.Closing.Begin()
-			defer d.world.Closing.End()
+		d.after(missedDelay, func() {
 			delete(d.Hearings.docket.Lock().missed, of)
 			d.Hearings.docket.Unlock()
 			d.decide(of, joined, over)

@@ -4,6 +4,7 @@ package queue
 
 import (
 	"fmt"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -42,7 +43,7 @@ func TestHearingByPriority(t *testing.T) {
 			pod.Spec.Priority, pods = new(int32(i)), append(pods, pod)
 			h.desk.Rejections.Gate(pod, e)
 		}
-		h.desk.HearOfAll(pods, "node/add", nil, &v1.Node{}, func(*run.Version) bool { return true })
+		h.desk.HearOfAll(&Crowd{by: sets.New(e), passed: pods}, "node/add", nil, &v1.Node{}, func(*run.Version) bool { return true })
 		time.Sleep(time.Minute)
 		if synctest.Wait(); len(w.calls) != 2 || w.calls[1] != "10ms [p0]" {
 			t.Errorf("want the lowest priority last, got %v", w.calls)

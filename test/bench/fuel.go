@@ -20,6 +20,11 @@ func init() {
 			What:   "longest time in 99 % of events for which the scheduling queue is locked, with 5,000 pods that wait for policies",
 			Gotest: &Gotest{Package: "./host", Bench: []string{"QueueLock"}, Once: true, Value: Metric("QueueLock", "p99-ms", 1, "p50-ms", "max-ms", "added-p50-ms", "added-p99-ms", "native-p50-ms", "native-p99-ms")},
 		},
+		Row{
+			ID: "queue_event_vs_gates", Unit: "ratio",
+			What:   "time to handle a pod's deletion while 10,000 pods wait for a policy, divided by the time while they have scheduling gates",
+			Gotest: &Gotest{Package: "./host", Bench: []string{"QueueEvent"}, Once: true, Value: Metric("QueueEvent", "ratio", 1)},
+		},
 	)
 }
 
