@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // No number of policies and namespaces gets more Events than the client can send. A few leave room to others.
@@ -39,12 +40,13 @@ func TestEventsOfAll(t *testing.T) {
 }
 
 func TestOwnEventsOfAll(t *testing.T) {
-	for namespaces, want := range map[int]int{1: EventBurst, 300: 2 * AllEvents * EventBurst} {
+	const reasons = 4
+	for namespaces, want := range map[int]int{1: EventBurst + reasons*EventBurst/pace.OwnPart, 300: 2 * AllEvents * EventBurst} {
 		synctest.Test(t, func(t *testing.T) {
 			handle := &hosttest.Handle{}
 			w := &World{Handle: handle, Events: newEventRates()}
 			for i := range 3000 {
-				w.Tell(hosttest.PodOn("", fmt.Sprint(i%namespaces), "p", nil), "Normal", "Waiting", func() string { return "" })
+				w.Tell(hosttest.PodOn("", fmt.Sprint(i%namespaces), "p", nil), "Normal", fmt.Sprint("Reason", i%reasons), func() string { return "" })
 			}
 			if got := len(handle.Events()); got != want {
 				t.Errorf("%d namespaces: want %d events, got %d", namespaces, want, got)
