@@ -28,12 +28,13 @@ type calm struct {
 	waits, orders, never bool
 	unasked              string
 	noPreBind            bool
+	swapped              atomic.Bool
 	wanted               atomic.Pointer[func(*v1.Pod) bool] // by the last TryPending
 }
 
 func (c *calm) Waits() bool                               { return c.waits }
 func (c *calm) Ready(string)                              { c.waits = false }
-func (c *calm) Swapped()                                  {}
+func (c *calm) Swapped()                                  { c.swapped.Store(true) }
 func (c *calm) TryAgain(string, string)                   {}
 func (c *calm) TryPending(wanted func(*v1.Pod) bool)      { c.wanted.Store(&wanted) }
 func (c *calm) OrdersQueue() bool                         { return c.orders }

@@ -45,12 +45,12 @@ func remaining(q *store.Quarantine, v *run.Version, now time.Time) time.Duration
 
 // Quarantine records that a policy is in quarantine. Nobody waits for that.
 func (m *Manager) Quarantine(v *run.Version, q run.Quarantine, reason string) {
+	go m.Scheduler.Swapped()
 	if m.wakeAfter(v, q); q.Alone {
 		m.Logger.Info("Policy quarantined for one namespace", "policy", v.Name, "namespace", q.Namespace, "for", q.For)
 		return
 	}
 	go func() {
-		m.Scheduler.Swapped()
 		if p := m.policies.RLock(); m.store != nil && p.of(v) != nil { // the copy may be its successor's by now
 			m.store.SetQuarantine(v.Key, &store.Quarantine{ModuleDigest: v.Module.Digest, PolicyHash: v.Policy.Hash(), Times: q.Times, Until: m.World.Clock().Add(q.For), Namespaces: strings.Fields(q.Namespace), Reason: reason})
 		}

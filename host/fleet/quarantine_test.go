@@ -156,3 +156,15 @@ func TestRoomAfterQuarantine(t *testing.T) {
 		})
 	}
 }
+
+// Pods that wait for a policy's approval follow its failure policy at once, and not when another tenant has them looked at.
+func TestWaitsInOwnQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, scheduler := testManager(t, klog.Logger{})
+		defer m.queue.ShutDown()
+		m.Quarantine(testVersion(t, "p", "", abi.Permit), run.Quarantine{Namespace: "a", For: time.Second, Alone: true}, "")
+		if synctest.Wait(); !scheduler.swapped.Load() {
+			t.Error("want the waiting pods looked at")
+		}
+	})
+}
