@@ -160,5 +160,10 @@ func (x *Index) Behind(slot uint32, n int) iter.Seq2[uint32, fwk.NodeInfo] {
 	}
 }
 
-// Place is where a node of the list stands in it.
-func (x *Index) Place(ni fwk.NodeInfo) int32 { return x.pos[x.slots[ni.Node().Name]] }
+// Place is where a node stands in the list, -1 if it doesn't.
+func (x *Index) Place(ni fwk.NodeInfo) int32 {
+	if slot, ok := x.slots[ni.Node().Name]; ok {
+		return x.pos[slot]
+	}
+	return -1
+}

@@ -75,6 +75,9 @@ func TestPlaces(t *testing.T) {
 	if diff := cmp.Diff([]int32{1, 3}, x.Places(sets.New("d", "b", "ghost"))); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
+	if got := x.Place(infos("ghost")[0]); got != -1 {
+		t.Errorf("want no place for an unknown node, got %d", got)
+	}
 	if x.Places(nil) == nil {
 		t.Error("want no places told from all")
 	}

@@ -102,7 +102,7 @@ func TestNotAtOnce(t *testing.T) {
 		t.Error("want a busy policy not asked")
 	}
 	v.Aside.mu.Unlock()
-	if v.Health.faults.rows != [64]int{} {
+	if v.Health.counted() != 0 {
 		t.Error("want nothing of that counted as a fault")
 	}
 	if !asked() { // it has no such point, which is a fault

@@ -211,9 +211,7 @@ func TestHealthByNamespace(t *testing.T) {
 	if out("bad") {
 		t.Error("want it over in the end")
 	}
-	for range QuarantineAfter { // nobody has had an answer for long
-		h.faultOf(InCycles, "bad", false, now)
-	}
+	q := h.faultOf(InCycles, "bad", false, now) // nobody has had an answer for long
 	if !out("bad") || !h.Quarantined(now) || out("good") {
 		t.Error("want a policy that may work for nobody in quarantine, and others' pods tried")
 	}
@@ -226,7 +224,7 @@ func TestHealthByNamespace(t *testing.T) {
 		t.Errorf("-want +got\n%s", diff)
 	}
 	var restored Health
-	restored.Restore(1, until, "bad")
+	restored.Restore(q.Times, now.Add(q.For), q.Namespace)
 	if out, _ := restored.quarantinedFor("bad", now); !out {
 		t.Error("want it out after a restart")
 	}
