@@ -218,6 +218,11 @@ func TestReview(t *testing.T) {
 		}
 		return runtest.Entry(v)
 	}
+	sickFor := func(namespace string) *run.Entry {
+		v := runtest.Version(t, "a", "", abi.Permit)
+		v.Health.Restore(1, hosttest.Now.Add(time.Minute), namespace)
+		return runtest.Entry(v)
+	}
 	suspended := runtest.Entry(runtest.Version(t, "a", "", abi.Permit))
 	suspended.Suspend = true
 	for name, c := range map[string]struct {
@@ -230,6 +235,8 @@ func TestReview(t *testing.T) {
 		"turned off":              {suspended, []string{"allowed by Berth"}},
 		"quarantined":             {sick(t, ""), []string{"rejected by Berth: a: quarantined after repeated faults"}},
 		"quarantined, Ignore":     {sick(t, "failurePolicy: Ignore"), []string{"allowed by Berth"}},
+		"quarantined for it":      {sickFor(hosttest.Pod("p").Namespace), []string{"rejected by Berth: a: quarantined after repeated faults with pods of this namespace"}},
+		"quarantined for others":  {sickFor("other"), nil},
 		"can't be loaded":         {&run.Entry{Name: "a", Fail: true, Reason: "no version can run: x"}, []string{"rejected by Berth: a: no version can run: x"}},
 		"can't be loaded, Ignore": {&run.Entry{Name: "a"}, []string{"allowed by Berth"}},
 		"gone":                    {runtest.Entry(runtest.Version(t, "b", "", abi.Permit)), []string{"allowed by Berth"}},

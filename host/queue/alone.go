@@ -52,6 +52,13 @@ func (l *loners) put(rec *rejection, pod *v1.Pod, entry *framework.QueuedPodInfo
 	rec.alone, l.pods[pod] = pod, loner{entry, count, rec.by}
 }
 
+// renew follows a change of a record, if its pod is one of them.
+func (l *loners) renew(rec *rejection, pod *v1.Pod) {
+	if rec.alone != nil {
+		l.put(rec, pod, l.pods[rec.alone].entry)
+	}
+}
+
 func (l *loners) drop(rec *rejection) {
 	if rec == nil || rec.alone == nil {
 		return
@@ -88,9 +95,8 @@ func (r *rejections) Updated(pod *v1.Pod) {
 	if rec == nil {
 		return
 	}
-	if rec.pod = pod; rec.alone != nil {
-		x.alone.put(rec, pod, x.alone.pods[rec.alone].entry)
-	}
+	rec.pod = pod
+	x.alone.renew(rec, pod)
 }
 
 // Crowd are the pods that the queue passes over for one event. It is a copy, made outside the queue's lock: to look each

@@ -34,6 +34,7 @@ func TestCrowdFollows(t *testing.T) {
 		{"unchanged", func() {}, true},
 		{"updated", func() { pod = pod.DeepCopy(); r.Updated(pod) }, true},
 		{"tried", func() { r.Clear(pod) }, false},
+		{"rejected late", func() { gate(pod, many); r.Gather(crowd); r.Add(pod, one) }, true},
 	} {
 		if step.do(); !r.Gather(crowd) || len(crowd.passed) > 0 {
 			t.Fatalf("%s: want a crowd without the pods of the last event", step.name)

@@ -244,6 +244,7 @@ func (r *rejections) Add(pod *v1.Pod, e *run.Entry) bool {
 		return false
 	}
 	rec.by, rec.at = append(rec.by, e), r.moment.Load()
+	x.alone.renew(rec, rec.alone)
 	return true
 }
 

@@ -44,7 +44,8 @@ func (r *eventRates) take(policy, namespace string) (ok bool) {
 	return ok
 }
 
-// Tell writes one of the host's own Events about a pod, if there is room. Each namespace has a policy's rate, and each reason a part in addition.
+// Tell writes one of the host's own Events about a pod, if there is room. All reasons share
+// one rate per namespace. Each reason has a part in addition.
 func (w *World) Tell(pod *v1.Pod, kind, reason string, note func() string) (ok bool) {
 	if ok, _ = w.Events.own.TakeFor(pod.Namespace, reason); ok {
 		ok, _ = w.Events.all.TakeFor("", pod.Namespace)

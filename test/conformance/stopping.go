@@ -4,14 +4,14 @@ package conformance
 
 import (
 	"context"
-	"k8s.io/kubernetes/pkg/scheduler/apis/config"
-	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 
 	"github.com/berth-scheduler/berth/host"
 )
@@ -27,12 +27,16 @@ func testStopping(t *testing.T, e Engine) {
 		})
 		w.Load(placerTwin(t, true).policy)
 		w.Eventually("the gate is open", w.gateOpen)
-		w.Create(members("g", 1)...)
 		ctx, stop := context.WithCancel(w.ctx)
 		w.Scheduler.Profiles[profile] = &stopping{w.Scheduler.Profiles[profile], t, step, stop}
+		member := members("g", 1)[0]
+		w.Create(member)
+		w.Eventually("the group is queued", func() bool { return len(w.Scheduler.SchedulingQueue.PodsInActiveQ()) > 0 })
 		w.Scheduler.ScheduleOne(ctx)
 		if stopped = ctx.Err() != nil; !stopped {
-			w.Bound(members("g", 1)[0])
+			if w.Bound(member); step == 1 {
+				t.Error("want an attempt that was stopped, got none")
+			}
 		}
 		w.stop()
 	}

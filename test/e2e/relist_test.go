@@ -38,6 +38,9 @@ func TestRelist(t *testing.T) {
 	w.apply(`{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: relist}, spec: {selectors: [{cel: {expression: 'device.driver == "relist"'}}]}}`)
 	w.apply(`{apiVersion: resource.k8s.io/v1, kind: ResourceSlice, metadata: {name: relist},
   spec: {driver: relist, nodeName: node-001, pool: {name: p, resourceSliceCount: 1}, devices: [{name: a}, {name: b}]}}`)
+	defer func() { // the nodes are shared
+		w.check(cluster.Client.ResourceV1().ResourceSlices().Delete(w.ctx, "relist", metav1.DeleteOptions{}))
+	}()
 
 	pods := cluster.Client.CoreV1().Pods(w.name)
 	create := func(list ...*corev1.Pod) { w.check(cluster.CreatePods(w.ctx, list)) }
