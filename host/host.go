@@ -5,7 +5,6 @@ package host
 import (
 	"context"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -347,18 +346,21 @@ func (h *Host) namespaceChanged(before, after any) {
 	old, _ := before.(*v1.Namespace)
 	ns, _ := after.(*v1.Namespace)
 	set := h.cycles.Active.Load()
-	if ns == nil || !set.SelectsNamespaces || old != nil && maps.Equal(old.Labels, ns.Labels) {
+	if ns == nil || !set.SelectsNamespaces {
 		return
 	}
-	for _, e := range set.Entries {
-		if !e.Policy.SelectsNamespaces() {
-			continue
-		}
-		h.desk.TryAgain(e.Name, h.desk.Pending(func(pod *v1.Pod) bool {
-			profile := pod.Spec.SchedulerName
-			return pod.Namespace == ns.Name && e.Policy.Matches(profile, pod, nil) &&
-				(old == nil || e.Policy.Matches(profile, pod, run.LabelsOf(old)) != e.Policy.Matches(profile, pod, run.LabelsOf(ns)))
-		}))
+	concerned := slices.DeleteFunc(slices.Clone(set.Entries), func(e *run.Entry) bool {
+		return !e.Policy.SelectsNamespaces() || old != nil && e.Policy.MatchesNamespace(run.LabelsOf(old)) == e.Policy.MatchesNamespace(run.LabelsOf(ns))
+	})
+	if len(concerned) == 0 {
+		return
+	}
+	pending := h.desk.Pending(func(pod *v1.Pod) bool { return pod.Namespace == ns.Name }) // once: it goes through the pods of all namespaces
+	if len(pending) == 0 {
+		return
+	}
+	for _, e := range concerned {
+		h.desk.TryAgain(e.Name, slices.DeleteFunc(slices.Clone(pending), func(pod *v1.Pod) bool { return !e.Policy.Matches(pod.Spec.SchedulerName, pod, nil) }))
 	}
 	h.holds.Review()
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/informers"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
@@ -47,5 +48,30 @@ func TestSignByNamespace(t *testing.T) {
 				t.Errorf("want equal signatures %t, got %t", c.same, got)
 			}
 		})
+	}
+}
+
+// listCounter is a handle that counts how often its informers are asked.
+type listCounter struct {
+	*hosttest.Handle
+	lists int
+}
+
+func (c *listCounter) SharedInformerFactory() informers.SharedInformerFactory {
+	c.lists++
+	return c.Factory
+}
+
+// A namespace's new labels have all pods listed once at most, however many policies select namespaces.
+func TestRelabelListsOnce(t *testing.T) {
+	const match = "match: {namespaceSelector: {matchLabels: {tier: prod}}}"
+	h, _, _ := testHost(runtest.Entry(runtest.Version(t, "a", match, abi.Filter)), runtest.Entry(runtest.Version(t, "b", match, abi.Filter)))
+	for key, want := range map[string]int{"tier": 1, "unread": 0} {
+		handle := &listCounter{Handle: knowing()}
+		h.world.Handle = handle
+		h.namespaceChanged(&v1.Namespace{}, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{key: "prod"}}})
+		if handle.lists != want {
+			t.Errorf("label %s: want %d lists, got %d", key, want, handle.lists)
+		}
 	}
 }

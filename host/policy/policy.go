@@ -334,10 +334,15 @@ func (p *Policy) Matches(profile string, pod *v1.Pod, namespace labels.Set) bool
 			return false
 		}
 	}
-	if p.namespaceSelector != nil && namespace != nil && !p.namespaceSelector.Matches(namespace) {
+	if !p.MatchesNamespace(namespace) {
 		return false
 	}
 	return p.selector == nil || p.selector.Matches(labels.Set(pod.Labels))
+}
+
+// MatchesNamespace is the part of Matches that is about the labels of the namespace.
+func (p *Policy) MatchesNamespace(namespace labels.Set) bool {
+	return p.namespaceSelector == nil || namespace == nil || p.namespaceSelector.Matches(namespace)
 }
 
 // SelectsNamespaces reports whether the labels of namespaces matter to Matches.
