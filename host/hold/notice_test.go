@@ -13,6 +13,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -21,6 +22,7 @@ import (
 // that is let go soon has none, nor has each pod of a large gang.
 func TestWaitingSaid(t *testing.T) {
 	const soon = 2 * noticeAfter
+	const burst = world.EventBurst + world.EventBurst/pace.OwnPart // of the namespace, and of the reason
 	minute := map[string]time.Duration{"gang": time.Minute, "quota": 90 * time.Second}
 	for name, c := range map[string]struct {
 		pods  int
@@ -33,8 +35,8 @@ func TestWaitingSaid(t *testing.T) {
 		"two policies": {1, nil, soon, []string{"p0 Normal WaitingForApproval Scheduling gang: waits; quota: waits, at most 60s"}, 1, 1},
 		"one is left":  {1, func(h *host, p *v1.Pod) { h.allow(p, "gang") }, soon, []string{"p0 Normal WaitingForApproval Scheduling quota: waits, at most 90s"}, 1, 1},
 		"let go":       {1, func(h *host, p *v1.Pod) { h.allow(p, "gang"); h.allow(p, "quota") }, soon, nil, 0, 0},
-		"many pods":    {1000, nil, soon, nil, world.EventBurst, world.EventBurst + world.EventsSecond},
-		"all in time":  {world.EventBurst + 20, nil, soon + noticeAgain, nil, world.EventBurst + 20, world.EventBurst + 20},
+		"many pods":    {1000, nil, soon, nil, burst, burst + world.EventsSecond},
+		"all in time":  {burst + 20, nil, soon + noticeAgain, nil, burst + 20, burst + 20},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -173,9 +173,9 @@ func testBinding(t *testing.T, e Engine) {
 		if fmt.Sprint(got.Labels, got.Annotations) != "map[keep:me pre-bind:x] map[bound-by:x node:n1]" {
 			t.Errorf("want what the policy patched, got labels %v, annotations %v", got.Labels, got.Annotations)
 		}
-		if n := counter(t, bm.Count.WithLabelValues(w.Named("all"), "calls")); n != 5 {
-			t.Errorf("want the policy's own metric at 5, got %v", n)
-		}
+		w.Eventually("the policy's own metric is at 5", func() bool { // it counts after its event
+			return counter(t, bm.Count.WithLabelValues(w.Named("all"), "calls")) == 5
+		})
 	})
 	t.Run("what Reserve noted", func(t *testing.T) {
 		w.Load(binding(t, "notes", "{notes: true}", ""))
