@@ -24,11 +24,7 @@ func TestWaitEndsWithPremises(t *testing.T) {
 			return err == nil && pod.Status.NominatedNodeName != ""
 		})
 	}
-	claiming := func(p *corev1.Pod) {
-		g.apply(fmt.Sprintf(`{apiVersion: resource.k8s.io/v1, kind: ResourceClaim, metadata: {name: %s, namespace: %s},
-  spec: {devices: {requests: [{name: r, exactly: {deviceClassName: premises}}]}}}`, p.Name, g.name))
-		p.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "c", ResourceClaimName: &p.Name}}
-	}
+	claiming := func(p *corev1.Pod) { g.claimDevice(p, "premises") }
 	g.apply(`{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: premises}, spec: {}}`)
 	g.apply(`{apiVersion: resource.k8s.io/v1, kind: ResourceSlice, metadata: {name: premises},
   spec: {driver: example.com, nodeName: premises-000, pool: {name: p, resourceSliceCount: 1}, devices: [{name: gpu}]}}`)
@@ -47,4 +43,11 @@ func TestWaitEndsWithPremises(t *testing.T) {
 	_, err := cluster.Client.CoreV1().Pods(g.name).Patch(g.ctx, "shrinks-0", types.StrategicMergePatchType, []byte(smaller), metav1.PatchOptions{}, "resize")
 	g.check(err)
 	g.bound("needs-room")
+}
+
+// claimDevice gives a pod a new claim of its name, for one device of a class.
+func (w *world) claimDevice(p *corev1.Pod, class string) {
+	w.apply(fmt.Sprintf(`{apiVersion: resource.k8s.io/v1, kind: ResourceClaim, metadata: {name: %s, namespace: %s},
+  spec: {devices: {requests: [{name: r, exactly: {deviceClassName: %s}}]}}}`, p.Name, w.name, class))
+	p.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "c", ResourceClaimName: &p.Name}}
 }

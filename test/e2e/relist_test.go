@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"fmt"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -72,10 +71,8 @@ func TestRelist(t *testing.T) {
 
 // withDevice is a pod with a new claim for a device of the world's class.
 func (w *world) withDevice(name, team string) *corev1.Pod {
-	w.apply(fmt.Sprintf(`{apiVersion: resource.k8s.io/v1, kind: ResourceClaim, metadata: {name: %s, namespace: %s},
-  spec: {devices: {requests: [{name: r, exactly: {deviceClassName: %[2]s}}]}}}`, name, w.name))
 	pod := w.pod(name, team)
-	pod.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "c", ResourceClaimName: &name}}
+	w.claimDevice(pod, w.name)
 	return pod
 }
 
