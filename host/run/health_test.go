@@ -212,6 +212,10 @@ func TestHealthByNamespace(t *testing.T) {
 		t.Error("want it over in the end")
 	}
 	q := h.faultOf(InCycles, "bad", false, now) // nobody has had an answer for long
+
+	for range QuarantineAfter - 1 { // attempts that were under way don't lengthen it
+		h.faultOf(InCycles, "bad", false, now)
+	}
 	if !out("bad") || !h.Quarantined(now) || out("good") {
 		t.Error("want a policy that may work for nobody in quarantine, and others' pods tried")
 	}
