@@ -77,15 +77,17 @@ func (a around) Waits() bool { return !a.h.gate.isOpen() }
 func (a around) Ready(why string) { a.h.openGate(why) }
 
 // Swapped ends the holds of policies that have no say any more.
-func (a around) Swapped() { a.h.holds.Review() }
+func (a around) Swapped(namespace string) { a.h.holds.Review(namespace) }
 
 // TryAgain has the pods tried again that a policy turned down.
 func (a around) TryAgain(policy, namespace string) {
-	a.h.desk.Activate(slices.DeleteFunc(a.h.desk.Rejections.OfPolicy(policy), func(p *v1.Pod) bool { return namespace != "" && p.Namespace != namespace }))
+	a.h.desk.Activate(a.h.desk.Rejections.OfPolicy(policy, namespace))
 }
 
-// TryPending has the pods tried again that have no node and are wanted.
-func (a around) TryPending(wanted func(*v1.Pod) bool) { a.h.desk.Activate(a.h.desk.Pending(wanted)) }
+// TryPending has the pods tried again that have no node and that a policy may match.
+func (a around) TryPending(p *policy.Policy, namespace string) {
+	a.h.desk.Activate(matchedBy(p, a.h.desk.Pending(namespace)))
+}
 
 // Unasked says why the scheduler's configuration keeps a policy from being asked.
 func (a around) Unasked(p *policy.Policy, points [64]bool) (why string, never bool) {

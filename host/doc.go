@@ -17,6 +17,7 @@
 //	        policy   policy.yaml, with its limits       pace    rates and shares of time
 //	        points   a row per extension point          data    objects that policies read
 //	        nodes    a node's slot                      intern  strings as numbers
+//	        index    one tenant's objects, found without a look at others
 //
 // Fleet gets documents from source and writes statuses to store. A module runs on an engine, with
 // the instruction counter of weave; codecache compiles it. Three packages depend on host. Package record keeps who

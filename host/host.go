@@ -31,6 +31,7 @@ import (
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/shadow"
@@ -355,14 +356,16 @@ func (h *Host) namespaceChanged(before, after any) {
 	if len(concerned) == 0 {
 		return
 	}
-	pending := h.desk.Pending(func(pod *v1.Pod) bool { return pod.Namespace == ns.Name }) // once: it goes through the pods of all namespaces
-	if len(pending) == 0 {
-		return
-	}
+	pending := h.desk.Pending(ns.Name)
 	for _, e := range concerned {
-		h.desk.TryAgain(e.Name, slices.DeleteFunc(slices.Clone(pending), func(pod *v1.Pod) bool { return !e.Policy.Matches(pod.Spec.SchedulerName, pod, nil) }))
+		h.desk.TryAgain(e.Name, matchedBy(e.Policy, pending))
 	}
-	h.holds.Review()
+	h.holds.Review(ns.Name)
+}
+
+// matchedBy are those of some pods that a policy matches if it selects their namespaces.
+func matchedBy(p *policy.Policy, pods []*v1.Pod) []*v1.Pod {
+	return slices.DeleteFunc(slices.Clone(pods), func(pod *v1.Pod) bool { return !p.Matches(pod.Spec.SchedulerName, pod, nil) })
 }
 
 // CatchUp brings the policies up to what their sources have now. A scheduler that

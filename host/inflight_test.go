@@ -79,7 +79,7 @@ func TestKeptEvents(t *testing.T) {
 		if err := q.AddUnschedulablePodIfNotPresent(logger, info, q.SchedulingCycle()); err != nil {
 			t.Fatal(err)
 		}
-		if got := h.desk.Rejections.OfPolicy("p"); len(got) != 1 || got[0] != changed {
+		if got := h.desk.Rejections.OfPolicy("p", ""); len(got) != 1 || got[0] != changed {
 			t.Errorf("%+v: want the policy asked about the pod as it is now", c)
 		}
 		left := q.flight.Lock()

@@ -62,7 +62,7 @@ func (c *listCounter) SharedInformerFactory() informers.SharedInformerFactory {
 	return c.Factory
 }
 
-// A namespace's new labels have all pods listed once at most, however many policies select namespaces.
+// A namespace's new labels have its pods listed once at most, however many policies select namespaces.
 func TestRelabelListsOnce(t *testing.T) {
 	const match = "match: {namespaceSelector: {matchLabels: {tier: prod}}}"
 	h, _, _ := testHost(runtest.Entry(runtest.Version(t, "a", match, abi.Filter)), runtest.Entry(runtest.Version(t, "b", match, abi.Filter)))
@@ -72,6 +72,24 @@ func TestRelabelListsOnce(t *testing.T) {
 		h.namespaceChanged(&v1.Namespace{}, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{key: "prod"}}})
 		if handle.lists != want {
 			t.Errorf("label %s: want %d lists, got %d", key, want, handle.lists)
+		}
+	}
+}
+
+// Only pending pods that a policy matches are tried again for it, and only those of the namespace.
+func TestTryPending(t *testing.T) {
+	pod := func(node, namespace, name, app string) *v1.Pod {
+		p := hosttest.Pod(name)
+		p.Spec.NodeName, p.Namespace, p.Labels = node, namespace, map[string]string{"app": app}
+		return p
+	}
+	for namespace, want := range map[string][]string{"a": {"a/own"}, "": {"a/own", "b/foreign"}} {
+		h, _, _ := testHost()
+		handle := knowing(pod("", "a", "own", "x"), pod("", "b", "foreign", "x"), pod("n", "a", "bound", "x"), pod("", "a", "unmatched", "y"))
+		h.world.Handle = handle
+		around{h}.TryPending(hosttest.Policy(t, "p", "match: {podSelector: {matchLabels: {app: x}}}"), namespace)
+		if diff := cmp.Diff(want, handle.Activated()); diff != "" {
+			t.Errorf("namespace %q: -want +got\n%s", namespace, diff)
 		}
 	}
 }

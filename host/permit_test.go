@@ -37,7 +37,7 @@ func TestDecidingVersion(t *testing.T) {
 		h.holds.Add(w, cs.Policies[0].Entry, time.Minute, "", "")
 		h.holds.Wait(w)
 		h.cycles.Active.Store(run.NewActiveSet(2, []*run.Entry{runtest.Entry(next)}))
-		h.holds.Review()
+		h.holds.Review("")
 		v := old
 		if c.current {
 			v = next

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"sync"
 	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
@@ -17,6 +16,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/index"
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -30,8 +31,30 @@ var (
 )
 
 // recalls follows the pods that leftovers has while they wait, for whichever plugin. It is safe for concurrent use.
-type recalls struct {
-	pods sync.Map // *recallable by UID
+type recalls struct{ book locked.Value[recallBook] }
+
+type recallBook struct {
+	pods    map[types.UID]*recallable
+	byClaim index.Map[types.UID, types.UID, *recallable]
+}
+
+func (b *recallBook) put(w *recallable) {
+	if b.drop(w.pod.UID); b.pods == nil {
+		b.pods = map[types.UID]*recallable{}
+	}
+	b.pods[w.pod.UID] = w
+	for claim := range w.claims {
+		b.byClaim.Put(claim, w.pod.UID, w)
+	}
+}
+
+func (b *recallBook) drop(pod types.UID) {
+	if w := b.pods[pod]; w != nil {
+		delete(b.pods, pod)
+		for claim := range w.claims {
+			b.byClaim.Delete(claim, pod)
+		}
+	}
 }
 
 type recallable struct {
@@ -65,7 +88,8 @@ func (w *recallable) tell() {
 // begin also looks for changes during the attempt. Later ones come as events.
 func (r *recalls) begin(h fwk.Handle, pod *v1.Pod, p premises) {
 	w, informers := &recallable{premises: p, pod: pod, handle: h}, h.SharedInformerFactory()
-	r.pods.Store(pod.UID, w)
+	r.book.Lock().put(w)
+	r.book.Unlock()
 	if now := current(informers.Core().V1().Pods().Lister(), pod); now != nil {
 		r.specChanged(now)
 	}
@@ -77,7 +101,10 @@ func (r *recalls) begin(h fwk.Handle, pod *v1.Pod, p premises) {
 	}
 }
 
-func (r *recalls) end(uid types.UID) { r.pods.Delete(uid) }
+func (r *recalls) end(uid types.UID) {
+	r.book.Lock().drop(uid)
+	r.book.Unlock()
+}
 
 // WaitOnPermit returns when the wait is over.
 func (f *wrapped) WaitOnPermit(ctx context.Context, pod *v1.Pod) *fwk.Status {
@@ -86,9 +113,8 @@ func (f *wrapped) WaitOnPermit(ctx context.Context, pod *v1.Pod) *fwk.Status {
 }
 
 func (r *recalls) of(uid types.UID) *recallable {
-	found, _ := r.pods.Load(uid)
-	w, _ := found.(*recallable)
-	return w
+	defer r.book.RUnlock()
+	return r.book.RLock().pods[uid]
 }
 
 // specChanged recalls a pod that quotas count differently now. With a deadline it is in another scope.
@@ -104,10 +130,10 @@ func (r *recalls) specChanged(now *v1.Pod) {
 }
 
 func (r *recalls) claimDeleted(uid types.UID) {
-	for _, found := range r.pods.Range {
-		if w := found.(*recallable); w.claims.Has(uid) {
-			w.recall(errClaimGone)
-		}
+	users := maps.Clone(r.book.RLock().byClaim[uid])
+	r.book.RUnlock()
+	for _, w := range users {
+		w.recall(errClaimGone)
 	}
 }
 

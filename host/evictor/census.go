@@ -12,8 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
 	listers "k8s.io/client-go/listers/core/v1"
-	"k8s.io/client-go/tools/cache"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+
+	"github.com/berth-scheduler/berth/host/index"
 )
 
 // census counts the healthy pods of a namespace that has had evictions. A budget's status can be newer than an
@@ -24,10 +25,7 @@ type census struct {
 }
 
 func newCensus(f informers.SharedInformerFactory, namespace string) *census {
-	pods := f.Core().V1().Pods()
-	// The scheduler has no such index, so a list would go through all pods. The error says that it is there already.
-	_ = pods.Informer().AddIndexers(cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
-	return &census{pods.Lister().Pods(namespace), map[string]types.UID{}}
+	return &census{index.Pods(f, namespace), map[string]types.UID{}}
 }
 
 func (c *census) prune() {

@@ -34,6 +34,7 @@ import (
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
 )
@@ -121,8 +122,9 @@ type Evictor struct {
 
 	mu       sync.Mutex // guards what follows
 	records  map[types.UID]*record
-	failures map[types.UID]int // preemptions in a row in which victims stayed, by preemptor
-	crews    map[string]*crew  // by the preemptors' namespace
+	awaited  index.Map[types.UID, *record, bool] // the records, by each victim that they have left
+	failures map[types.UID]int                   // preemptions in a row in which victims stayed, by preemptor
+	crews    map[string]*crew                    // by the preemptors' namespace
 }
 
 // record is a preemption from its start until its pods are bound or gone, or
@@ -134,6 +136,7 @@ type record struct {
 	spared      map[types.UID]weak.Pointer[v1.Pod] // victims that weren't deleted, as the snapshot had them
 	begun       time.Time                          // by Start, also if its pods only keep waiting
 	last        bool                               // see outlasted
+	owners      int                                // pods whose record it is
 	forgotten   int                                // of Pods
 	staying     int                                // victims whose evictions failed or were dropped
 	working     bool                               // evictions are under way
@@ -182,10 +185,14 @@ func (e *Evictor) Start(p *Preemption) {
 		r.refusing, r.doubted = maps.Clone(before.refusing), slices.Clone(before.doubted)
 	}
 	for _, pod := range p.Pods {
-		if before := e.records[pod.UID]; before != nil {
+		if before := e.disown(pod.UID); before != nil {
 			r.last = before.last || e.outlasted(before)
 		}
 		e.records[pod.UID] = r
+		r.owners++
+	}
+	for victim := range r.left {
+		e.awaited.Put(victim, r, true)
 	}
 	if e.ctx.Err() != nil {
 		return
@@ -291,11 +298,11 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 			r.doubted = slices.Insert(slices.DeleteFunc(r.doubted, func(n string) bool { return n == namespace }), 0, namespace)
 		}
 		r.staying++
-		delete(r.left, v.Pod.UID)
+		e.stopAwaiting(r, v.Pod.UID)
 		delete(r.seen, v.Pod.UID)
 	case gone, cancelled:
 		r.spared[v.Pod.UID] = weak.Make(v.Pod)
-		delete(r.left, v.Pod.UID)
+		e.stopAwaiting(r, v.Pod.UID)
 	}
 }
 
@@ -315,11 +322,8 @@ func (e *Evictor) Gone(uid types.UID) {
 	e.Forget(uid)
 	var last [][]*v1.Pod
 	e.mu.Lock()
-	for _, r := range e.records { // a group's comes once for each of its pods
-		if _, ok := r.left[uid]; !ok {
-			continue
-		}
-		delete(r.left, uid)
+	for r := range e.awaited[uid] {
+		e.stopAwaiting(r, uid)
 		if len(r.left) == 0 && !r.working {
 			r.open = true
 			last = append(last, r.Pods)
@@ -337,12 +341,11 @@ func (e *Evictor) Gone(uid types.UID) {
 func (e *Evictor) Forget(uid types.UID) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r := e.records[uid]
+	r := e.disown(uid)
 	if r == nil {
 		return
 	}
-	delete(e.records, uid)
-	if !e.knowsAny(r) {
+	if r.owners == 0 {
 		r.withdraw()
 		delete(e.failures, r.UID)
 	}
@@ -350,9 +353,24 @@ func (e *Evictor) Forget(uid types.UID) {
 	e.prune(r)
 }
 
-// knowsAny says whether a record is still that of any pod.
-func (e *Evictor) knowsAny(r *record) bool {
-	return slices.ContainsFunc(r.Pods, func(p *v1.Pod) bool { return e.records[p.UID] == r })
+// disown takes a pod's record from it, if it has one. A record of no pod awaits nothing.
+func (e *Evictor) disown(pod types.UID) *record {
+	r := e.records[pod]
+	if r == nil {
+		return nil
+	}
+	delete(e.records, pod)
+	if r.owners--; r.owners == 0 {
+		for victim := range r.left {
+			e.awaited.Delete(victim, r)
+		}
+	}
+	return r
+}
+
+func (e *Evictor) stopAwaiting(r *record, victim types.UID) {
+	delete(r.left, victim)
+	e.awaited.Delete(victim, r)
 }
 
 // prune lets go of the pods that are forgotten once they are half of all, and no eviction reads them.
@@ -471,7 +489,7 @@ func (e *Evictor) Remaining(pods []*v1.Pod, find func(node string, victim types.
 			})
 		}
 		if len(r.seen) == 0 && r.open && r.staying == 0 {
-			delete(e.records, pod.UID)
+			e.disown(pod.UID)
 		}
 		most = max(most, len(r.seen))
 	}

@@ -9,6 +9,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/host/index"
 )
 
 // watchLag is how long after an eviction the scheduler's snapshot may still show the pod as it was.
@@ -18,7 +20,7 @@ const watchLag = time.Minute
 // itself: tenants can restart it, and it isn't told how an eviction ends. It is safe for concurrent use.
 type Leaving struct {
 	mu sync.Mutex
-	by map[evictedBy]map[types.UID]*Leaver
+	by index.Map[evictedBy, types.UID, *Leaver]
 }
 
 type evictedBy struct{ policy, namespace string }
@@ -58,21 +60,15 @@ func (l *Leaving) Of(policy, namespace string, most int) (map[types.UID]Leaver, 
 func (l *Leaving) Begin(p *Preemption) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.by == nil {
-		l.by = map[evictedBy]map[types.UID]*Leaver{}
-	}
 	for _, v := range p.Victims {
 		key := evictedBy{p.Policy, v.Pod.Namespace}
 		if key.namespace == p.Pods[0].Namespace {
 			continue
 		}
-		if l.by[key] == nil {
-			l.by[key] = map[types.UID]*Leaver{}
-		}
 		x := l.by[key][v.Pod.UID]
 		if x == nil {
 			x = &Leaver{}
-			l.by[key][v.Pod.UID] = x
+			l.by.Put(key, v.Pod.UID, x)
 		}
 		x.Node = v.Node
 		x.underWay++
@@ -112,8 +108,6 @@ func (l *Leaving) end(p *Preemption, v Victim, how int) {
 // prune forgets a pod that no eviction concerns any more.
 func (l *Leaving) prune(key evictedBy, uid types.UID) {
 	if x := l.by[key][uid]; x.underWay+x.ended == 0 {
-		if delete(l.by[key], uid); len(l.by[key]) == 0 {
-			delete(l.by, key)
-		}
+		l.by.Delete(key, uid)
 	}
 }

@@ -3,6 +3,8 @@
 package evictor
 
 import (
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -86,6 +88,34 @@ func TestChoosesAgain(t *testing.T) {
 		s.evictor.mu.Unlock()
 		if asked := s.remaining(p, step.victim) == 0; asked != step.asked {
 			t.Errorf("choice %d: want the policy asked after the wait: %t, got %t", i, step.asked, asked)
+		}
+	}
+}
+
+// A victim's end concerns only the preemptions that some pod still has.
+func TestAwaited(t *testing.T) {
+	a, b := testPod("a", "n1", 1), testPod("b", "n1", 1)
+	s := newStage(t, a, b)
+	s.keep()
+	first, second := testPod("first", "", 10), testPod("second", "", 10)
+	start := func(victim *v1.Pod, pods ...*v1.Pod) {
+		s.evictor.Start(&Preemption{Handle: s, Pods: pods, Victims: []Victim{{Pod: victim, Node: "n1"}}})
+		s.evictor.wg.Wait()
+	}
+	for _, step := range []struct {
+		name string
+		do   func()
+		want []types.UID
+	}{
+		{"a group preempts", func() { start(a, first, second) }, []types.UID{"a"}},
+		{"one pod chooses again", func() { start(b, first) }, []types.UID{"a", "b"}},
+		{"the other is deleted", func() { s.evictor.Gone(second.UID) }, []types.UID{"b"}},
+		{"the last one chooses again", func() { start(a, first) }, []types.UID{"a"}},
+		{"its victim ends", func() { s.evictor.Gone(a.UID) }, nil},
+	} {
+		step.do()
+		if got := slices.Sorted(maps.Keys(s.evictor.awaited)); !slices.Equal(got, step.want) {
+			t.Errorf("%s: want victims %q, got %q", step.name, step.want, got)
 		}
 	}
 }

@@ -5,8 +5,6 @@ package fleet
 import (
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/policy"
@@ -101,7 +99,7 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 		}
 	}
 	if makesRoom(e.replaced, e.next) {
-		m.Scheduler.TryPending(func(pod *v1.Pod) bool { return e.next.Policy.Matches(pod.Spec.SchedulerName, pod, nil) })
+		m.Scheduler.TryPending(e.next.Policy, "")
 	}
 	if e.replaced != nil {
 		e.replaced.Release()

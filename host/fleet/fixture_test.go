@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/klog/v2"
 
@@ -28,15 +27,14 @@ type calm struct {
 	waits, orders, never bool
 	unasked              string
 	noPreBind            bool
-	swapped              atomic.Bool
-	wanted               atomic.Pointer[func(*v1.Pod) bool] // by the last TryPending
+	swapped, tried       atomic.Value // the namespaces of the last Swapped and TryPending
 }
 
 func (c *calm) Waits() bool                               { return c.waits }
 func (c *calm) Ready(string)                              { c.waits = false }
-func (c *calm) Swapped()                                  { c.swapped.Store(true) }
+func (c *calm) Swapped(in string)                         { c.swapped.Store(in) }
 func (c *calm) TryAgain(string, string)                   {}
-func (c *calm) TryPending(wanted func(*v1.Pod) bool)      { c.wanted.Store(&wanted) }
+func (c *calm) TryPending(_ *policy.Policy, in string)    { c.tried.Store(in) }
 func (c *calm) OrdersQueue() bool                         { return c.orders }
 func (c *calm) Unmatched(*policy.Policy) []string         { return c.unmatched }
 func (c *calm) Weights(*policy.Policy) map[string]float64 { return nil }

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/klog/v2"
@@ -78,13 +77,13 @@ type Scheduler interface {
 	// Waits says whether pods wait for the first policies; Ready lets them go.
 	Waits() bool
 	Ready(why string)
-	// Swapped is called when other policies decide than before.
-	Swapped()
+	// Swapped is called when other policies decide than before, in a namespace or with "" in all.
+	Swapped(namespace string)
 	// TryAgain has the pods tried again that a policy of the name turned down: those of one
 	// namespace, or all with "".
 	TryAgain(policy, namespace string)
-	// TryPending has the pods tried again that have no node and are wanted.
-	TryPending(wanted func(*v1.Pod) bool)
+	// TryPending has the pods tried again that have no node and that a policy may match, in a namespace or with "" in all.
+	TryPending(p *policy.Policy, namespace string)
 	// Unasked says why its configuration keeps a policy from being asked, at all or at some of
 	// its points; never says at all.
 	Unasked(p *policy.Policy, points [64]bool) (why string, never bool)
@@ -239,7 +238,7 @@ func (m *Manager) publish(p *policies) {
 	}
 	m.Shadow.Swap(observed)
 	m.Cycles.Swap(set)
-	m.Scheduler.Swapped()
+	m.Scheduler.Swapped("")
 }
 
 // forget drops what is reported under a name.

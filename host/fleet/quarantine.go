@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
@@ -45,7 +43,7 @@ func remaining(q *store.Quarantine, v *run.Version, now time.Time) time.Duration
 
 // Quarantine records that a policy is in quarantine. Nobody waits for that.
 func (m *Manager) Quarantine(v *run.Version, q run.Quarantine, reason string) {
-	go m.Scheduler.Swapped()
+	go m.Scheduler.Swapped(q.Namespace)
 	if m.wakeAfter(v, q); q.Alone {
 		m.Logger.Info("Policy quarantined for one namespace", "policy", v.Name, "namespace", q.Namespace, "for", q.For)
 		return
@@ -68,9 +66,7 @@ func (m *Manager) wakeAfter(v *run.Version, q run.Quarantine) {
 		}
 		m.Scheduler.TryAgain(v.Name, q.Namespace)
 		if makesRoom(nil, v) && v.Ignores(abi.PostFilter, nil) {
-			m.Scheduler.TryPending(func(pod *v1.Pod) bool {
-				return (q.Namespace == "" || q.Namespace == pod.Namespace) && v.Policy.Matches(pod.Spec.SchedulerName, pod, nil)
-			})
+			m.Scheduler.TryPending(v.Policy, q.Namespace)
 		}
 	})
 }

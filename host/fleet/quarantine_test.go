@@ -140,18 +140,14 @@ func TestScopeOfQuarantine(t *testing.T) {
 
 // A policy with Ignore rejects no pod during its quarantine, but may be the only one that makes room.
 func TestRoomAfterQuarantine(t *testing.T) {
-	for point, want := range map[abi.Point]bool{abi.Filter: false, abi.PostFilter: true} {
+	for point, want := range map[abi.Point]any{abi.Filter: nil, abi.PostFilter: "a"} {
 		synctest.Test(t, func(t *testing.T) {
 			m, scheduler := testManager(t, klog.Logger{})
 			defer m.queue.ShutDown()
 			m.Quarantine(testVersion(t, "p", "failurePolicy: Ignore", point), run.Quarantine{Namespace: "a", For: time.Second, Alone: true}, "")
 			time.Sleep(2 * time.Second)
-			wakes := func(namespace string) bool {
-				wanted := scheduler.wanted.Load()
-				return wanted != nil && (*wanted)(hosttest.PodOn("", namespace, "p", nil))
-			}
-			if wakes("a") != want || wakes("b") {
-				t.Errorf("%s: want its namespace woken: %t, and no other; got %t and %t", point, want, wakes("a"), wakes("b"))
+			if got := scheduler.tried.Load(); got != want {
+				t.Errorf("%s: want namespace %v woken, got %v", point, want, got)
 			}
 		})
 	}
@@ -163,8 +159,8 @@ func TestWaitsInOwnQuarantine(t *testing.T) {
 		m, scheduler := testManager(t, klog.Logger{})
 		defer m.queue.ShutDown()
 		m.Quarantine(testVersion(t, "p", "", abi.Permit), run.Quarantine{Namespace: "a", For: time.Second, Alone: true}, "")
-		if synctest.Wait(); !scheduler.swapped.Load() {
-			t.Error("want the waiting pods looked at")
+		if synctest.Wait(); scheduler.swapped.Load() != "a" {
+			t.Errorf("want the waiting pods of namespace a looked at, got %v", scheduler.swapped.Load())
 		}
 	})
 }

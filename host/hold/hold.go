@@ -14,6 +14,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
@@ -40,7 +41,8 @@ type Holds struct {
 // table has the pods that wait. Its methods end their holds.
 type table struct {
 	pods   map[types.UID]*Waiting
-	named  map[holdName][]*Waiting // in the order in which they came
+	in     index.Map[string, types.UID, *Waiting] // the same by namespace
+	named  map[holdName][]*Waiting                // in the order in which they came
 	closed bool
 }
 
@@ -107,7 +109,13 @@ func (h *Holds) Begin(c *run.Cycle, handle fwk.Handle, node string) *Waiting {
 		t.stop(old)
 	}
 	t.pods[c.Pod.UID] = w
+	t.in.Put(c.Pod.Namespace, c.Pod.UID, w)
 	return w
+}
+
+func (t *table) remove(pod *v1.Pod) {
+	delete(t.pods, pod.UID)
+	t.in.Delete(pod.Namespace, pod.UID)
 }
 
 // Add makes a hold of a policy, for a reason.
@@ -151,7 +159,7 @@ func (h *Holds) Drop(c *run.Cycle) {
 	defer h.table.Unlock()
 	if w := t.pods[c.Pod.UID]; w != nil && w.cycle == c {
 		t.stop(w)
-		delete(t.pods, c.Pod.UID)
+		t.remove(c.Pod)
 	}
 }
 
@@ -259,7 +267,7 @@ func (h *Holds) wait(w *Waiting) (rejected *Decision, wait bool) {
 	t.review(w, h.cycles.Active.Load(), h.world.Clock()) // a swap may not have seen this pod
 	if len(w.by) == 0 || w.settled != nil {
 		if t.pods[w.cycle.Pod.UID] == w {
-			delete(t.pods, w.cycle.Pod.UID)
+			t.remove(w.cycle.Pod)
 		}
 		if w.settled != nil && !w.settled.Allow {
 			return w.settled, false
@@ -327,13 +335,17 @@ func (h *Holds) DecideAll(name string, d Decision) {
 	}
 }
 
-// Review ends the holds of policies that have no say any more: it is called
+// Review ends the holds of policies that have no say any more, in a namespace or with "" in all. It is called
 // when a policy is swapped, gone, turned off or in quarantine, or a namespace has new labels.
-func (h *Holds) Review() {
+func (h *Holds) Review(namespace string) {
 	var settled []*Waiting
 	t := h.table.Lock()
 	set, now := h.cycles.Active.Load(), h.world.Clock() // under the lock: an older set may lack a policy that holds a pod
-	for _, w := range t.pods {
+	pods := t.pods
+	if namespace != "" {
+		pods = t.in[namespace]
+	}
+	for _, w := range pods {
 		if w.asked && !t.closed && t.review(w, set, now) {
 			settled = append(settled, w)
 		}

@@ -109,10 +109,10 @@ func TestHolds(t *testing.T) {
 			time.Sleep(time.Minute)
 		}, nil, nil},
 		"the scheduler's end":    {func(h *host, p *v1.Pod) { h.Close(); h.allow(p, "a"); h.allow(p, "b") }, []string{"rejected by Berth: the scheduler ends"}, nil},
-		"both policies are gone": {func(h *host, _ *v1.Pod) { h.publish(); h.holds.Review() }, []string{"allowed by Berth"}, nil},
+		"both policies are gone": {func(h *host, _ *v1.Pod) { h.publish(); h.holds.Review("") }, []string{"allowed by Berth"}, nil},
 		"one is gone": {func(h *host, _ *v1.Pod) {
 			h.publish(h.cycles.Active.Load().Entries[1])
-			h.holds.Review()
+			h.holds.Review("")
 		}, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestEarlyDecisions(t *testing.T) {
 		if d, wait := permitted(h, pod, func() { h.allow(pod, "a") }, hold); d != nil || wait {
 			t.Errorf("want no wait, got %v, %t", d, wait)
 		}
-		if len(h.holds.peek().pods) != 0 {
+		if left := h.holds.peek(); len(left.pods)+len(left.in) != 0 {
 			t.Error("want nothing kept")
 		}
 	})
@@ -203,7 +203,7 @@ func TestEarlyDecisions(t *testing.T) {
 	})
 	t.Run("deleted in Permit", func(t *testing.T) {
 		h, pod := setup(t)
-		if d, wait := permitted(h, pod, func() { h.publish(); h.holds.Review() }, hold); d != nil || wait {
+		if d, wait := permitted(h, pod, func() { h.publish(); h.holds.Review("") }, hold); d != nil || wait {
 			t.Errorf("want no wait, got %v, %t", d, wait)
 		}
 	})
@@ -248,12 +248,27 @@ func TestReview(t *testing.T) {
 			listed := h.handle.List(pod)
 			permitted(h, pod, nil, map[string]time.Duration{"a": time.Minute})
 			h.publish(c.next)
-			h.holds.Review()
+			h.holds.Review("")
 			if diff := cmp.Diff(c.want, listed.Heard()); diff != "" {
 				t.Errorf("-want +got\n%s", diff)
 			}
 			h.holds.Close()
 		})
+	}
+}
+
+// Tenants can cause a review of their namespace, so it looks at no other.
+func TestReviewOfNamespace(t *testing.T) {
+	h := testHost(runtest.Entry(runtest.Version(t, "a", "", abi.Permit)))
+	defer h.Close()
+	pod := hosttest.Pod("p")
+	listed := h.handle.List(pod)
+	permitted(h, pod, nil, map[string]time.Duration{"a": time.Minute})
+	h.publish()
+	for want, namespace := range []string{"other", pod.Namespace} {
+		if h.holds.Review(namespace); len(listed.Heard()) != want {
+			t.Errorf("namespace %s: want %d decisions, got %q", namespace, want, listed.Heard())
+		}
 	}
 }
 

@@ -6,12 +6,14 @@
 package queue
 
 import (
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
@@ -85,23 +87,14 @@ func (d *Desk) activate(pods []*v1.Pod) {
 	d.world.Handle.Activate(d.world.Logger, set)
 }
 
-// Pending are the pods without a node that are wanted.
-func (d *Desk) Pending(wanted func(*v1.Pod) bool) []*v1.Pod {
+// Pending are the pods without a node in a namespace, or with "" in all.
+func (d *Desk) Pending(namespace string) []*v1.Pod {
 	factory := d.world.Handle.SharedInformerFactory()
 	if factory == nil {
 		return nil
 	}
-	all, err := factory.Core().V1().Pods().Lister().List(labels.Everything())
-	if err != nil {
-		return nil // the lister reads memory: there is nothing to say
-	}
-	var pods []*v1.Pod
-	for _, pod := range all {
-		if pod.Spec.NodeName == "" && pod.DeletionTimestamp == nil && wanted(pod) {
-			pods = append(pods, pod)
-		}
-	}
-	return pods
+	pods, _ := index.Pods(factory, namespace).List(labels.Everything()) // an informer's lister has no errors
+	return slices.DeleteFunc(pods, func(pod *v1.Pod) bool { return pod.Spec.NodeName != "" || pod.DeletionTimestamp != nil })
 }
 
 // TurnedDown notes which policy turned a cycle's pod down, or each of its group, so that only what concerns it

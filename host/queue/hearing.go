@@ -377,7 +377,7 @@ func (h *hearings) next(of sender) *hearing {
 func (d *Desk) helped(of sender, r *hearing, s *speaker) (helped, unsure []*v1.Pod) {
 	name := of.policy
 	if r.all {
-		r.pods = []*audience{audienceOf(slices.DeleteFunc(d.Rejections.OfPolicy(name), func(p *v1.Pod) bool { return of.apart != "" && p.Namespace != of.apart }))}
+		r.pods = []*audience{audienceOf(d.Rejections.OfPolicy(name, of.apart))}
 	}
 	var concerned []types.UID
 	seen := map[types.UID]bool{}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
@@ -33,8 +34,9 @@ type rejections struct {
 // records are those of all pods.
 type records struct {
 	pods map[types.UID]*rejection
-	gone map[types.UID]struct{} // the last deleted pods
-	ring [maxGone]types.UID     // the same, by time
+	in   index.Map[string, types.UID, *rejection] // the same by namespace
+	gone map[types.UID]struct{}                   // the last deleted pods
+	ring [maxGone]types.UID                       // the same, by time
 	next int
 
 	groups map[fwk.EntityKey]int // how many pods of each are gated
@@ -127,7 +129,16 @@ func (x *records) of(pod *v1.Pod) *rejection {
 	}
 	rec := &rejection{pod: pod, tries: 1, tried: time.Now()}
 	x.pods[pod.UID] = rec
+	x.in.Put(pod.Namespace, pod.UID, rec)
 	return rec
+}
+
+func (x *records) remove(uid types.UID) {
+	if rec := x.pods[uid]; rec != nil {
+		x.free(rec)
+		delete(x.pods, uid)
+		x.in.Delete(rec.pod.Namespace, uid)
+	}
 }
 
 // backoffs are how long pods must still wait after their last attempts; 0 where none is
@@ -170,11 +181,8 @@ func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 	}
 }
 
-// free has a record, if there is one, count as gated in no group, and as not waiting for policies alone.
+// free has a record count as gated in no group, and as not waiting for policies alone.
 func (x *records) free(rec *rejection) {
-	if rec == nil {
-		return
-	}
 	if old := rec.group; old != nil {
 		if x.groups[*old]--; x.groups[*old] == 0 {
 			delete(x.groups, *old)
@@ -224,7 +232,7 @@ func (r *rejections) Ungate(uid types.UID) {
 	}
 	x.free(rec)
 	if rec.by, rec.gated = nil, false; rec.tries == 0 {
-		delete(x.pods, uid)
+		x.remove(uid)
 	}
 }
 
@@ -258,16 +266,14 @@ func (rec *rejection) has(e *run.Entry) bool { return slices.Contains(rec.by, e)
 func (r *rejections) Forget(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
-	x.free(x.pods[uid])
-	delete(x.pods, uid)
+	x.remove(uid)
 }
 
 // Drop forgets a pod that is deleted, for good.
 func (r *rejections) Drop(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
-	x.free(x.pods[uid])
-	delete(x.pods, uid)
+	x.remove(uid)
 	if _, known := x.gone[uid]; known {
 		return
 	}
@@ -322,13 +328,16 @@ func (r *rejections) still(policy string, pods []types.UID) []turnedDown {
 	return list
 }
 
-// OfPolicy lists the pods that a policy of this name turned down, for
-// Activate.
-func (r *rejections) OfPolicy(name string) []*v1.Pod {
+// OfPolicy lists the pods that a policy of this name turned down, in a namespace or with "" in all.
+func (r *rejections) OfPolicy(name, namespace string) []*v1.Pod {
 	x := r.records.RLock()
 	defer r.records.RUnlock()
+	records := x.pods
+	if namespace != "" {
+		records = x.in[namespace]
+	}
 	var pods []*v1.Pod
-	for _, rec := range x.pods {
+	for _, rec := range records {
 		if rec.turnedDownBy(name) {
 			pods = append(pods, rec.pod)
 		}

@@ -29,12 +29,15 @@ func TestRejections(t *testing.T) {
 		t.Errorf("want both policies, got %v", got)
 	}
 	r.Add(hosttest.Pod("q"), b)
-	if n := len(r.OfPolicy("a")) + len(r.OfPolicy("b"))*10; n != 21 {
+	if n := len(r.OfPolicy("a", "")) + len(r.OfPolicy("b", ""))*10; n != 21 {
 		t.Errorf("want one pod of a and two of b, got %d", n)
+	}
+	if own, other := r.OfPolicy("a", pod.Namespace), r.OfPolicy("a", "other"); len(own) != 1 || len(other) != 0 {
+		t.Errorf("want one pod in its namespace and none in another, got %d and %d", len(own), len(other))
 	}
 	r.Clear(pod)
 	r.Clear(hosttest.Pod("never seen"))
-	if len(r.By(pod.UID)) != 0 || len(r.OfPolicy("b")) != 1 {
+	if len(r.By(pod.UID)) != 0 || len(r.OfPolicy("b", "")) != 1 {
 		t.Error("want a new attempt to begin with nothing")
 	}
 	if !r.Add(pod, a) {
@@ -52,8 +55,8 @@ func TestRejections(t *testing.T) {
 		r.Drop(hosttest.Pod(fmt.Sprint("gone-", i)).UID)
 	}
 	defer r.records.RUnlock()
-	if n := len(r.records.RLock().pods); n != 1 {
-		t.Errorf("want q's record alone, got %d", n)
+	if x := r.records.RLock(); len(x.pods) != 1 || len(x.in[pod.Namespace]) != 1 {
+		t.Errorf("want q's record alone, got %d, and %d in the index", len(x.pods), len(x.in[pod.Namespace]))
 	}
 }
 
@@ -125,7 +128,7 @@ func TestRejectionsConcurrently(t *testing.T) {
 				pod := hosttest.Pod(fmt.Sprint("p", i%10))
 				r.Add(pod, entries[(i+w)%3])
 				r.By(pod.UID)
-				r.OfPolicy("b")
+				r.OfPolicy("b", "")
 				if i%50 == 0 {
 					r.Clear(pod)
 					r.Forget(pod.UID)

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -19,8 +20,8 @@ type domainCounts struct {
 	users  map[abi.PodCount]int
 	pods   map[abi.PodCount]map[podKind]map[string]int // by domain
 	nodes  map[string]*v1.Node
-	values map[string]map[string]int     // of labels of nodes: how many have each
-	on     map[string]map[types.UID]bool // counted pods by node
+	values map[string]map[string]int          // of labels of nodes: how many have each
+	on     index.Map[string, types.UID, bool] // counted pods by node
 }
 
 // podKind are the pods that one of them is counted with.
@@ -45,7 +46,7 @@ func (a *aggregates) useCounts(w *World, counts []abi.PodCount) {
 	d := &t.domains
 	if d.users == nil {
 		d.users, d.pods = map[abi.PodCount]int{}, map[abi.PodCount]map[podKind]map[string]int{}
-		d.nodes, d.values, d.on = map[string]*v1.Node{}, map[string]map[string]int{}, map[string]map[types.UID]bool{}
+		d.nodes, d.values = map[string]*v1.Node{}, map[string]map[string]int{}
 		for uid, c := range t.pods {
 			d.place(uid, c.node, true)
 		}
@@ -151,15 +152,11 @@ func (d *domainCounts) value(by string, node *v1.Node, sign int) {
 // place notes which node a pod is on.
 func (d *domainCounts) place(uid types.UID, node string, there bool) {
 	switch {
-	case d.on == nil:
-	case there && d.on[node] == nil:
-		d.on[node] = map[types.UID]bool{uid: true}
+	case d.users == nil:
 	case there:
-		d.on[node][uid] = true
+		d.on.Put(node, uid, true)
 	default:
-		if delete(d.on[node], uid); len(d.on[node]) == 0 {
-			delete(d.on, node)
-		}
+		d.on.Delete(node, uid)
 	}
 }
 

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package index
+
+import (
+	"k8s.io/client-go/informers"
+	listers "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+)
+
+// Pods has the pods of a namespace, or with "" of all. kube-scheduler has no index for
+// that. The first call adds one, so a scheduler without policies doesn't pay for it.
+func Pods(f informers.SharedInformerFactory, namespace string) listers.PodNamespaceLister {
+	pods := f.Core().V1().Pods()
+	_ = pods.Informer().AddIndexers(cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}) // the error says that it is there already
+	return pods.Lister().Pods(namespace)
+}
