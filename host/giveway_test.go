@@ -207,6 +207,50 @@ func TestGiveWayKeepsKey(t *testing.T) {
 	})
 }
 
+// A tenant can't save a good key for later, by keeping its pod outside the queue.
+func TestKeptKeyEnds(t *testing.T) {
+	for outside, want := range map[time.Duration]int64{keyLinger / 2: -7, keyLinger: 0} {
+		inBubble(t, outside.String(), func(t *testing.T) {
+			l, missing := newStreet(t, "a"), &claims{gates: true}
+			p := l.next()
+			l.gates[SortName], l.gates[missing.Name()] = &QueueSort{host: l.gates[Name].(*Berth).host}, missing
+			l.way.keys.set(p.Pod, -7, time.Now())
+			l.way.handBack(klog.Background(), p, 0)
+			time.Sleep(outside)
+			missing.gates = false
+			l.desk.Activate(l.pods)
+			if got, _ := l.way.keys.of(l.next(), p); got != want {
+				t.Errorf("want the key %d, got %d", want, got)
+			}
+		})
+	}
+}
+
+// A group that gives way keeps its own key, but not that of an urgent member which exists for a moment.
+func TestKeptKeyOfGroup(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	for visited, want := range map[bool]int64{false: 7, true: 0} {
+		inBubble(t, fmt.Sprint(visited), func(t *testing.T) {
+			l := newStreet(t, "a")
+			l.gates[SortName] = &QueueSort{host: l.gates[Name].(*Berth).host}
+			group, err := l.Pop(klog.Background())
+			l.must(err)
+			l.way.keys.set(l.pods[0], 7, time.Now())
+			if l.way.handBack(klog.Background(), group, 0); visited {
+				urgent := l.pods[0].DeepCopy()
+				urgent.UID, urgent.Spec.Priority = "urgent", new(int32(1000))
+				l.way.keys.set(urgent, -1000, time.Now())
+				l.way.keys.forget(urgent.UID)
+			}
+			group, err = l.way.next(klog.Background())
+			l.must(err)
+			if got, _ := l.way.keys.of(group, group); got != want {
+				t.Errorf("want the key %d, got %d", want, got)
+			}
+		})
+	}
+}
+
 // A backlog is tried again and again, between the pods of others. Its last pod gets its turn, too.
 func TestLongBacklogGivesWay(t *testing.T) {
 	inBubble(t, "each pod is tried", func(t *testing.T) {

@@ -175,7 +175,7 @@ func (k *sortKeys) change(f func(*keyBook)) {
 type podKey struct {
 	key   int64
 	group groupName // zero: none
-	kept  bool      // see keep
+	kept  time.Time // until then: see keep
 }
 
 type groupName struct{ namespace, name string }
@@ -186,6 +186,11 @@ type sortGroup struct {
 	priority int32     // of that pod
 	asked    time.Time
 	members  map[types.UID]struct{}
+}
+
+// serves says whether there is a key, and not from a pod with a higher priority, which need only exist for a moment.
+func (g *sortGroup) serves(pod *v1.Pod) bool {
+	return g != nil && g.priority <= corev1.PodPriority(pod)
 }
 
 type gonePod struct {
@@ -205,7 +210,6 @@ func groupOf(pod *v1.Pod) (groupName, bool) {
 
 // groupHasKey says whether the pod's group has a recent key from another pod. That one may have left the
 // queue for good without being gone, as with a finalizer, and an old key would put the group before all others.
-// So would the key of a pod with a higher priority, which need only exist for a moment.
 func (k *sortKeys) groupHasKey(pod *v1.Pod, now time.Time) (has bool) {
 	name, ok := groupOf(pod)
 	if !ok || k.count.Load() == 0 {
@@ -213,7 +217,7 @@ func (k *sortKeys) groupHasKey(pod *v1.Pod, now time.Time) (has bool) {
 	}
 	k.change(func(b *keyBook) {
 		delete(b.lowests, b.roots[name])
-		if g := b.groups[name]; g != nil && g.owner != pod.UID && now.Sub(g.asked) < keyLinger && g.priority <= corev1.PodPriority(pod) {
+		if g := b.groups[name]; g.serves(pod) && g.owner != pod.UID && now.Sub(g.asked) < keyLinger {
 			g.members[pod.UID] = struct{}{}
 			b.pods[pod.UID] = podKey{key: g.key, group: name}
 			has = true
@@ -222,14 +226,17 @@ func (k *sortKeys) groupHasKey(pod *v1.Pod, now time.Time) (has bool) {
 	return has
 }
 
-// keep sets whether a pod that has left the queue returns with the same key, as if it had stayed.
+// keep sets whether a pod that has left the queue returns with the same key, as if it had stayed. That
+// ends after keyLinger: its owner can keep it outside for hours, by deleting its claim or its group.
 func (k *sortKeys) keep(pod *v1.Pod, kept bool) {
 	if k.count.Load() == 0 {
 		return
 	}
 	k.change(func(b *keyBook) {
 		if p, ok := b.pods[pod.UID]; ok {
-			p.kept = kept
+			if p.kept = (time.Time{}); kept {
+				p.kept = time.Now().Add(keyLinger)
+			}
 			b.pods[pod.UID] = p
 		}
 	})
@@ -239,8 +246,10 @@ func (k *sortKeys) kept(pod *v1.Pod) bool {
 	if k.count.Load() == 0 {
 		return false
 	}
+	b := k.book.Lock()
 	defer k.book.Unlock()
-	return k.book.Lock().pods[pod.UID].kept
+	p := b.pods[pod.UID]
+	return !p.kept.IsZero() && time.Now().Before(p.kept) && (p.group == groupName{} || b.groups[p.group].serves(pod))
 }
 
 // set gives a pod its key, and its group.
