@@ -177,8 +177,8 @@ func (l *bindingLine) move(p *place, party string) {
 func (r *runningCycles) Hurry(victim types.UID, preemptor string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for c := range r.set {
-		if c.Pod.UID != victim || !c.Reserved.Load() {
+	for c := range r.of[victim] {
+		if !c.Reserved.Load() {
 			continue
 		}
 		for _, cp := range c.Policies {

@@ -26,6 +26,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/view"
@@ -388,29 +389,32 @@ var ErrClosed = errors.New("the scheduler ends")
 // runningCycles are those of pods that haven't ended. It is safe for concurrent
 // use.
 type runningCycles struct {
-	mu  sync.Mutex
-	set map[*Cycle]struct{}
+	mu sync.Mutex
+	of index.Map[types.UID, *Cycle, bool] // by pod
 }
 
 func (r *runningCycles) add(c *Cycle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.set == nil {
-		r.set = map[*Cycle]struct{}{}
-	}
-	r.set[c] = struct{}{}
+	r.of.Put(c.Pod.UID, c, true)
 }
 
 func (r *runningCycles) remove(c *Cycle) {
+	if c.Pod == nil { // a group's
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.set, c)
+	r.of.Delete(c.Pod.UID, c)
 }
 
-func (r *runningCycles) all() []*Cycle {
+func (r *runningCycles) all() (list []*Cycle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.Collect(maps.Keys(r.set))
+	for _, cycles := range r.of {
+		list = slices.AppendSeq(list, maps.Keys(cycles))
+	}
+	return list
 }
 
 // lookedUp accounts for the nodes that were asked for and known, and returns how many
