@@ -25,7 +25,7 @@ const (
 	MaxDryRuns       = 256       // questions of one dry_run
 	MaxNamed         = 64        // entries of each list of a describe document
 	MaxCounted       = 8         // aggregates and counts of pods of a describe document together: the host keeps each for all pods
-	MaxStateKeyBytes = 253       // bytes of a key of an intent state
+	MaxStateKeyBytes = 512       // bytes of a key of an intent state: room for a prefix, a namespace and a name
 	MaxStateBytes    = 1 << 20   // bytes of a policy's state, keys included
 	MaxMetrics       = 32        // metrics of a policy's own
 	MaxHoldBytes     = 512       // bytes of the name of a hold in permit

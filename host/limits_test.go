@@ -145,6 +145,7 @@ var callLimits = []limit{
 	{"events that the queue keeps for all pods that wait after `reserve`, if a policy matches them. If one is rejected after they were dropped, it is tried again as after an error.", keptEvents, "", "", "got in flight", "host/inflight_test.go TestKeptEvents"},
 	{"metrics that a policy defines. Further names are dropped. The next policy update then deletes all these metrics.", abi.MaxMetrics, "", noFault + `{limit="metrics"}`, "want at most 32", "host/world/actions_test.go TestOwnMetrics"},
 	{"size of all stored values of a policy, bytes", abi.MaxStateBytes, "spec.limits.state", noFault + `{limit="state"}`, "want at most 1048576 bytes in all", "host/world/state_test.go TestStateFull"},
+	{"key of a stored value, bytes. A value with a longer key is logged and not stored.", abi.MaxStateKeyBytes, "", "", "want 1 to 512 bytes", "host/world/state_test.go TestKeepState"},
 	{"size of one object or list that a policy reads, bytes", abi.MaxValueBytes, "spec.limits.read", noFault + `{limit="read"}`, "ReadTooLarge", "host/world/read_test.go TestReadTooLarge"},
 	{"work to show an object in an event. If an object needs more, the event shows only its name.", view.MaxTreeWork, "", "", "slow numbers", "host/queue/hearing_test.go TestHappeningEncode"},
 	{"work to find out whether the declared fields of an object have changed. If that isn't enough, they count as changed.", data.MaxCompareWork, "", "", "MaxCompareWork", "host/data/set_test.go TestCompareBounded"},

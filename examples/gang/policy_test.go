@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -147,6 +148,18 @@ func TestUnreserve(t *testing.T) {
 	h.SetNow(now.Add(4 * time.Second))
 	if h.Stored(paused+"default/g") != nil {
 		t.Error("want the pause over after 3 s")
+	}
+}
+
+// A gang can't avoid its pause by its name.
+func TestLongestNames(t *testing.T) {
+	h, n, namespace, group := newHost(t), node("n1", 4), strings.Repeat("n", 63), strings.Repeat("g", 253)
+	h.SetGroup(namespace, group, map[string]any{})
+	c := h.Cycle(berthtest.Pod(namespace, "a").Group(group).Label("example.com/gang-size", "2"))
+	c.PreFilter(n)
+	c.Permit(n)
+	if c.Unreserve(n); h.Stored(paused+namespace+"/"+group) != true {
+		t.Errorf("want a pause, got none; log: %q", h.Logs())
 	}
 }
 

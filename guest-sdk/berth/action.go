@@ -147,7 +147,8 @@ func (c *Cycle) Gauge(name string, value float64) {
 // instance and the version of the policy; Stored reads it, from the next call on.
 // The value is a Time, a Duration, or a tree of bool, int, int64, float64, string,
 // []string, []any and map[string]any, which mustn't change before the call ends.
-// It is deleted after ttl, or with 0 when the policy is.
+// It is deleted after ttl, or with 0 when the policy is. If the key is empty or longer than
+// abi.MaxStateKeyBytes, the scheduler logs an error and stores nothing.
 func (c *Cycle) Store(key string, value any, ttl Duration) {
 	switch v := value.(type) {
 	case Time:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 	"github.com/berth-scheduler/berth/guest-sdk/berthtest"
 )
@@ -158,6 +159,18 @@ type permitFunc func(c *berth.Cycle)
 func (f permitFunc) Permit(c *berth.Cycle, _ berth.Pod, _ berth.Node) (*berth.Status, berth.Duration) {
 	f(c)
 	return nil, 0
+}
+
+// A test sees which keys the scheduler refuses.
+func TestStoredKeyLength(t *testing.T) {
+	for length, want := range map[int]bool{0: false, abi.MaxStateKeyBytes: true, abi.MaxStateKeyBytes + 1: false} {
+		key := strings.Repeat("k", length)
+		h := berthtest.New(t, &berth.Policy{Name: "p", Version: "1", Actions: []berth.Action{berth.ActionStore}}, permitFunc(func(c *berth.Cycle) { c.Store(key, 1, 0) }), nil)
+		h.Cycle(berthtest.Pod("ns", "p")).Permit(berthtest.Node("n"))
+		if stored, logged := h.Stored(key) != nil, len(h.Logs()) > 0; stored != want || logged == want {
+			t.Errorf("%d bytes: want it stored: %t, and else logged; got %t and %q", length, want, stored, h.Logs())
+		}
+	}
 }
 
 // The host's price is for the whole text, which may quote a tenant's object.

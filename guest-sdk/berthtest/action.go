@@ -3,6 +3,7 @@
 package berthtest
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -92,6 +93,10 @@ func (h *Host) carryOut(q request, r response) {
 
 func (h *Host) store(keys map[string]any) {
 	key := keys["key"].(string)
+	if key == "" || len(key) > abi.MaxStateKeyBytes {
+		h.logs = append(h.logs, fmt.Sprintf("error: action state: key: want 1 to %d bytes, got %d", abi.MaxStateKeyBytes, len(key)))
+		return
+	}
 	if keys["value"] == nil {
 		delete(h.world.storage, key)
 		return

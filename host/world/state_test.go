@@ -217,7 +217,7 @@ func TestKeepState(t *testing.T) {
 	for _, key := range []string{"", strings.Repeat("k", abi.MaxStateKeyBytes+1)} {
 		said = nil
 		keep(map[string]any{"key": key, "value": int64(1)})
-		if len(said) != 1 || !strings.Contains(said[0], "want 1 to 253 bytes") {
+		if len(said) != 1 || !strings.Contains(said[0], "want 1 to 512 bytes") {
 			t.Errorf("key of %d bytes: want it refused, got %q", len(key), said)
 		}
 	}
