@@ -43,6 +43,7 @@ func use() {
 	SetOwn(p, "x", 1)
 	Waiting.WithLabelValues().Set(1)
 	LostPlacements.WithLabelValues(AlreadyBound).Inc()
+	EventsDropped.WithLabelValues("x").Inc()
 }
 
 // The metrics page lists exactly the metrics that there are, with their help.

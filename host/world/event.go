@@ -52,6 +52,8 @@ func (w *World) Tell(pod *v1.Pod, kind, reason string, note func() string) (ok b
 	}
 	if ok {
 		w.Handle.EventRecorder().Eventf(pod, nil, kind, reason, EventAction, "%s", CutNote(note()))
+	} else {
+		metrics.EventsDropped.WithLabelValues(reason).Inc()
 	}
 	return ok
 }

@@ -8,7 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"k8s.io/component-base/metrics/testutil"
+
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
 )
 
@@ -52,5 +55,20 @@ func TestOwnEventsOfAll(t *testing.T) {
 				t.Errorf("%d namespaces: want %d events, got %d", namespaces, want, got)
 			}
 		})
+	}
+}
+
+func TestDroppedEventsCounted(t *testing.T) {
+	metrics.Register()
+	metrics.EventsDropped.Reset()
+	const told = 1000
+	handle := &hosttest.Handle{}
+	w := &World{Handle: handle, Events: newEventRates()}
+	for range told {
+		w.Tell(hosttest.Pod("p"), "Normal", "Often", func() string { return "" })
+	}
+	got, err := testutil.GetCounterMetricValue(metrics.EventsDropped.WithLabelValues("Often"))
+	if want := told - len(handle.Events()); err != nil || want == 0 || int(got) != want {
+		t.Errorf("want %d dropped events, got %v, %v", want, got, err)
 	}
 }
