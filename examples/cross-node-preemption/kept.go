@@ -21,23 +21,29 @@ func keep(c *berth.PostFilterCycle, pod berth.Pod, nominated string, victims []b
 	for i, r := range all {
 		values[i], _ = node.Label(r.topologyKey)
 	}
+	zones := map[string]map[string]any{} // by key: victims mostly share their controllers, and each stored value costs much fuel
 	for _, v := range victims {
 		node, _ := c.Node(v.Node)
 		for other := range node.Pods().All() {
 			if other.UID() != v.UID || other.OwnerUID() == "" {
 				continue
 			}
-			labels := map[string]any{}
+			key := keyOf(other.Namespace(), other.OwnerUID())
+			if zones[key] == nil {
+				zones[key] = map[string]any{}
+			}
 			for i, r := range all {
 				if node.LabelIs(r.topologyKey, values[i]) && r.matches(other) {
-					labels[r.topologyKey.String()] = values[i].String()
+					zones[key][r.topologyKey.String()] = values[i].String()
 				}
 			}
-			if len(labels) > 0 {
-				c.Store(keyOf(other.Namespace(), other.OwnerUID()), map[string]any{
-					"labels": labels, "node": nominated, "namespace": pod.Namespace().String(), "uid": pod.UID(), "priority": int64(pod.Priority()),
-				}, berth.Hour)
-			}
+		}
+	}
+	for key, labels := range zones {
+		if len(labels) > 0 {
+			c.Store(key, map[string]any{
+				"labels": labels, "node": nominated, "namespace": pod.Namespace().String(), "uid": pod.UID(), "priority": int64(pod.Priority()),
+			}, berth.Hour)
 		}
 	}
 }

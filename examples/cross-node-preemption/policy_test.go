@@ -137,3 +137,16 @@ func TestReplacements(t *testing.T) {
 		}
 	}
 }
+
+// With a value for each of 100 victims, the policy would run out of fuel.
+func TestOneValuePerController(t *testing.T) {
+	web := func(name string) *berthtest.PodBuilder { return loud(name, 1).Owner("apps/v1", "ReplicaSet", "web") }
+	pod := quiet(10).Request("cpu", 4000)
+	h, n := berthtest.New(t, &policy, &crossNode{}, nil), node("n1", "a", web("x"), web("y"))
+	c := h.Cycle(pod)
+	c.PreFilter(n)
+	c.PostFilter(berthtest.Fits(pod), n)
+	if got := h.Actions(berth.ActionStore); len(got) != 1 {
+		t.Errorf("want one stored value, got %v", got)
+	}
+}
