@@ -173,11 +173,10 @@ func (q *postFilter) remaining(m fwk.NodeToStatusReader) int {
 // remainingOf is the number of victims of pods that the snapshot still holds, as
 // far as this process knows them.
 func (b *Berth) remainingOf(pods []*v1.Pod, nodes fwk.NodeInfoLister) int {
+	placed := world.PodFinder{Nodes: nodes}
 	return b.host.evictor.Remaining(pods, func(node string, uid types.UID) *v1.Pod {
-		if ni, err := nodes.Get(node); err == nil {
-			if p := world.PodOn(ni, uid); p != nil {
-				return p.GetPod()
-			}
+		if p := placed.On(node, uid).Pod; p != nil {
+			return p.GetPod()
 		}
 		return nil
 	})

@@ -320,7 +320,10 @@ func (t *table) decideEarly(w *Waiting, d Decision) {
 func (h *Holds) DecideAll(name string, d Decision) {
 	var settled []*Waiting
 	t := h.table.Lock()
-	for _, w := range slices.Clone(t.named[holdName{d.Policy, name}]) {
+	key := holdName{d.Policy, name}
+	pods := t.named[key]
+	delete(t.named, key) // at once: each pod that leaves the list would move all others
+	for _, w := range pods {
 		switch {
 		case t.closed:
 		case !w.asked:

@@ -47,7 +47,7 @@ func readPodOnNode(r *Reading) readAnswer {
 		}
 		r.searched = ni
 	}
-	p := r.placed.on(ni, types.UID(r.part(1)))
+	p := r.placed.among(ni, types.UID(r.part(1)))
 	if p == nil {
 		return absent
 	}

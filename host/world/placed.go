@@ -35,17 +35,24 @@ func (f *PodFinder) Find(v abi.Value) (PlacedPod, error) {
 	}
 	node, _ := v.Get("node")
 	uid, _ := v.Get("uid")
-	if ni, err := f.Nodes.Get(node.Text()); err == nil {
-		if p := f.on(ni, types.UID(uid.Text())); p != nil {
-			return PlacedPod{p, ni}, nil
-		}
+	if p := f.On(node.Text(), types.UID(uid.Text())); p.Pod != nil {
+		return p, nil
 	}
 	return PlacedPod{}, fmt.Errorf("want a pod that is on node %q, got UID %q", node.Text(), uid.Text())
 }
 
-func (f *PodFinder) on(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
+// On finds a pod on a node. Its Pod is nil if there is none.
+func (f *PodFinder) On(node string, uid types.UID) PlacedPod {
+	ni, err := f.Nodes.Get(node)
+	if err != nil {
+		return PlacedPod{}
+	}
+	return PlacedPod{f.among(ni, uid), ni}
+}
+
+func (f *PodFinder) among(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
 	if len(ni.GetPods()) <= usualPods {
-		return PodOn(ni, uid)
+		return podOn(ni, uid)
 	}
 	if f.crowded == nil {
 		f.crowded = map[fwk.NodeInfo]map[types.UID]fwk.PodInfo{}
@@ -61,8 +68,8 @@ func (f *PodFinder) on(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
 	return pods[uid]
 }
 
-// PodOn finds a pod on a node, nil if there is none.
-func PodOn(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
+// podOn finds a pod on a node, nil if there is none.
+func podOn(ni fwk.NodeInfo, uid types.UID) fwk.PodInfo {
 	last := len(uid) - 1
 	for _, p := range ni.GetPods() {
 		// [measured] UIDs are equally long, and comparing all of each is half of the time in BenchmarkWorst.
