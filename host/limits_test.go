@@ -131,6 +131,8 @@ var callLimits = []limit{
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},
 	{"comparisons in one check of PodDisruptionBudgets. Half is divided among the namespaces, and half among the pods to evict. Counting ready pods can take as many again.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},
 	{"time in which evictions must begin. After that, the policy chooses again.", evictor.ChoiceLasts, "", "", "ChoiceLasts", "host/evictor/calls_test.go TestChoiceEnds"},
+	{"unfinished evictions in one namespace for the pending pods of one namespace. At this number, further preemptions there are postponed.", evictor.MaxUnderWay, "", "", "MaxUnderWay", "host/evictor/many_test.go TestFullLine"},
+	{"chosen pods that a pod or a pod group waits for, if they are terminating already. Those on its nominated node come first.", evictor.MaxEnding, "", "", "MaxEnding", "host/evictor/many_test.go TestFewEnding"},
 	{"time that a pod waits for evicted pods", evictor.LongestWait, "", "", "held for longer", "host/evictor/evictor_test.go TestHoldBounded"},
 	{"nodes in one call", run.MaxChunk, "", badResult, "nodes: want at most 64, got 65", "test/conformance/postfilter.go testPostFilterFaults"},
 	{"sets of nodes for one pod group", maxPlacements, "", badResult, "placements: want at most 256, got 257", "host/placement_test.go TestReadPlacements"},

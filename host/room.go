@@ -202,9 +202,12 @@ func (r *room) spares(pod *v1.Pod) bool {
 // begin starts the evictions of a plan, and says so.
 func (r *room) begin(plan *evictor.Preemption, verdict guest.Verdict) *fwk.Status {
 	status := fwk.NewStatus(fwk.Success, slices.Clone(verdict.Reasons)...)
-	if n := len(plan.Victims); n > 0 {
-		r.host.evict(plan)
+	switch n := len(plan.Victims); {
+	case n == 0:
+	case r.host.evict(plan):
 		status.AppendReason(fmt.Sprintf("%s: evicting %d pods", plan.Policy, n))
+	default:
+		status.AppendReason(plan.Policy + ": " + evictor.Postponed)
 	}
 	return status
 }
@@ -224,18 +227,19 @@ func (h *Host) makesRoomLater(cp *run.CyclePolicy, pod *v1.Pod) *fwk.Status {
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
 }
 
-// evict starts evictions.
-func (h *Host) evict(plan *evictor.Preemption) {
+// evict starts evictions, unless they are postponed.
+func (h *Host) evict(plan *evictor.Preemption) (started bool) {
 	if h.options.Evict == nil {
-		for _, v := range plan.Victims {
+		victims := h.evictor.Start(plan)
+		for _, v := range victims {
 			h.requests.hurry(v.Pod, plan.Pods[0].Namespace)
 		}
-		h.evictor.Start(plan)
-		return
+		return len(victims) > 0
 	}
 	pods := make([]*v1.Pod, len(plan.Victims))
 	for i, v := range plan.Victims {
 		pods[i] = v.Pod
 	}
 	h.options.Evict(pods)
+	return true
 }

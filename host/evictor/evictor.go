@@ -56,6 +56,8 @@ const (
 	ChoiceLasts = 10 * time.Second
 )
 
+const delayedReason = "PreemptionDelayed"
+
 // Victim is a pod to evict.
 type Victim struct {
 	Pod  *v1.Pod
@@ -71,6 +73,9 @@ type Victim struct {
 	takes   []string // from these budgets, from Start until its eviction has ended
 	unknown bool     // from which it takes
 }
+
+// running says whether it needs requests, and therefore a turn in a line.
+func (v Victim) running() bool { return v.Pod.DeletionTimestamp == nil }
 
 func (v Victim) violates() bool { return v.Violates != "" || v.Unchecked }
 
@@ -124,6 +129,7 @@ type Evictor struct {
 	records  map[types.UID]*record
 	awaited  index.Map[types.UID, *record, bool] // the records, by each victim that they have left
 	failures map[types.UID]int                   // preemptions in a row in which victims stayed, by preemptor
+	underWay map[lineName]int                    // evictions that haven't ended
 	crews    map[string]*crew                    // by the preemptors' namespace
 }
 
@@ -141,7 +147,7 @@ type record struct {
 	staying     int                                // victims whose evictions failed or were dropped
 	working     bool                               // evictions are under way
 	open        bool                               // its pods may be tried
-	failed      string                             // why an eviction failed
+	failed      string                             // why an eviction failed, or Postponed
 	refusing    sets.Set[string]                   // UIDs of victims that stayed, also in the preemptions just before
 	doubted     []string                           // their namespaces, the most recent first
 
@@ -154,7 +160,7 @@ func New(leaving *Leaving, activate func(pods []*v1.Pod)) *Evictor {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Evictor{
 		ctx: ctx, cancel: cancel, activate: activate, leaving: leaving, retry: firstRetry, longest: LongestWait, lasts: ChoiceLasts,
-		records: map[types.UID]*record{}, failures: map[types.UID]int{}, crews: map[string]*crew{},
+		records: map[types.UID]*record{}, failures: map[types.UID]int{}, underWay: map[lineName]int{}, crews: map[string]*crew{},
 	}
 }
 
@@ -168,11 +174,18 @@ func (e *Evictor) Close() {
 }
 
 // Start begins a preemption and returns at once. From now on its pods are held, unless they only keep waiting.
-func (e *Evictor) Start(p *Preemption) {
-	if e.keepsWaiting(p) {
-		return
+// It returns the victims that they wait for, none if it is Postponed.
+func (e *Evictor) Start(p *Preemption) []Victim {
+	p = new(*p)
+	if p.Victims = p.fewEnding(); e.keepsWaiting(p) {
+		return p.Victims
 	}
-	r := &record{Preemption: new(*p), begun: time.Now(), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
+	r := &record{Preemption: p, begun: time.Now(), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
+	carryOut := e.run
+	if !e.admit(p) {
+		carryOut, r.failed, r.staying = e.postpone, Postponed, len(p.Victims)
+		r.endWork()
+	}
 	for _, v := range p.Victims {
 		r.left[v.Pod.UID], r.seen[v.Pod.UID] = v.Node, v.Node
 	}
@@ -195,13 +208,16 @@ func (e *Evictor) Start(p *Preemption) {
 		e.awaited.Put(victim, r, true)
 	}
 	if e.ctx.Err() != nil {
-		return
+		return p.Victims
 	}
 	if len(p.Nodes) > 0 { // a pod that isn't nominated takes no room from others
 		e.wg.Go(e.clearing(p).run)
 	}
-	e.wg.Go(func() { e.run(r) })
+	e.wg.Go(func() { carryOut(r) })
+	return p.Victims
 }
+
+func (r *record) endWork() { r.working, r.Victims, r.Permitted = false, nil, nil }
 
 // run evicts the victims of a preemption.
 func (e *Evictor) run(r *record) {
@@ -224,7 +240,7 @@ func (e *Evictor) run(r *record) {
 		return
 	}
 	e.mu.Lock()
-	r.working, r.Victims, r.Permitted = false, nil, nil
+	r.endWork()
 	failed, none := r.failed != "", len(r.left) == 0
 	wait := min(longest+margin, e.longest)
 	if failed {
@@ -239,7 +255,7 @@ func (e *Evictor) run(r *record) {
 	e.prune(r)
 	e.mu.Unlock()
 	if r.staying > 0 && needed && !failed {
-		r.Handle.EventRecorder().Eventf(r.Object, nil, v1.EventTypeWarning, "PreemptionDelayed", "Preempting",
+		r.Handle.EventRecorder().Eventf(r.Object, nil, v1.EventTypeWarning, delayedReason, "Preempting",
 			"policy %s chooses again: %d evictions couldn't begin within %s, or a PodDisruptionBudget changed", r.Policy, r.staying, e.lasts)
 	}
 	switch {
@@ -247,12 +263,7 @@ func (e *Evictor) run(r *record) {
 		r.Handle.EventRecorder().Eventf(r.Object, nil, v1.EventTypeWarning, "PreemptionFailed", "Preempting", "policy %s: %s", r.Policy, r.failed)
 		fallthrough
 	case !none:
-		known := weak.Make(r) // as long as any of its pods is
-		time.AfterFunc(wait, func() {
-			if r := known.Value(); r != nil {
-				e.release(r)
-			}
-		})
+		e.releaseAfter(wait, r)
 	default:
 		e.release(r)
 	}
@@ -288,6 +299,7 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.count(r.Preemption, v, -1)
 	switch result.how {
 	case failed:
 		r.failed = "evict " + r.About(v.Pod, ": "+result.err.Error(), " failed")
@@ -315,6 +327,15 @@ func (e *Evictor) release(r *record) {
 	if !was && e.ctx.Err() == nil {
 		e.activate(pods)
 	}
+}
+
+func (e *Evictor) releaseAfter(wait time.Duration, r *record) {
+	known := weak.Make(r) // as long as any of its pods is
+	time.AfterFunc(wait, func() {
+		if r := known.Value(); r != nil {
+			e.release(r)
+		}
+	})
 }
 
 // Gone tells that a pod doesn't exist any more: a victim, or one that waited.

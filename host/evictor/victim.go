@@ -69,7 +69,9 @@ func (e *Evictor) evict(choice context.Context, p *Preemption, v Victim, b *batc
 			e.say(p, v, " (it was about to be bound)")
 		} else if e.Assumed != nil && e.Assumed(v.Pod) {
 			return false, nil
-		} else if o = b.inTurn(v, func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted && v.Pod.DeletionTimestamp == nil {
+		} else if !v.running() {
+			o = e.remove(b.crew.ctx, p, v)
+		} else if o = b.inTurn(v, func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted {
 			e.say(p, v, "")
 		}
 		return true, nil
