@@ -171,7 +171,7 @@ func (q *requests) waitInLane(ctx context.Context, r *http.Request, to target) e
 // own request is sent and its policies are called, and may be the last of thousands.
 func (q *requests) hurry(victim *v1.Pod, preemptor string) {
 	q.cycles.Running.Hurry(victim.UID, preemptor)
-	if victim.Namespace != preemptor {
+	if victim.Namespace != preemptor && (q.assumed == nil || q.assumed(victim)) { // each Set takes memory until it expires, also for the same pod
 		q.victims.Set(victim.UID, preemptor+" waits for victims", evictor.LongestWait)
 	}
 }

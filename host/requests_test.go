@@ -188,13 +188,17 @@ func TestReplacedDuringAttempt(t *testing.T) {
 }
 
 func TestVictimsChangeLanes(t *testing.T) {
-	for preemptor, hurried := range map[string]bool{"a": false, "b": true} {
-		inBubble(t, "preemptor in "+preemptor, func(t *testing.T) {
+	for _, c := range []struct {
+		preemptor      string
+		bound, hurried bool
+	}{{"a", false, false}, {"b", false, true}, {"c", true, false}} {
+		inBubble(t, "preemptor in "+c.preemptor, func(t *testing.T) {
 			l := newStreet(t, "aa")
 			j := l.jam()
-			time.AfterFunc(5*time.Second, func() { j.hurry(l.pods[1], preemptor) })
-			if _, took, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status"); (took <= 10*time.Second) != hurried || err != nil {
-				t.Errorf("want it hurried %t, got %s and %v", hurried, took, err)
+			j.assumed = func(*v1.Pod) bool { return !c.bound }
+			time.AfterFunc(5*time.Second, func() { j.hurry(l.pods[1], c.preemptor) })
+			if _, took, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1/status"); (took <= 10*time.Second) != c.hurried || err != nil {
+				t.Errorf("want it hurried %t, got %s and %v", c.hurried, took, err)
 			}
 		})
 	}

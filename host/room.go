@@ -230,11 +230,10 @@ func (h *Host) makesRoomLater(cp *run.CyclePolicy, pod *v1.Pod) *fwk.Status {
 // evict starts evictions, unless they are postponed.
 func (h *Host) evict(plan *evictor.Preemption) (started bool) {
 	if h.options.Evict == nil {
-		victims := h.evictor.Start(plan)
-		for _, v := range victims {
+		for _, v := range plan.Victims {
 			h.requests.hurry(v.Pod, plan.Pods[0].Namespace)
 		}
-		return len(victims) > 0
+		return h.evictor.Start(plan)
 	}
 	pods := make([]*v1.Pod, len(plan.Victims))
 	for i, v := range plan.Victims {

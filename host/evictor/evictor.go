@@ -12,7 +12,7 @@
 //	                    │                       │
 //	                    └───────► activate ◄────┘
 //
-// Victims whose turn comes too late are dropped, and aren't waited for: see batch.
+// Victims whose turn comes too late are dropped, and aren't waited for: see batch. many.go bounds their number.
 //
 // Nothing of this survives a restart but what is on the API server: the
 // nomination, and the condition that names the preemptor on each victim.
@@ -174,15 +174,15 @@ func (e *Evictor) Close() {
 }
 
 // Start begins a preemption and returns at once. From now on its pods are held, unless they only keep waiting.
-// It returns the victims that they wait for, none if it is Postponed.
-func (e *Evictor) Start(p *Preemption) []Victim {
+// It is false if the preemption is Postponed.
+func (e *Evictor) Start(p *Preemption) (admitted bool) {
 	p = new(*p)
 	if p.Victims = p.fewEnding(); e.keepsWaiting(p) {
-		return p.Victims
+		return true
 	}
 	r := &record{Preemption: p, begun: time.Now(), left: map[types.UID]string{}, seen: map[types.UID]string{}, spared: map[types.UID]weak.Pointer[v1.Pod]{}, refusing: sets.New[string](), working: true}
 	carryOut := e.run
-	if !e.admit(p) {
+	if admitted = e.admit(p); !admitted {
 		carryOut, r.failed, r.staying = e.postpone, Postponed, len(p.Victims)
 		r.endWork()
 	}
@@ -208,16 +208,20 @@ func (e *Evictor) Start(p *Preemption) []Victim {
 		e.awaited.Put(victim, r, true)
 	}
 	if e.ctx.Err() != nil {
-		return p.Victims
+		return admitted
 	}
 	if len(p.Nodes) > 0 { // a pod that isn't nominated takes no room from others
 		e.wg.Go(e.clearing(p).run)
 	}
 	e.wg.Go(func() { carryOut(r) })
-	return p.Victims
+	return admitted
 }
 
-func (r *record) endWork() { r.working, r.Victims, r.Permitted = false, nil, nil }
+// endWork lets go of what only evictions need. A map keeps the room of deleted entries, and so does its clone.
+func (r *record) endWork() {
+	r.working, r.Victims, r.Permitted = false, nil, nil
+	r.left, r.seen = maps.Collect(maps.All(r.left)), maps.Collect(maps.All(r.seen))
+}
 
 // run evicts the victims of a preemption.
 func (e *Evictor) run(r *record) {
@@ -306,7 +310,9 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 		fallthrough
 	case dropped:
 		if namespace := v.Pod.Namespace; !result.needless {
-			r.refusing.Insert(string(v.Pod.UID))
+			if result.how == failed || len(r.refusing) < maxDropped {
+				r.refusing.Insert(string(v.Pod.UID))
+			}
 			r.doubted = slices.Insert(slices.DeleteFunc(r.doubted, func(n string) bool { return n == namespace }), 0, namespace)
 		}
 		r.staying++

@@ -3,8 +3,6 @@
 package evictor
 
 import (
-	"slices"
-
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -19,6 +17,10 @@ const (
 	MaxEnding = 128
 	// MaxUnderWay is the number of unfinished evictions at which a line is full. Each preemption enters as a whole.
 	MaxUnderWay = abi.MaxVictims
+	// FewVictims still enter a full line. If their turn doesn't come, Refusing has the pod look for others.
+	FewVictims = 16
+	// maxDropped is how many dropped victims are known by UID. Unlike failed ones, they cost no request.
+	maxDropped = 128
 )
 
 // fewEnding are the victims within MaxEnding. Those on the nominated nodes are kept first.
@@ -44,11 +46,17 @@ type lineName struct{ preemptor, victim string }
 
 func (p *Preemption) lineOf(v Victim) lineName { return lineName{p.Pods[0].Namespace, v.Pod.Namespace} }
 
-// admit counts the victims of a preemption in their lines. If one line is full, it takes none: they may be a gang.
+// admit counts the victims of a preemption in their lines. If too many are for full lines, it takes none: they may be a gang.
 func (e *Evictor) admit(p *Preemption) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if slices.ContainsFunc(p.Victims, func(v Victim) bool { return v.running() && e.underWay[p.lineOf(v)] >= MaxUnderWay }) {
+	excess := 0
+	for _, v := range p.Victims {
+		if v.running() && e.underWay[p.lineOf(v)] >= MaxUnderWay {
+			excess++
+		}
+	}
+	if excess > FewVictims {
 		return false
 	}
 	for _, v := range p.Victims {

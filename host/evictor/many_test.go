@@ -4,6 +4,7 @@ package evictor
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -34,15 +35,15 @@ func TestFewEnding(t *testing.T) {
 	}
 }
 
-// A full line takes no further preemption, nor a part of one. Victims that needn't stand in it go on.
+// A full line takes no further large preemption, nor a part of one. Victims that needn't stand in it go on.
 func TestFullLine(t *testing.T) {
 	a, b, now := testPod("a", "n1", 1), testPod("b", "n1", 1), metav1.Now()
 	a.Namespace, b.Namespace = "other", "other"
 	s := newStage(t, a, b)
 	s.evictor.lasts = time.Hour
-	start := func(name string, victims ...Victim) int {
+	start := func(name string, victims ...Victim) bool {
 		pod := testPod(name, "", 10)
-		return len(s.evictor.Start(&Preemption{Handle: s, UID: pod.UID, Pods: []*v1.Pod{pod}, Victims: victims}))
+		return s.evictor.Start(&Preemption{Handle: s, UID: pod.UID, Pods: []*v1.Pod{pod}, Victims: victims})
 	}
 	crew, leave := s.evictor.enter("default")
 	defer leave()
@@ -50,16 +51,18 @@ func TestFullLine(t *testing.T) {
 		crew.line("default") <- struct{}{}
 	}
 	gang := gangOn("n2", MaxUnderWay, nil)
-	got := []int{
+	got := []bool{
 		start("first", gang...),
-		start("late", Victim{Pod: a, Node: "n1"}, gang[0]),
-		start("elsewhere", Victim{Pod: b, Node: "n1"}, gangOn("n3", 1, &now)[0]),
+		start("late", append([]Victim{{Pod: a, Node: "n1"}}, gang[:FewVictims+1]...)...),
+		start("small", gang[:FewVictims]...),
+		start("elsewhere", append(gangOn("n3", MaxEnding, &now), Victim{Pod: b, Node: "n1"})...),
 	}
-	if want := []int{MaxUnderWay, 0, 2}; !slices.Equal(got, want) {
-		t.Fatalf("want %v victims taken, got %v", want, got)
+	if want := []bool{true, false, true, true}; !slices.Equal(got, want) {
+		t.Fatalf("want admitted: %v, got %v", want, got)
 	}
 	s.until("the other line", func() bool { return slices.Equal(s.activated, []string{"elsewhere"}) })
 	s.evictor.Gone("first")
+	s.evictor.Gone("small")
 	s.evictor.wg.Wait()
 	if why, _ := s.evictor.Gates("late"); !strings.Contains(why, Postponed) || !slices.Equal(s.deleted(), []string{"b"}) {
 		t.Errorf("want the late pod held, and only b deleted; got %q and %v", why, s.deleted())
@@ -71,14 +74,40 @@ func TestFullLine(t *testing.T) {
 
 // A postponed pod reads why, and may choose the same victims again.
 func TestPostponedReturns(t *testing.T) {
-	a := testPod("a", "n1", 1)
-	s := newStage(t, a)
+	s, gang := newStage(t), gangOn("n1", FewVictims+1, nil)
 	s.evictor.lasts, s.evictor.underWay[lineName{"default", "default"}] = time.Millisecond, MaxUnderWay
 	for i := range 3 {
-		p := s.preempt("n1", Victim{Pod: a, Node: "n1"})
+		p := s.preempt("n1", gang...)
 		s.until("the pod and its event", func() bool { return len(s.activated) > i && len(s.recorder.Events) > 0 })
-		if said := <-s.recorder.Events; !strings.Contains(said, Postponed) || s.remaining(p, a) > 0 || s.evictor.Refusing(p.Pods) != nil {
+		if said := <-s.recorder.Events; !strings.Contains(said, Postponed) || s.remaining(p, gang[0].Pod) > 0 || s.evictor.Refusing(p.Pods) != nil {
 			t.Errorf("want the reason, and no victim awaited or spared; got %q and %v", said, s.evictor.Refusing(p.Pods))
 		}
 	}
+}
+
+// A pod whose gang of victims was dropped keeps little of it in memory.
+func TestDroppedGangForgotten(t *testing.T) {
+	const pods, most = 20, 64 << 10
+	s, gang := newStage(t), gangOn("n1", MaxUnderWay, nil)
+	s.evictor.lasts, s.evictor.Assumed = 0, func(*v1.Pod) bool { return true } // so none gets its turn
+	for i := range pods {
+		pod := testPod(fmt.Sprint(i), "", 10)
+		s.evictor.Start(&Preemption{Handle: s, UID: pod.UID, Pods: []*v1.Pod{pod}, Victims: gang})
+		s.evictor.wg.Wait()
+	}
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // for pools
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	with := heap()
+	for i := range pods {
+		s.evictor.Forget(types.UID(fmt.Sprint(i)))
+	}
+	if each := (with - heap()) / pods; each > most {
+		t.Errorf("want at most %d bytes per pod, got %d", most, each)
+	}
+	runtime.KeepAlive(gang)
 }

@@ -46,7 +46,7 @@ var (
 	ViewsEncoded     = counter("views_encoded_total", "Changes of the node data that a policy reads, by policy.", "policy")
 	ViewBytes        = counter("view_bytes_total", "Bytes of node data that were copied into a policy's module, by policy.", "policy")
 	State            = gauge("policy_state", "1 for the current state of the policy (Loading, Active, Outdated, Failed, Quarantined, Suspended). Outdated: the newest version was rejected, and the last working version is active. Failed: no version works.", "policy", "state")
-	Evictions        = counter("evictions_total", "Pods that a policy chose to evict, by policy and result (evicted, cancelled: returned to the queue before they were bound, gone: already deleted, failed, dropped: not tried, because the choice was outdated or another eviction failed).", "policy", "result")
+	Evictions        = counter("evictions_total", "Pods that a policy chose to evict, by policy and result (evicted, cancelled: returned to the queue before they were bound, gone: already deleted, failed, dropped: not tried, because the choice was outdated, too many evictions were under way or another eviction failed).", "policy", "result")
 	BudgetViolations = counter("budget_violations_total", "Pods that were evicted in violation of a PodDisruptionBudget or without a check of their budgets, by policy.", "policy")
 	DataSetAge       = gauge("data_set_age_seconds", "Age of a data set at the last attempt to fetch it, by policy and name.", "policy", "name")
 	PolicyEvents     = counter("policy_events_total", "Events that a policy requested, by policy and result (written, dropped).", "policy", "result")
