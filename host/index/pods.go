@@ -9,9 +9,11 @@ import (
 )
 
 // Pods has the pods of a namespace, or with "" of all. kube-scheduler has no index for
-// that. The first call adds one, so a scheduler without policies doesn't pay for it.
+// that. The first call for a namespace adds one, so a scheduler without policies doesn't pay for it.
 func Pods(f informers.SharedInformerFactory, namespace string) listers.PodNamespaceLister {
 	pods := f.Core().V1().Pods()
-	_ = pods.Informer().AddIndexers(cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}) // the error says that it is there already
+	if namespace != "" {
+		_ = pods.Informer().AddIndexers(cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}) // the error says that it is there already
+	}
 	return pods.Lister().Pods(namespace)
 }
