@@ -211,7 +211,7 @@ type tenant struct {
 func byNamespace(list []*policyv1.PodDisruptionBudget, victims []Victim) map[string]*tenant {
 	all := map[string]*tenant{}
 	for i, v := range victims {
-		if v.Pod.DeletionTimestamp != nil {
+		if !v.running() {
 			continue
 		}
 		n := all[v.Pod.Namespace]
