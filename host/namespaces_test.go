@@ -79,9 +79,7 @@ func TestRelabelListsOnce(t *testing.T) {
 // Only pending pods that a policy matches are tried again for it, and only those of the namespace.
 func TestTryPending(t *testing.T) {
 	pod := func(node, namespace, name, app string) *v1.Pod {
-		p := hosttest.Pod(name)
-		p.Spec.NodeName, p.Namespace, p.Labels = node, namespace, map[string]string{"app": app}
-		return p
+		return hosttest.PodOn(node, namespace, name, map[string]string{"app": app})
 	}
 	for namespace, want := range map[string][]string{"a": {"a/own"}, "": {"a/own", "b/foreign"}} {
 		h, _, _ := testHost()

@@ -13,6 +13,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
 func gangOn(node string, size int, deleted *metav1.Time) (victims []Victim) {
@@ -95,18 +97,11 @@ func TestDroppedGangForgotten(t *testing.T) {
 		s.evictor.Start(&Preemption{Handle: s, UID: pod.UID, Pods: []*v1.Pod{pod}, Victims: gang})
 		s.evictor.wg.Wait()
 	}
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC() // for pools
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
-	with := heap()
+	with := hosttest.LiveHeap()
 	for i := range pods {
 		s.evictor.Forget(types.UID(fmt.Sprint(i)))
 	}
-	if each := (with - heap()) / pods; each > most {
+	if each := (with - hosttest.LiveHeap()) / pods; each > most {
 		t.Errorf("want at most %d bytes per pod, got %d", most, each)
 	}
 	runtime.KeepAlive(gang)

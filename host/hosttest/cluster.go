@@ -115,3 +115,12 @@ func TouchHeap(tb testing.TB) {
 	runtime.KeepAlive(ballast)
 	runtime.GC()
 }
+
+// LiveHeap is how many bytes the heap holds without garbage.
+func LiveHeap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // for pools
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}

@@ -6,7 +6,6 @@ package record
 
 import (
 	"fmt"
-	"runtime"
 	"runtime/metrics"
 	"slices"
 	"syscall"
@@ -24,6 +23,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -104,13 +104,7 @@ func BenchmarkAttempt(b *testing.B) {
 
 // BenchmarkMemory is the memory of a full record.
 func BenchmarkMemory(b *testing.B) {
-	heap := func() float64 {
-		runtime.GC()
-		runtime.GC()
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return float64(m.HeapAlloc) / (1 << 20)
-	}
+	heap := func() float64 { return float64(hosttest.LiveHeap()) / (1 << 20) }
 	for b.Loop() {
 		before := heap()
 		r := New(b.Context(), DefaultBytes)

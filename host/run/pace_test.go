@@ -173,11 +173,7 @@ func BenchmarkLookup(b *testing.B) {
 func BenchmarkMemory(b *testing.B) {
 	for b.Loop() {
 		heap := func() float64 {
-			var m runtime.MemStats
-			runtime.GC()
-			runtime.GC()
-			runtime.ReadMemStats(&m)
-			return float64(m.HeapAlloc)
+			return float64(hosttest.LiveHeap())
 		}
 		const policies = 10
 		one := newCluster(b, settings{nodes: 5000, wasm: purePools, memo: 8})
