@@ -87,7 +87,8 @@ func freeNode(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) string {
 	return ""
 }
 
-// jobs are the pods of lower priority in other gangs, by gang.
+// jobs are the pods of lower priority in other gangs, by gang. Terminating ones don't count: a tenant
+// could keep many of them, so that the gangs of others are evicted instead.
 type jobs map[job][]berth.Victim
 
 // jobsOf finds them. Tenants may have very many, so that is done for preemption only.
@@ -100,7 +101,7 @@ func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs
 		for node := range c.Nodes(some...) {
 			host := clone(node.Name())
 			for other := range node.Pods().All() {
-				if j := p.jobOf(other); j.name != 0 && !a.isFor(j) && other.Priority() < priority {
+				if j := p.jobOf(other); j.name != 0 && !a.isFor(j) && other.Priority() < priority && !other.Terminating() {
 					all[j] = append(all[j], berth.Victim{Node: host, UID: clone(other.UID()), Priority: other.Priority(), Started: other.Started()})
 				}
 			}

@@ -173,3 +173,16 @@ func TestRestsWithoutGivingUp(t *testing.T) {
 		}
 	}
 }
+
+// Pods that are terminating anyway don't make their gang a worse victim, and nobody waits for those on other nodes.
+func TestTerminatingMembers(t *testing.T) {
+	of := func(gang, name string) *berthtest.PodBuilder { return worker(gang, name, "2") }
+	h, nodes := newHost(t), []*berthtest.NodeBuilder{
+		node("x", 1, of("x", "x0")),
+		node("y", 1, of("y", "y0")),
+		node("rest", 0, of("x", "x1").Deleted(now), of("x", "x2").Deleted(now), of("y", "y1")),
+	}
+	if got, want := evict(h, member("a"), nodes...), "x [uid-default-x0]"; got != want {
+		t.Errorf("want %q, got %q", want, got)
+	}
+}
