@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -21,6 +22,8 @@ import (
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
@@ -183,6 +186,8 @@ type onePod struct{ *hosttest.Handle }
 
 func (onePod) Parallelizer() fwk.Parallelizer { return parallelHandle{}.Parallelizer() }
 
+func (onePod) GetPodInPreBind(types.UID) fwk.PodInPreBind { return nil }
+
 func (onePod) RunPreFilterExtensionRemovePod(context.Context, fwk.CycleState, *v1.Pod, fwk.PodInfo, fwk.NodeInfo) *fwk.Status {
 	return nil
 }
@@ -252,5 +257,23 @@ func TestDeletedPodLosesItsTurn(t *testing.T) {
 	h.desk.WakeSpaced(time.Hour, pod)
 	if h.podGone(pod); len(h.desk.Waker.Agenda.Pods) > 0 {
 		t.Error("want the pod forgotten")
+	}
+}
+
+// The status says whether evictions have begun.
+func TestPostponedPreemption(t *testing.T) {
+	x := newCluster(t, settings{wasm: queueingGuest})
+	x.host.evictor.Assumed = func(*v1.Pod) bool { return true } // so the line stays full
+	r := x.plugin.newRoom(t.Context(), nil, abi.PostFilter)
+	defer r.stop(nil)
+	for i, want := range []string{"p: evicting 4096 pods", "p: " + evictor.Postponed} {
+		pod := hosttest.Pod(fmt.Sprint(i))
+		plan := &evictor.Preemption{Policy: "p", Handle: onePod{knowing()}, Object: pod, Pods: []*v1.Pod{pod}}
+		for n := range evictor.MaxUnderWay {
+			plan.Victims = append(plan.Victims, evictor.Victim{Pod: hosttest.PodOn("n", "other", fmt.Sprint(i, "-", n), nil)})
+		}
+		if got := r.begin(plan, guest.Verdict{}).Message(); got != want {
+			t.Errorf("want %q, got %q", want, got)
+		}
 	}
 }

@@ -230,7 +230,7 @@ func (h *Host) makesRoomLater(cp *run.CyclePolicy, pod *v1.Pod) *fwk.Status {
 // evict starts evictions, unless they are postponed.
 func (h *Host) evict(plan *evictor.Preemption) (started bool) {
 	if h.options.Evict == nil {
-		for _, v := range plan.Victims {
+		for _, v := range plan.Victims { // first: a waiting victim is unreserved at once, in the lane that it has then
 			h.requests.hurry(v.Pod, plan.Pods[0].Namespace)
 		}
 		return h.evictor.Start(plan)
