@@ -104,7 +104,9 @@ func (h *Health) faultOf(p abi.Point, namespace string, large bool, now time.Tim
 	}
 	last := f.spells[namespace]
 	s := spell{row: last.row + 1, cause: p, until: now}
-	if s.row >= QuarantineAfter || last.rounds > 0 || broken && (f.rows[p] >= QuarantineAfter || now.Before(f.state.until)) {
+	failsHere := s.row >= QuarantineAfter || last.rounds > 0 // after a quarantine, one fault is enough
+	failsEverywhere := broken && (f.rows[p] >= QuarantineAfter || now.Before(f.state.until))
+	if failsHere || failsEverywhere {
 		q = Quarantine{Namespace: namespace, For: pace.Backoff(QuarantineBase, QuarantineMax, last.rounds), Times: last.rounds + 1}
 		s = spell{rounds: q.Times, cause: p, until: now.Add(q.For)}
 		// Many namespaces may fail within moments, and each new state is written down.
