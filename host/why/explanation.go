@@ -215,11 +215,7 @@ func (e *Explanation) history(b *strings.Builder, a *Attempt) {
 		w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "\nATTEMPT\tWHEN\tAFTER\tRESULT")
 		for _, a := range e.Attempts[max(0, len(e.Attempts)-shownAttempts):] {
-			result := "node " + a.Decision.Node
-			if a.Decision.Node == "" {
-				result = "no node"
-			}
-			fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", a.Number, e.ago(a.Time), cmp.Or(a.Woken, "-"), result)
+			fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", a.Number, e.ago(a.Time), cmp.Or(a.Woken, "-"), a.result())
 		}
 		_ = w.Flush()
 	}
@@ -231,6 +227,20 @@ func (e *Explanation) history(b *strings.Builder, a *Attempt) {
 	default:
 		fmt.Fprintf(b, "\n%s\n", a.Decision.Message)
 	}
+}
+
+// result is how an attempt ended, in a few words.
+func (a Attempt) result() string {
+	if a.Decision.Node != "" {
+		return "node " + a.Decision.Node
+	}
+	if m := policyFailure.FindStringSubmatch(a.Decision.Failure); m != nil {
+		return "no node: policy " + m[1] + " failed"
+	}
+	if m := quarantine.FindStringSubmatch(a.Decision.Message); m != nil {
+		return "no node: policy " + m[1] + " was quarantined"
+	}
+	return "no node"
 }
 
 // shownAttempts is how many of a pod's attempts the text has.

@@ -83,6 +83,20 @@ func TestPastFailure(t *testing.T) {
 	}
 }
 
+// The list of attempts tells a failure from a quarantine, and both from a rejection.
+func TestResultsOfAttempts(t *testing.T) {
+	got := OfRecord(time.Time{}, []*record.Attempt{
+		{Nodes: 1, Failure: `running "Berth" filter plugin: tenant: trap`},
+		{Nodes: 1, PreFilter: "tenant: quarantined after repeated faults"},
+		{Nodes: 1, PreFilter: "tenant: no room"},
+	}).Text()
+	for _, want := range []string{"no node: policy tenant failed\n", "no node: policy tenant was quarantined\n", "no node\n"} {
+		if strings.Count(got, want) != 1 {
+			t.Errorf("want %q once, got %q", want, got)
+		}
+	}
+}
+
 // The quarantine is also named for one node, and if the pod fits none.
 func TestQuarantineNamed(t *testing.T) {
 	for _, about := range []string{"", "n1"} {
