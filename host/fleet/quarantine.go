@@ -73,7 +73,8 @@ func (m *Manager) wakeAfter(v *run.Version, q run.Quarantine) {
 
 // awaitRelease reports a policy as quarantined and, when the time is over, as on probation.
 func (m *Manager) awaitRelease(v *run.Version, d time.Duration, reason string) {
-	m.Logger.Info("Policy quarantined", "policy", v.Name, "scope", v.Health.Scope(m.World.Clock()), "for", d, "reason", reason)
+	scope, _ := v.Health.Scope(m.World.Clock())
+	m.Logger.Info("Policy quarantined", "policy", v.Name, "scope", scope, "for", d, "reason", reason)
 	why := fmt.Sprintf("%s; tried again at %s", reason, m.World.Clock().Add(d).UTC().Format(time.RFC3339))
 	m.change(func(p *policies) effects { return p.quarantined(v, why) })
 	select {

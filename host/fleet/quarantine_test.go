@@ -65,7 +65,11 @@ type messages struct {
 func (r *messages) Report(v *run.Version) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.list = append(r.list, store.Line(r.m.Status(&standing{current: v, doc: &source.Document{Policy: v.Policy}}).Message))
+	r.list = append(r.list, store.Line(r.status(v).Message))
+}
+
+func (r *messages) status(v *run.Version) store.Status {
+	return r.m.Status(&standing{current: v, doc: &source.Document{Policy: v.Policy}})
 }
 
 // after is the last message after some time, and how many there were.
@@ -77,7 +81,7 @@ func (r *messages) after(d time.Duration) (last string, count int) {
 	return r.list[len(r.list)-1], len(r.list)
 }
 
-var ends = regexp.MustCompile(` until \S+Z`)
+var ends = regexp.MustCompile(` until \S+Z \(pod p\)`)
 
 // failFor has a policy fail for pods of a namespace. With a large pod that is a matter of the namespace alone.
 func failFor(v *run.Version, namespace string, large bool, times int) {
@@ -107,6 +111,26 @@ func TestStatusOfOwnQuarantines(t *testing.T) {
 		}
 		if got, count := r.after(time.Minute); strings.Contains(got, "quarantined") || count > 7 {
 			t.Errorf("afterwards: want no quarantine after at most 7 reports, got %.100q after %d", got, count)
+		}
+	})
+}
+
+// Pauses follow each other while a pod that crashes the policy is pending. The status shows each one.
+func TestStatusOfRenewedQuarantine(t *testing.T) {
+	m, _ := testManager(t, klog.Logger{})
+	v, r := testVersion(t, "p", "", abi.Filter), &messages{m: m}
+	m.World.Clock, v.World, v.Keeper = time.Now, m.World, r
+	synctest.Test(t, func(t *testing.T) {
+		for pause := run.QuarantineBase; pause < run.QuarantineMax; pause *= 2 {
+			failFor(v, "a", true, 1)
+			synctest.Wait()
+			failFor(v, "a", true, run.QuarantineAfter)
+			end := time.Now().Add(pause)
+			want := "quarantined for namespaces: a until " + end.UTC().Format(time.RFC3339) + " (pod p); last fault: "
+			if got, _ := r.after(time.Second); !strings.HasPrefix(got, want) || r.status(v).QuarantinedNamespaces != 1 {
+				t.Errorf("want one namespace and %q first, got %d and %.100q", want, r.status(v).QuarantinedNamespaces, got)
+			}
+			time.Sleep(time.Until(end) + 100*time.Millisecond)
 		}
 	})
 }

@@ -92,6 +92,7 @@ func (m *Manager) report(p *policies, s *standing) {
 		}
 		metrics.State.WithLabelValues(s.name, x).Set(value)
 	}
+	metrics.BoundWithout.WithLabelValues(s.name) // without a 0 before it, an alert would miss the first pods
 	if m.store != nil {
 		m.store.SetStatus(m.Status(s))
 		m.refresh(p, s)
@@ -170,7 +171,8 @@ func (m *Manager) Status(s *standing) store.Status {
 		case failing:
 			st.Reason = store.Failing
 		}
-		scope := v.Health.Scope(m.World.Clock()) // first: a long fault may fill the message
+		var scope string // first: a long fault may fill the message
+		scope, st.QuarantinedNamespaces = v.Health.Scope(m.World.Clock())
 		said := slices.DeleteFunc(append([]string{scope, st.Message, unasked, role}, remarks...), func(s string) bool { return s == "" })
 		st.Message = strings.Join(said, "; ")
 		if points[abi.Score] {

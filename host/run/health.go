@@ -12,8 +12,10 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
@@ -77,6 +79,7 @@ type served struct {
 type spell struct {
 	row, rounds int       // faults and quarantines
 	cause       abi.Point // of the last fault
+	pod         string    // whose fault began the quarantine
 	loaded      bool      // it is from before a restart: cause isn't known
 	until       time.Time // the end of the quarantine, or the last fault
 }
@@ -84,11 +87,20 @@ type spell struct {
 // endsAt says whether a success at a point ends the spell.
 func (s spell) endsAt(p abi.Point) bool { return s.cause == p || s.loaded }
 
+func (s spell) String() string {
+	const longest = 63 // of generated names. Longer ones would leave no room for the fault
+	said := "until " + s.until.UTC().Format(time.RFC3339)
+	if s.pod != "" {
+		said += " (pod " + clip.Dotted(s.pod, longest) + ")"
+	}
+	return said
+}
+
 // manySpells is from how many on old spells are forgotten.
 const manySpells = 256
 
 // faultOf is FaultAt for a pod of a namespace. One that is very large never sets the policy's state.
-func (h *Health) faultOf(p abi.Point, namespace string, large bool, now time.Time) (q Quarantine) {
+func (h *Health) faultOf(p abi.Point, namespace, pod string, large bool, now time.Time) (q Quarantine) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f := &h.faults
@@ -108,7 +120,7 @@ func (h *Health) faultOf(p abi.Point, namespace string, large bool, now time.Tim
 	failsEverywhere := broken && (f.rows[p] >= QuarantineAfter || now.Before(f.state.until))
 	if failsHere || failsEverywhere {
 		q = Quarantine{Namespace: namespace, For: pace.Backoff(QuarantineBase, QuarantineMax, last.rounds), Times: last.rounds + 1}
-		s = spell{rounds: q.Times, cause: p, until: now.Add(q.For)}
+		s = spell{rounds: q.Times, cause: p, pod: pod, until: now.Add(q.For)}
 		// Many namespaces may fail within moments, and each new state is written down.
 		if q.Alone = namespace != "" && (!broken || s.until.Sub(f.state.until) < QuarantineBase); !q.Alone {
 			f.state, f.forAll = s, namespace == ""
@@ -170,7 +182,7 @@ func (h *Health) quarantinedFor(namespace string, now time.Time) (out, alone boo
 // points. It returns how long the policy is quarantined from now, 0 if no quarantine begins, and for
 // which time in a row.
 func (h *Health) FaultAt(p abi.Point, now time.Time) (d time.Duration, times int) {
-	q := h.faultOf(p, "", false, now)
+	q := h.faultOf(p, "", "", false, now)
 	return q.For, q.Times
 }
 
@@ -185,24 +197,25 @@ func (h *Health) Restore(times int, until time.Time, namespace string) {
 	h.troubled.Store(true)
 }
 
-// Scope is what the status says of the namespaces whose pods the policy is in quarantine for, "" if there are none.
-func (h *Health) Scope(now time.Time) string {
+// Scope is what the status says of the namespaces whose pods the policy is in quarantine for, "" if there
+// are none. A quarantine for all has no count.
+func (h *Health) Scope(now time.Time) (said string, count int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f := &h.faults
 	if f.outForAll(now) {
-		return "quarantined for all namespaces"
+		return "quarantined for all namespaces", 0
 	}
 	var out []string
 	for namespace, s := range f.spells {
 		if f.outFor(namespace, now) {
-			out = append(out, namespace+" until "+s.until.UTC().Format(time.RFC3339))
+			out = append(out, namespace+" "+s.String())
 		}
 	}
 	if len(out) == 0 {
-		return ""
+		return "", 0
 	}
-	return "quarantined for namespaces: " + firstFew(out)
+	return "quarantined for namespaces: " + firstFew(out), len(out)
 }
 
 // OkAt notes a cycle without a fault, or a call beside the cycles.
@@ -253,16 +266,14 @@ func (v *Version) FaultedAt(at abi.Point, f *guest.Fault, pod *v1.Pod) {
 	if f.Foreign || f.Unprepared || f.Long {
 		return // others can cause these. MakingShare bounds the time of long searches for victims
 	}
-	now := v.World.Clock()
-	q := v.Health.faultOf(at, world.NamespaceOf(pod), f.Large, now)
+	now, about := v.World.Clock(), klog.KObj(pod)
+	q := v.Health.faultOf(at, about.Namespace, about.Name, f.Large, now)
 	if q.For == 0 {
 		return
 	}
 	metrics.Quarantines.WithLabelValues(v.Name).Inc()
 	v.Keeper.Quarantine(v, q, fmt.Sprintf("faults in %d attempts in a row, the last one %v", QuarantineAfter, f))
-	v.trouble.keep(now.Add(q.For))
-	v.reportLater() // the fault may have been reported before it counted
-	time.AfterFunc(q.For, v.reportLater)
+	v.showQuarantine(now, q.For)
 }
 
 // OutFor says whether a version isn't asked about a pod, because it is in quarantine.

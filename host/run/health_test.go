@@ -83,18 +83,18 @@ func TestProbationNotInherited(t *testing.T) {
 	var last time.Duration
 	for range 3 * QuarantineAfter {
 		h.okOf(abi.QueueKey, "evil", now)
-		last = h.faultOf(InCycles, "evil", false, now).For
+		last = h.faultOf(InCycles, "evil", "", false, now).For
 		now = now.Add(last)
 	}
 	if last != QuarantineMax {
 		t.Errorf("want its own quarantine to grow to %s, got %s", QuarantineMax, last)
 	}
-	if d := h.faultOf(InCycles, "honest", false, now).For; d > 0 {
+	if d := h.faultOf(InCycles, "honest", "", false, now).For; d > 0 {
 		t.Errorf("want no quarantine after one fault, got %s", d)
 	}
-	h.faultOf(InCycles, "evil", false, now)
+	h.faultOf(InCycles, "evil", "", false, now)
 	now = now.Add(worksFor)
-	h.faultOf(InCycles, "joins", false, now)
+	h.faultOf(InCycles, "joins", "", false, now)
 	for after, want := range map[time.Duration]bool{0: true, QuarantineBase: false} {
 		if out, _ := h.quarantinedFor("joins", now.Add(after)); out != want {
 			t.Errorf("%s after a fault during that quarantine: want it out: %t", after, want)
@@ -109,7 +109,7 @@ func TestQuarantinesInTurns(t *testing.T) {
 	for range 3 {
 		for _, namespace := range []string{"a", "b"} {
 			for range 2 * QuarantineAfter {
-				if d := h.faultOf(InCycles, namespace, false, now).For; d > 0 {
+				if d := h.faultOf(InCycles, namespace, "", false, now).For; d > 0 {
 					got[namespace] = append(got[namespace], d/time.Second)
 				}
 			}
@@ -125,14 +125,14 @@ func TestQuarantinesInTurns(t *testing.T) {
 func TestManySpells(t *testing.T) {
 	var h Health
 	for i := range 3 * manySpells * QuarantineAfter {
-		h.faultOf(InCycles, fmt.Sprint(i/QuarantineAfter), false, hosttest.Now)
+		h.faultOf(InCycles, fmt.Sprint(i/QuarantineAfter), "", false, hosttest.Now)
 	}
 	for namespace, want := range map[string]bool{"good": false, fmt.Sprint(3*manySpells - 1): true} {
 		if out, _ := h.quarantinedFor(namespace, hosttest.Now); out != want {
 			t.Errorf("%s: want it out: %t", namespace, want)
 		}
 	}
-	if h.faultOf(InCycles, "late", false, hosttest.Now.Add(time.Hour)); len(h.faults.spells) != 1 {
+	if h.faultOf(InCycles, "late", "", false, hosttest.Now.Add(time.Hour)); len(h.faults.spells) != 1 {
 		t.Errorf("want the others forgotten, got %d", len(h.faults.spells))
 	}
 }
@@ -184,7 +184,7 @@ func TestSpellEndsAtItsPoint(t *testing.T) {
 		h.okOf(InCycles, "good", hosttest.Now)
 		for range QuarantineAfter {
 			h.okOf(p, "bad", hosttest.Now)
-			h.faultOf(InCycles, "bad", false, hosttest.Now)
+			h.faultOf(InCycles, "bad", "", false, hosttest.Now)
 		}
 		if out, _ := h.quarantinedFor("bad", hosttest.Now); out != want {
 			t.Errorf("successes at %s: want a quarantine: %t, got %t", p, want, out)
@@ -200,7 +200,7 @@ func TestHealthByNamespace(t *testing.T) {
 	out := func(namespace string) bool { out, _ := h.quarantinedFor(namespace, now); return out }
 	h.okOf(InCycles, "good", now)
 	for i := range 3 * QuarantineAfter {
-		if h.faultOf(InCycles, "bad", false, now); h.Quarantined(now) {
+		if h.faultOf(InCycles, "bad", "", false, now); h.Quarantined(now) {
 			t.Fatalf("fault %d: want it a matter of the namespace", i)
 		}
 	}
@@ -211,20 +211,21 @@ func TestHealthByNamespace(t *testing.T) {
 	if out("bad") {
 		t.Error("want it over in the end")
 	}
-	q := h.faultOf(InCycles, "bad", false, now) // nobody has had an answer for long
+	q := h.faultOf(InCycles, "bad", "", false, now) // nobody has had an answer for long
 
 	for range QuarantineAfter - 1 { // attempts that were under way don't lengthen it
-		h.faultOf(InCycles, "bad", false, now)
+		h.faultOf(InCycles, "bad", "", false, now)
 	}
 	if !out("bad") || !h.Quarantined(now) || out("good") {
 		t.Error("want a policy that may work for nobody in quarantine, and others' pods tried")
 	}
 	until := h.faults.state.until
-	if h.faultOf(InCycles, "good", false, now); !out("good") || out("new") || h.faults.state.until != until {
+	if h.faultOf(InCycles, "good", "", false, now); !out("good") || out("new") || h.faults.state.until != until {
 		t.Error("want one fault enough for another namespace, and the quarantine no longer for it")
 	}
 	after := func(d time.Duration) string { return now.Add(d).UTC().Format(time.RFC3339) }
-	if diff := cmp.Diff("quarantined for namespaces: bad until "+after(2*QuarantineBase)+", good until "+after(QuarantineBase), h.Scope(now)); diff != "" {
+	scope, _ := h.Scope(now)
+	if diff := cmp.Diff("quarantined for namespaces: bad until "+after(2*QuarantineBase)+", good until "+after(QuarantineBase), scope); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
 	var restored Health
@@ -256,10 +257,10 @@ func TestLongerQuarantineIsState(t *testing.T) {
 	now := hosttest.Now
 	h.Restore(3, now, "long")
 	for i := range QuarantineAfter - 1 { // each namespace may have just one pod
-		h.faultOf(InCycles, fmt.Sprint(i), false, now)
+		h.faultOf(InCycles, fmt.Sprint(i), "", false, now)
 	}
 	for _, want := range []Quarantine{{"short", QuarantineBase, 1, false}, {"other", QuarantineBase, 1, true}, {"long", 8 * QuarantineBase, 4, false}, {"", QuarantineBase, 1, false}} {
-		if now = now.Add(time.Second); h.faultOf(InCycles, want.Namespace, false, now) != want {
+		if now = now.Add(time.Second); h.faultOf(InCycles, want.Namespace, "", false, now) != want {
 			t.Errorf("want %+v, got %+v", want, h.faults)
 		}
 	}

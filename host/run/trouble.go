@@ -16,7 +16,8 @@ const faultPause = 10 * time.Second
 
 // trouble is the last fault of a version, for its status. It is safe for concurrent use.
 type trouble struct {
-	some atomic.Bool // there is one: whoever reports that the policy works looks at this first
+	some     atomic.Bool // there is one: whoever reports that the policy works looks at this first
+	scopeDue atomic.Bool // the quarantines are about to be reported
 
 	mu    sync.Mutex
 	fault string
@@ -39,7 +40,7 @@ func (t *trouble) note(at abi.Point, fault string, now time.Time) (after time.Du
 	return after, report
 }
 
-// keep has a fault shown until a namespace's quarantine ends, although the policy works for others.
+// keep has a fault shown until a time, although the policy works for other namespaces.
 func (t *trouble) keep(until time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -64,14 +65,6 @@ func (t *trouble) worked(at abi.Point) (report bool) {
 		return false
 	}
 	t.works = true
-	report, t.due = !t.due, true
-	return report
-}
-
-// changed notes that the status has something else to say, and says whether to report it.
-func (t *trouble) changed() (report bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	report, t.due = !t.due, true
 	return report
 }
@@ -110,10 +103,23 @@ func (v *Version) worked(at abi.Point) {
 	}
 }
 
-// reportLater has the status reported within faultPause, together with all that happens until then.
-func (v *Version) reportLater() {
-	if v.trouble.changed() {
-		v.reportTrouble(faultPause)
+// showQuarantine has the status follow a quarantine that begins now. Its fault stays a little
+// longer: the pods are tried again at its end, and one of them mostly begins the next.
+func (v *Version) showQuarantine(now time.Time, lasts time.Duration) {
+	v.trouble.keep(now.Add(lasts + faultPause))
+	v.reportScope()
+	time.AfterFunc(lasts, v.reportScope)
+}
+
+// scopePause is how long a report waits for the quarantines of further namespaces. The shortest quarantine would be over after faultPause.
+const scopePause = time.Second
+
+func (v *Version) reportScope() {
+	if v.trouble.scopeDue.CompareAndSwap(false, true) {
+		time.AfterFunc(scopePause, func() {
+			v.trouble.scopeDue.Store(false)
+			v.Keeper.Report(v)
+		})
 	}
 }
 

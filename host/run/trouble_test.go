@@ -4,6 +4,7 @@ package run
 
 import (
 	"testing"
+	"time"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
@@ -25,5 +26,19 @@ func TestTroubleIsCoalesced(t *testing.T) {
 	x.settle(now)
 	if after, report := x.note(InCycles, "no", now); after != faultPause || !report {
 		t.Errorf("want the next one reported after %s, got %s, %t", faultPause, after, report)
+	}
+}
+
+// The pod that began a quarantine is tried again at its end. Until then, the status reports no recovery.
+func TestFaultOutlastsQuarantine(t *testing.T) {
+	v, now := testVersion(t, "p", ""), hosttest.Now
+	v.trouble.note(InCycles, "no", now)
+	v.showQuarantine(now, QuarantineBase)
+	v.trouble.worked(InCycles)
+	for i, want := range []string{"no", ""} {
+		after := QuarantineBase + time.Duration(i)*faultPause
+		if v.trouble.settle(now.Add(after)); v.trouble.said() != want {
+			t.Errorf("after %s: want %q, got %q", after, want, v.trouble.said())
+		}
 	}
 }

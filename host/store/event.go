@@ -26,7 +26,13 @@ func said(st Status) string {
 }
 
 // eventReason says what happened, for people who see it among other components' Events.
-func eventReason(st Status) string { return "Policy" + st.Reason }
+// Events with one reason keep the first note, so the fault before a quarantine would hide it.
+func eventReason(st Status) string {
+	if st.QuarantinedNamespaces > 0 && st.Reason == Failing {
+		return "PolicyQuarantinedForNamespace"
+	}
+	return "Policy" + st.Reason
+}
 
 // announce writes the Event of a policy's status, unless it was written before,
 // by this process or the leader before it.

@@ -56,7 +56,7 @@ type Status struct {
 	// State is Active, Outdated, Failed, Quarantined or Suspended.
 	State string `json:"state"`
 	// Reason is a CamelCase word for what happened last. The default is that of the
-	// State. The Event has it, too, with "Policy" in front.
+	// State. The Event has it, too: see eventReason.
 	Reason string `json:"reason"`
 	// Mode is Shadow if the policy decides nothing, and Shadow is what it would have changed.
 	Mode   policy.Mode          `json:"mode,omitempty"`
@@ -72,6 +72,8 @@ type Status struct {
 	// beside the other policies, by profile.
 	Weight           int64              `json:"weight"`
 	EffectiveWeights map[string]float64 `json:"effectiveWeights,omitempty"`
+	// QuarantinedNamespaces is how many namespaces have a quarantine of their own. Message names the first few.
+	QuarantinedNamespaces int `json:"quarantinedNamespaces,omitempty"`
 	// Message is for people, one line. It is cut after 1 KiB.
 	Message string `json:"message,omitempty"`
 	// Since is when the policy came into this state. In the document the time

@@ -197,6 +197,8 @@ func TestEvents(t *testing.T) {
 	ill := p
 	ill.Reason, ill.Message = Failing, "last fault: filter: trap: unreachable"
 	f.SetStatus(ill)
+	ill.QuarantinedNamespaces, ill.Message = 1, "quarantined for namespaces: a"
+	f.SetStatus(ill)
 	back := p
 	back.State, back.Reason, back.Message = Outdated, "", "config.a: unknown field; version 1 (1) stays active"
 	f.SetStatus(back)
@@ -209,13 +211,14 @@ func TestEvents(t *testing.T) {
 	f.SetStatus(file)
 	f.Event(Event{Ref: p.Ref, Reason: "Odd", Message: "100%"})
 
-	f.eventually("events", func() bool { return len(f.recorder.all()) == 6 })
+	f.eventually("events", func() bool { return len(f.recorder.all()) == 7 })
 	got := f.recorder.all()
-	long := got[4]
-	got[4] = long[:40]
+	long := got[5]
+	got[5] = long[:40]
 	want := []string{
 		"Normal PolicyActivated p: policy p is Active with 1",
 		"Warning PolicyFailing p: policy p is Active with 1: last fault: filter: trap: unreachable",
+		"Warning PolicyQuarantinedForNamespace p: policy p is Active with 1: quarantined for namespaces: a",
 		"Warning PolicyUpdateRejected p: policy p is Outdated with 1: config.a: unknown field; version 1 (1) stays active",
 		"Warning PolicyFailed p: policy p is Failed: 100% broken %s",
 		"Normal PolicySuspended p: policy p is Suspended"[:40],

@@ -105,7 +105,7 @@ func TestMonitoring(t *testing.T) {
 	w.put("team-pools", poolsYAML(ruleOne), []byte("no module"))
 	w.until("the update to be rejected", func() bool { s, _ := w.status("team-pools"); return s.State == "Outdated" })
 	m.scrape()
-	m.firing("BerthLostPlacements", "BerthPolicyFailed", "BerthPolicyFaults", "BerthPolicyOutdated")
+	m.firing("BerthLostPlacements", "BerthPolicyFailed", "BerthPolicyFaults", "BerthPolicyIgnored", "BerthPolicyOutdated")
 
 	for _, q := range m.queries {
 		if !q.answered {

@@ -47,6 +47,13 @@ spec:
       annotations:
         summary: The policy {{ "{{ $labels.policy }}" }} fails for some pods.
         description: The scheduler's log has each fault with its cause.
+    - alert: BerthPolicyIgnored
+      expr: sum by (policy) (increase(berth_pods_bound_without_total[15m])) > 0
+      labels:
+        severity: warning
+      annotations:
+        summary: Pods were scheduled without the policy {{ "{{ $labels.policy }}" }}.
+        description: The policy has failurePolicy Ignore, and it failed or a pod was too large for it. The pods have the event PolicyIgnored.
     - alert: BerthLostPlacements
       expr: sum by (reason) (increase(berth_lost_placements_total[15m])) > 5
       labels:
