@@ -4,11 +4,13 @@ package view_test
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -36,6 +38,26 @@ func TestOtherAnnotations(t *testing.T) {
 		}
 		if same := bytes.Equal(first, record(tt.reads, "4/4", "17:01")); same == tt.others {
 			t.Errorf("%v: another annotation changed: want the same record %t, got %t", tt.reads, !tt.others, same)
+		}
+	}
+}
+
+// A namespace that has used up its strings can't hide the annotations that a policy declares. They may say which device a pod has.
+func TestDeclaredKeysWithoutRoom(t *testing.T) {
+	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "evil", Annotations: map[string]string{"gpu": "the second"}}}
+	ni := nodeInfo(&v1.Node{}, pod)
+	for reads, encode := range map[string]func(*view.Encoder) ([]byte, error){
+		"node.pods/gpu": func(e *view.Encoder) ([]byte, error) { return e.Node(nil, ni) },
+		"pod.annotations/gpu": func(e *view.Encoder) ([]byte, error) {
+			return e.OtherPod(nil, view.Other{PodInfo: ni.GetPods()[0], On: ni})
+		},
+	} {
+		table := intern.New(1<<20, 400)
+		for i := range table.MaxLen() {
+			table.IDOf(pod.Namespace, fmt.Sprint(i))
+		}
+		if record, err := encode(view.NewEncoder(table, []string{reads})); !bytes.Contains(record, []byte("the second")) {
+			t.Errorf("%s: want the annotation, got %q and %v", reads, record, err)
 		}
 	}
 }

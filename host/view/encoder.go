@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -204,6 +205,9 @@ func (e *Encoder) id(s string) uint32 {
 	id, ok := e.strings.IDOf(e.owner, s)
 	if !ok && e.whole {
 		id, ok = e.strings.FromReserve(e.owner, s)
+	}
+	if !ok && !e.full && (slices.Contains(e.reads.OnNode, s) || slices.Contains(e.reads.PodAnnotations, s)) {
+		id, ok = e.strings.ID(s) // the policy chose this key, so no tenant may hide it
 	}
 	if !ok {
 		e.full = true
