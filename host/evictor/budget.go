@@ -22,6 +22,10 @@ import (
 // victims, so that a large gang has room beside single pods of many namespaces.
 const MaxComparisons = 1 << 20
 
+// MaxTakes is how many of a victim's budgets are remembered until its eviction. Further ones count as unknown.
+// Thousands of victims can wait in line, each with thousands of budgets. Kubernetes' own evictions allow only one.
+const MaxTakes = 16
+
 const (
 	// uncountedTime is how long the budgets' controller gets to count evictions that weren't checked.
 	uncountedTime = time.Minute
@@ -272,8 +276,13 @@ func (n *tenant) promise(s *spending) {
 			s.pods[versionOf(b)] = pods
 		}
 		for _, v := range n.covered(b) {
-			v.takes = append(v.takes, b.Name)
-			s.promised[b.Name]++
+			if len(v.takes) < MaxTakes {
+				v.takes = append(v.takes, b.Name)
+				s.promised[b.Name]++
+			} else if !v.unknown {
+				v.unknown = true
+				s.unknown++
+			}
 		}
 	}
 }

@@ -323,3 +323,27 @@ func TestUncheckedEviction(t *testing.T) {
 		t.Error("want the budget checked again later")
 	}
 }
+
+// A victim in line doesn't remember any number of budgets. Those that it forgets aren't spent a second time.
+func TestManyBudgetsOfOneVictim(t *testing.T) {
+	s := newStage(t)
+	var list []*policyv1.PodDisruptionBudget
+	for i := range MaxTakes + 2 {
+		b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint(i)}}
+		b.Spec.Selector, b.Status.DisruptionsAllowed = &metav1.LabelSelector{}, 100
+		if err := s.informers.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(b); err != nil {
+			t.Fatal(err)
+		}
+		list = append(list, b)
+		p, next := &Preemption{Handle: s, Victims: gangOn("n1", 1, nil)}, gangOn("n2", 1, nil)
+		s.evictor.budgets.spend(p)
+		s.evictor.Budget(list, next)
+		if kept, want := len(p.Victims[0].takes), len(list) > MaxTakes; kept > MaxTakes || next[0].Unchecked != want {
+			t.Errorf("%d budgets: want at most %d kept and unchecked %t, got %d and %t", len(list), MaxTakes, want, kept, next[0].Unchecked)
+		}
+		s.evictor.budgets.settle(p, p.Victims[0], false)
+	}
+	if spent := s.evictor.budgets.spent["default"]; spent.unknown != 0 || len(spent.promised) > 0 {
+		t.Errorf("want nothing left, got %+v", spent)
+	}
+}
