@@ -157,6 +157,7 @@ func TestReservedKeepsNoAnswers(t *testing.T) {
 					t.Fatal(err)
 				}
 				v.memo.rest()
+				x.host.cycles.joints.forget()
 			}
 			renew()                   // the version's very first table stays
 			x.host.world.Sampling = 0 // an audit would keep its table for a while
@@ -165,6 +166,7 @@ func TestReservedKeepsNoAnswers(t *testing.T) {
 				t.Fatal(err)
 			}
 			verdicts, table := weak.Make(StateOf(waiting).Policies[0].known.verdicts), weak.Make(v.views.table())
+			joint := weak.Make(StateOf(waiting).joint)
 			if s := x.plugin.Reserve(t.Context(), waiting, pod, node.Node().Name); !s.IsSuccess() {
 				t.Fatal(s)
 			}
@@ -173,8 +175,8 @@ func TestReservedKeepsNoAnswers(t *testing.T) {
 				t.Fatal(err)
 			}
 			runtime.GC()
-			if verdicts.Value() != nil || table.Value() != nil {
-				t.Errorf("want nothing kept, got verdicts %t, strings %t", verdicts.Value() != nil, table.Value() != nil)
+			if verdicts.Value() != nil || table.Value() != nil || joint.Value() != nil {
+				t.Errorf("want nothing kept, got verdicts %t, strings %t, joint %t", verdicts.Value() != nil, table.Value() != nil, joint.Value() != nil)
 			}
 			node.Node().Labels = nil
 			if got := x.plugin.Filter(t.Context(), waiting, pod, node.Snapshot()); !strings.Contains(got.Message(), "another pool") {

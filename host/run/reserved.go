@@ -50,6 +50,7 @@ func (cs *CycleState) tell(i int, p abi.Point) {
 // passReserve notes which policies without reserve are to hear of an Unreserve, and
 // which instances the pod needs until it is bound.
 func (cs *CycleState) passReserve() {
+	cs.joint, cs.whole, cs.noted = nil, nil, nil // they grow with the nodes: see forget
 	for i, cp := range cs.Policies {
 		if cp.Version == nil {
 			continue

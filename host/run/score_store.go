@@ -81,6 +81,7 @@ func (s *scoreStore) dropBefore(set *scoreSet) {
 func (s *scoreStore) dropOldest() {
 	old := s.sets[s.oldest]
 	s.spare, old.room, old.slots, old.nodes = old.room, nil, nil, nil
+	old.lacks, old.lacking, old.joint = nil, nil, nil
 	for k := range old.policies {
 		ps := &old.policies[k]
 		ps.row, ps.chunk.worked, ps.raw = nil, nil, answers.Scores{}
