@@ -40,8 +40,8 @@ type Args struct {
 type FilterResult struct {
 	// NodeNames are the nodes that the pod fits.
 	NodeNames []string
-	// FailedNodes are nodes that it doesn't fit, with the reason. Preemption may
-	// help there.
+	// FailedNodes are nodes that it doesn't fit, with the reason. Preemption looks
+	// at them, but the answer stays the same without the victims.
 	FailedNodes map[string]string
 	// FailedAndUnresolvableNodes are nodes where preemption can't help.
 	FailedAndUnresolvableNodes map[string]string
