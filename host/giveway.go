@@ -304,6 +304,7 @@ func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleS
 func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) (map[string]time.Duration, *fwk.Status) {
 	if f.cycles.HasPolicies() { // the requests of any pod can then wait for long
 		f.claims.noteAllocations(state, pod)
+		dropSearchData(state, node)
 	}
 	waits, status := f.Framework.RunPermitPlugins(ctx, state, pod, node)
 	if !status.IsSuccess() && !status.IsWait() {

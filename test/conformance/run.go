@@ -69,6 +69,7 @@ var cases = []struct {
 	{"A wait from before a restart", testOldWait},
 	{"A failure before the wait", testAbandonedWait},
 	{"Volumes and devices", testClaims},
+	{"Memory of waiting pods", testWaitingMemory},
 	{"Binding", testBinding},
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},

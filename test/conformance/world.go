@@ -79,6 +79,8 @@ type Setting struct {
 	Scorers []config.Plugin
 	// Claims adds VolumeBinding and DynamicResources.
 	Claims bool
+	// Affinities adds NodeAffinity, InterPodAffinity and PodTopologySpread.
+	Affinities bool
 	// Gang adds what schedules pod groups; its feature gate must be on.
 	Gang bool
 	// Sort has the host's plugin order the queue.
@@ -246,6 +248,9 @@ func (w *World) profiles(s Setting) []config.KubeSchedulerProfile {
 		if s.Claims {
 			p.MultiPoint.Enabled = append(set(names.VolumeBinding, names.DynamicResources).Enabled, p.MultiPoint.Enabled...)
 		}
+		if s.Affinities {
+			p.MultiPoint.Enabled = append(set(names.NodeAffinity, names.InterPodAffinity, names.PodTopologySpread).Enabled, p.MultiPoint.Enabled...)
+		}
 		if s.Sort {
 			p.QueueSort, p.PreEnqueue = set(host.SortName), set(host.SortName)
 		}
@@ -273,6 +278,9 @@ func (w *World) profiles(s Setting) []config.KubeSchedulerProfile {
 				{Name: host.Name, Args: &runtime.Unknown{Raw: []byte(args), ContentType: runtime.ContentTypeYAML}},
 				{Name: names.DefaultPreemption, Args: &config.DefaultPreemptionArgs{MinCandidateNodesPercentage: 10, MinCandidateNodesAbsolute: 100}},
 				{Name: names.VolumeBinding, Args: &config.VolumeBindingArgs{Shape: []config.UtilizationShapePoint{{Utilization: 0, Score: 10}}}},
+				{Name: names.NodeAffinity, Args: &config.NodeAffinityArgs{}},
+				{Name: names.InterPodAffinity, Args: &config.InterPodAffinityArgs{}},
+				{Name: names.PodTopologySpread, Args: &config.PodTopologySpreadArgs{DefaultingType: config.ListDefaulting}},
 				{Name: names.DynamicResources, Args: &config.DynamicResourcesArgs{}},
 				{Name: names.NodeResourcesFit, Args: &config.NodeResourcesFitArgs{ScoringStrategy: &config.ScoringStrategy{
 					Type: config.LeastAllocated, Resources: []config.ResourceSpec{{Name: "cpu", Weight: 1}},
