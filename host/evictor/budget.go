@@ -22,7 +22,7 @@ import (
 // victims, so that a large gang has room beside single pods of many namespaces.
 const MaxComparisons = 1 << 20
 
-// MaxTakes is how many of a victim's budgets are remembered until its eviction. Further ones count as unknown.
+// MaxTakes is how many of a victim's budgets are remembered until its eviction. A victim with more is Unchecked.
 // Thousands of victims can wait in line, each with thousands of budgets. Kubernetes' own evictions allow only one.
 const MaxTakes = 16
 
@@ -93,7 +93,7 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 			}
 			continue
 		}
-		missing := spent.census.counter(n.part * len(n.victims))
+		missing, takes := spent.census.counter(n.part*len(n.victims)), map[*Victim]int{}
 		for _, b := range n.budgets {
 			covered := n.covered(b)
 			if len(covered) == 0 {
@@ -101,6 +101,9 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 			}
 			allowed := spent.left(b, missing(b))
 			for _, v := range covered {
+				if takes[v]++; takes[v] > MaxTakes {
+					v.Unchecked = true
+				}
 				if allowed--; allowed < 0 && v.Violates == "" {
 					v.Violates, v.Uncounted = b.Name, len(covered) <= int(b.Status.DisruptionsAllowed)
 				}

@@ -336,8 +336,11 @@ func TestManyBudgetsOfOneVictim(t *testing.T) {
 		}
 		list = append(list, b)
 		p, next := &Preemption{Handle: s, Victims: gangOn("n1", 1, nil)}, gangOn("n2", 1, nil)
+		if s.evictor.Budget(list, p.Victims); p.Victims[0].Unchecked != (len(list) > MaxTakes) {
+			t.Errorf("%d budgets: want a victim unchecked with over %d, got %t", len(list), MaxTakes, p.Victims[0].Unchecked)
+		}
 		s.evictor.budgets.spend(p)
-		s.evictor.Budget(list, next)
+		s.evictor.Budget(list[:1], next)
 		if kept, want := len(p.Victims[0].takes), len(list) > MaxTakes; kept > MaxTakes || next[0].Unchecked != want {
 			t.Errorf("%d budgets: want at most %d kept and unchecked %t, got %d and %t", len(list), MaxTakes, want, kept, next[0].Unchecked)
 		}
