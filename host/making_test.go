@@ -263,10 +263,10 @@ func TestDeletedPodLosesItsTurn(t *testing.T) {
 // The status says whether evictions have begun.
 func TestPostponedPreemption(t *testing.T) {
 	x := newCluster(t, settings{wasm: queueingGuest})
-	x.host.evictor.Assumed = func(*v1.Pod) bool { return true } // so the line stays full
+	x.host.evictor.Assumed = func(*v1.Pod) bool { <-t.Context().Done(); return true } // so the line stays full
 	r := x.plugin.newRoom(t.Context(), nil, abi.PostFilter)
 	defer r.stop(nil)
-	for i, want := range []string{"p: evicting 4096 pods", "p: " + evictor.Postponed} {
+	for i, want := range []string{fmt.Sprintf("p: evicting %d pods", evictor.MaxUnderWay), "p: " + evictor.Postponed} {
 		pod := hosttest.Pod(fmt.Sprint(i))
 		plan := &evictor.Preemption{Policy: "p", Handle: onePod{knowing()}, Object: pod, Pods: []*v1.Pod{pod}}
 		for n := range evictor.MaxUnderWay {

@@ -13,7 +13,7 @@ import (
 // It grows with the cluster: results for each node, and copies of all allocated devices. With policies, thousands of pods
 // wait, and 40 with many claims took over 2 GiB.
 
-// searchKeys are the states that no plugin reads after Score.
+// searchKeys are the states that no plugin reads after Score. Their types are private. Not each plugin has both.
 var searchKeys = func() (keys []fwk.StateKey) {
 	for _, name := range []fwk.StateKey{
 		pluginnames.InterPodAffinity, pluginnames.NodeAffinity, pluginnames.NodePorts,

@@ -121,7 +121,7 @@ func (p *gang) choose(c *berth.PostFilterCycle, a *attempt, others jobs) (best b
 		name := clone(node.Name())
 		gangs := map[string]job{} // by UID
 		victims, s := c.SelectVictims(node, func(other berth.NodePod) bool {
-			if j := p.jobOf(other); j.name != 0 {
+			if j := p.jobOf(other); j.name != 0 { // also if it is terminating: an earlier preemption may have left the rest
 				gangs[clone(other.UID())] = j
 			}
 			return !a.wary || !endsLate(c.Cycle, other)

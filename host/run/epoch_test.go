@@ -167,6 +167,9 @@ func TestReservedKeepsNoAnswers(t *testing.T) {
 			}
 			verdicts, table := weak.Make(StateOf(waiting).Policies[0].known.verdicts), weak.Make(v.views.table())
 			joint := weak.Make(StateOf(waiting).joint)
+			if joint.Value() == nil && name == "waiting" {
+				t.Fatal("want a joint before Reserve, got none")
+			}
 			if s := x.plugin.Reserve(t.Context(), waiting, pod, node.Node().Name); !s.IsSuccess() {
 				t.Fatal(s)
 			}

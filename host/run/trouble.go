@@ -11,7 +11,7 @@ import (
 )
 
 // faultPause is how often a policy's faults change its status after the first one, and
-// how long a policy must have worked until its status says nothing of them any more.
+// how long a policy must have worked until its status says nothing of them any more. Quarantines have scopePause.
 const faultPause = 10 * time.Second
 
 // trouble is the last fault of a version, for its status. It is safe for concurrent use.
@@ -104,7 +104,7 @@ func (v *Version) worked(at abi.Point) {
 }
 
 // showQuarantine has the status follow a quarantine that begins now. Its fault stays a little
-// longer: the pods are tried again at its end, and one of them mostly begins the next.
+// longer: the pods are tried again at its end, and one of them usually begins the next.
 func (v *Version) showQuarantine(now time.Time, lasts time.Duration) {
 	v.trouble.keep(now.Add(lasts + faultPause))
 	v.reportScope()

@@ -206,8 +206,9 @@ func (e *Encoder) id(s string) uint32 {
 	if !ok && e.whole {
 		id, ok = e.strings.FromReserve(e.owner, s)
 	}
+	// No tenant may hide a key that the policy chose. Once full, the list is dropped anyway, and may have thousands more.
 	if !ok && !e.full && (slices.Contains(e.reads.OnNode, s) || slices.Contains(e.reads.PodAnnotations, s)) {
-		id, ok = e.strings.ID(s) // the policy chose this key, so no tenant may hide it
+		id, ok = e.strings.ID(s)
 	}
 	if !ok {
 		e.full = true

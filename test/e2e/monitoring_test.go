@@ -98,8 +98,11 @@ func TestMonitoring(t *testing.T) {
 	w.check(err)
 	w.put("faulty", faultyYAML, faulty)
 	w.active("faulty", "1")
-	m.rejected("first", 1)
 	m.scrape()
+	m.rejected("first", 1)
+	m.wait("berth_pods_bound_without_total", "", 1)
+	m.scrape()
+	m.firing("BerthPolicyIgnored") // for the very first pod
 	m.rejected("more", 6)
 	w.until("the quarantine", func() bool { s, _ := w.status("faulty"); return s.State == "Quarantined" })
 	w.put("team-pools", poolsYAML(ruleOne), []byte("no module"))

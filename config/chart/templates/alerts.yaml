@@ -53,7 +53,7 @@ spec:
         severity: warning
       annotations:
         summary: Pods were scheduled without the policy {{ "{{ $labels.policy }}" }}.
-        description: The policy has failurePolicy Ignore, and it failed or a pod was too large for it. The pods have the event PolicyIgnored.
+        description: The policy has failurePolicy Ignore, and it failed or a pod was too large for it. Look for pods with the event PolicyIgnored.
     - alert: BerthLostPlacements
       expr: sum by (reason) (increase(berth_lost_placements_total[15m])) > 5
       labels:
