@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 )
 
@@ -38,6 +39,9 @@ var searchFields = []struct {
 
 // dropSearchData is for a pod that is past its last Reserve, before its binding begins.
 func dropSearchData(state fwk.CycleState, node string) {
+	if s, ok := state.(*framework.CycleState); ok {
+		s.SetPlacementCycleState(nil) // it leads to the data of all pods of a group, also of those without a node
+	}
 	for _, key := range searchKeys {
 		state.Delete(key)
 	}
