@@ -21,6 +21,7 @@ import (
 func testClaims(t *testing.T, e Engine) {
 	t.Run("a claim named twice", func(t *testing.T) { repeatedClaim(t, e) })
 	t.Run("a device is lost during the wait", func(t *testing.T) { lostDevice(t, e) })
+	t.Run("a gang shares new claims", func(t *testing.T) { sharedClaims(t, e) })
 	t.Run("a group has claims", func(t *testing.T) {
 		gates(t, features.GenericWorkload)
 		w := withDevices(t, e, Setting{Gang: true, Objects: []runtime.Object{gang("g", 2)}}, "a", "b")
@@ -66,6 +67,23 @@ func repeatedClaim(t *testing.T, e Engine) {
 	w.Load(binding(t, "default", "{permit: wait}", ""))
 	w.Waiting(pod("greedy").PVC("v0").PVC("v0").Obj())
 	w.Waiting(pod("modest").PVC("v1").Obj())
+}
+
+// sharedClaims shows two limits in the README of the example gang. Only the first pod's PreBind would let the second go on.
+func sharedClaims(t *testing.T, e Engine) {
+	device, volume := workers("default", "device", 2, 2), workers("default", "volume", 2, 2)
+	w := withDevices(t, e, Setting{Affinities: true, Objects: append(needVolumes(volume[:1]), node("n2", "a", 8))}, "shared")
+	w.Load(exampleGang(t, ""))
+	w.Waiting(claiming(device[0], "shared"))
+	w.Create(claiming(device[1], "shared"))
+	w.Pending(device[1], "in the process of being allocated")
+
+	for i, p := range volume {
+		p.Spec.Volumes, p.Spec.NodeSelector = volume[0].Spec.Volumes, map[string]string{v1.LabelHostname: fmt.Sprint("n", i+1)}
+	}
+	w.Waiting(volume[0])
+	w.Create(volume[1])
+	w.Pending(volume[1], "persistent volumes to bind")
 }
 
 // missingClaim ends PreFilter before any policy. DynamicResources then ends PostFilter with an error.
