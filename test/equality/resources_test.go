@@ -3,6 +3,8 @@
 package equality
 
 import (
+	"slices"
+
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 )
@@ -78,6 +80,18 @@ func (d dice) resources(spec *v1.PodSpec) {
 			list[v1.ResourceMemory] = d.quantity(podMemory)
 		}
 		spec.Resources = &v1.ResourceRequirements{Requests: list}
+		wholeBytes(spec)
+	}
+}
+
+// wholeBytes rounds the requests of containers up, as a policy sees them: see docs/equality.md.
+func wholeBytes(spec *v1.PodSpec) {
+	for _, c := range slices.Concat(spec.Containers, spec.InitContainers) {
+		for name, q := range c.Resources.Requests {
+			if name != v1.ResourceCPU && !q.RoundUp(0) {
+				c.Resources.Requests[name] = q
+			}
+		}
 	}
 }
 
