@@ -329,8 +329,7 @@ func TestManyBudgetsOfOneVictim(t *testing.T) {
 	s := newStage(t)
 	var list []*policyv1.PodDisruptionBudget
 	for i := range MaxTakes + 2 {
-		b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint(i)}}
-		b.Spec.Selector, b.Status.DisruptionsAllowed = &metav1.LabelSelector{}, 100
+		b := testBudget(fmt.Sprint(i), 100, map[string]string{})
 		if err := s.informers.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(b); err != nil {
 			t.Fatal(err)
 		}
