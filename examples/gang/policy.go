@@ -79,6 +79,7 @@ const (
 	rests   = "rests/"   // and the gang: nobody evicts for it
 	rested  = "rested/"  // and the gang: how long its last rest was
 	since   = "since/"   // and the gang: when its first pod came
+	started = "started/" // and the gang: when its pods were last approved
 	stuck   = "stuck/"   // and the gang: when it first kept its nodes because another gave up
 )
 
@@ -401,9 +402,16 @@ func (p *gang) Unreserve(c *berth.Cycle, pod berth.Pod, _ berth.Node) {
 	if a, ok := berth.StateOf[*attempt](c); ok && !a.permitted && pod.Group() != "" {
 		return
 	}
-	if name := p.identity(pod); name != "" {
+	if name := p.identity(pod); name != "" && !approved(c, name) {
 		p.disband(c, name)
 	}
+}
+
+// approved says whether the gang was approved since the pod's cycle began. If such a pod can't be bound, the others
+// start anyway. During a pause, they would run without it, and other gangs would take its room.
+func approved(c *berth.Cycle, name string) bool {
+	at, s := c.Stored(started + name)
+	return s == nil && at.Exists() && berth.Time(at.Int()) >= c.Now()
 }
 
 // disband gives back the nodes that the gang's waiting pods hold, and lets other
@@ -435,6 +443,9 @@ func (p *gang) rest(c *berth.Cycle, name string) {
 	c.Store(rested+name, length, berth.Hour)
 }
 
+// longestBinding is more than kube-scheduler waits for volumes or devices by default.
+const longestBinding = 15 * berth.Minute
+
 // Permit holds the pod until enough of its gang have a node.
 func (p *gang) Permit(c *berth.Cycle, pod berth.Pod, _ berth.Node) (*berth.Status, berth.Duration) {
 	name := p.identity(pod)
@@ -448,6 +459,7 @@ func (p *gang) Permit(c *berth.Cycle, pod berth.Pod, _ berth.Node) (*berth.Statu
 		return waiting, berth.Duration(p.timeout) * berth.Second
 	}
 	c.AllowAll(name)
+	c.Store(started+name, c.Now(), longestBinding)
 	c.Forget(evicted + name)
 	c.Forget(rests + name)
 	c.Forget(rested + name)

@@ -151,6 +151,27 @@ func TestUnreserve(t *testing.T) {
 	}
 }
 
+// Pods that can't be bound after their approval are placed again without a pause. A later wait can still end in one.
+func TestFailureAfterApproval(t *testing.T) {
+	h, at := newHost(t), now
+	place := func(name string, others ...*berthtest.PodBuilder) *berthtest.Cycle {
+		at = at.Add(time.Millisecond)
+		h.SetNow(at)
+		c, n := h.Cycle(worker("g", name, "2")), node("n1", 4, others...)
+		c.PreFilter(n)
+		c.Permit(n)
+		return c
+	}
+	first, last := place("a"), place("b", worker("g", "a", "2"))
+	first.Unreserve(node("n1", 4))
+	if last.Unreserve(node("n1", 4)); h.Stored(paused+"default/g") != nil {
+		t.Fatal("want no pause after the approval, got one")
+	}
+	if place("a").Unreserve(node("n1", 4)); h.Stored(paused+"default/g") == nil {
+		t.Error("want a pause after the next wait, got none")
+	}
+}
+
 // A gang can't avoid its pause by its name.
 func TestLongestNames(t *testing.T) {
 	h, n, namespace, group := newHost(t), node("n1", 4), strings.Repeat("n", 63), strings.Repeat("g", 253)
