@@ -63,6 +63,7 @@ type way struct {
 	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack
 
 	leftovers *leftovers
+	large     largeClaims
 	recalls   *recalls
 	vacated   atomic.Pointer[vacated] // last
 	highest   *cache.Expiring         // priority of a namespace's slow attempts; see outranks
@@ -297,6 +298,9 @@ func (t *attemptTimes) resume() {
 func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
 	f.way.times.Lock().resume()
 	f.way.times.Unlock()
+	if err := f.way.large.admit(pod, claimBytes(state)); err != nil {
+		return fwk.AsStatus(err)
+	}
 	return f.Framework.RunReservePluginsReserve(ctx, state, pod, node)
 }
 
@@ -377,6 +381,7 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	f.requests.victims.Delete(pod.UID)
 	f.way.leftovers.end(pod.UID)
 	f.way.recalls.end(pod.UID)
+	f.way.large.end(pod)
 	if placed, err := state.Read(placingKey); err == nil {
 		f.way.writes.expect(pod)
 		f.way.takeBack(pod, placed.(placing))

@@ -77,6 +77,11 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 	if err := lost(); err != nil {
 		return fwk.AsStatus(err)
 	}
+	if len(pod.Spec.ResourceClaims) > 0 && f.requests.shared() {
+		w := &claimWriter{locks: &f.requests.claims, admit: func(bytes int) error { return f.way.large.admit(pod, bytes) }}
+		defer w.unlock()
+		ctx = context.WithValue(ctx, claimWriterKey{}, w)
+	}
 	return f.Framework.RunPreBindPlugins(f.requests.whileExists(mootIf(ctx, lost), errDeleted, pod), state, pod, node)
 }
 

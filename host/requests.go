@@ -47,6 +47,7 @@ type requests struct {
 	wrote    func(types.UID, time.Duration) // is told how long the API server took for the status of a failed pod
 	queued   *cache.Expiring                // see queuedCalls
 	clearing sync.Map                       // UIDs of pods that wait to lose their nominations
+	claims   claimLocks
 }
 
 // shareRequests changes the scheduler's client, before anybody uses it. kube-scheduler has no option for that.
@@ -76,6 +77,15 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 }
 
 func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
+	if w, ok := r.Context().Value(claimWriterKey{}).(*claimWriter); ok {
+		if to := q.targetOf(r); to.resource == "resourceclaims" && to.name != "" {
+			return w.send(r, to, q.inTurn)
+		}
+	}
+	return q.inTurn(r)
+}
+
+func (q *requests) inTurn(r *http.Request) (*http.Response, error) {
 	var err error
 	switch {
 	case r.URL.Query().Has("watch"): // has no limit, as in client-go
@@ -145,22 +155,30 @@ func (q *requests) wait(ctx context.Context, r *http.Request, lane string) error
 // reviewEvery is how often a request that waits looks whether it is moot, or has another lane.
 const reviewEvery = time.Second
 
+// until returns a context that ends when a review finds the wait over.
+func until(ctx context.Context, over func() bool) (context.Context, context.CancelFunc) {
+	ctx, end := context.WithCancel(ctx)
+	review := time.AfterFunc(reviewEvery, func() {
+		wait.UntilWithContext(ctx, func(context.Context) {
+			if over() {
+				end()
+			}
+		}, reviewEvery)
+	})
+	return ctx, func() {
+		review.Stop()
+		end()
+	}
+}
+
 func (q *requests) waitInLane(ctx context.Context, r *http.Request, to target) error {
 	for {
 		if err := cmp.Or(ctx.Err(), moot(ctx)); err != nil {
 			return err
 		}
 		lane := q.lane(ctx, to)
-		inLane, leave := context.WithCancel(ctx)
-		review := time.AfterFunc(reviewEvery, func() {
-			wait.UntilWithContext(inLane, func(context.Context) {
-				if moot(ctx) != nil || q.lane(ctx, to) != lane {
-					leave()
-				}
-			}, reviewEvery)
-		})
+		inLane, leave := until(ctx, func() bool { return moot(ctx) != nil || q.lane(ctx, to) != lane })
 		err := q.wait(inLane, r, lane)
-		review.Stop()
 		if leave(); !errors.Is(err, context.Canceled) {
 			return cmp.Or(err, moot(ctx))
 		}

@@ -46,11 +46,10 @@ func dropSearchData(state fwk.CycleState, node string) {
 		state.Delete(key)
 	}
 	for _, f := range searchFields {
-		data, _ := state.Read(f.key)
-		if unused := privateField(data, f.unused); unused.IsValid() {
+		if unused := privateField(state, f.key, f.unused); unused.IsValid() {
 			unused.SetZero()
 		}
-		if all := privateField(data, f.byNode); all.Kind() == reflect.Map && all.Len() > 1 {
+		if all := privateField(state, f.key, f.byNode); all.Kind() == reflect.Map && all.Len() > 1 {
 			one, key := reflect.MakeMap(all.Type()), reflect.ValueOf(node) // a map keeps the room of deleted entries
 			one.SetMapIndex(key, all.MapIndex(key))
 			all.Set(one)
@@ -58,10 +57,15 @@ func dropSearchData(state fwk.CycleState, node string) {
 	}
 }
 
-// privateField can be set. It isn't valid unless data points to a struct with this field.
-func privateField(data fwk.StateData, name string) (field reflect.Value) {
-	if s := reflect.Indirect(reflect.ValueOf(data)); s.Kind() == reflect.Struct {
-		field = s.FieldByName(name)
+// privateField follows a path of fields from a plugin's state. The result can be set. It isn't valid if there is no such field.
+func privateField(state fwk.CycleState, key fwk.StateKey, path ...string) reflect.Value {
+	data, _ := state.Read(key)
+	field := reflect.ValueOf(data)
+	for _, name := range path {
+		if field = reflect.Indirect(field); field.Kind() != reflect.Struct {
+			return reflect.Value{}
+		}
+		field = field.FieldByName(name)
 	}
 	if !field.CanAddr() {
 		return reflect.Value{}

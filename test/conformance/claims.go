@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -22,6 +23,8 @@ func testClaims(t *testing.T, e Engine) {
 	t.Run("a claim named twice", func(t *testing.T) { repeatedClaim(t, e) })
 	t.Run("a device is lost during the wait", func(t *testing.T) { lostDevice(t, e) })
 	t.Run("a gang shares new claims", func(t *testing.T) { sharedClaims(t, e) })
+	t.Run("large volume claims", func(t *testing.T) { largeVolumeClaims(t, e) })
+	t.Run("large resource claims", func(t *testing.T) { largeResourceClaims(t, e) })
 	t.Run("a group has claims", func(t *testing.T) {
 		gates(t, features.GenericWorkload)
 		w := withDevices(t, e, Setting{Gang: true, Objects: []runtime.Object{gang("g", 2)}}, "a", "b")
@@ -84,6 +87,40 @@ func sharedClaims(t *testing.T, e Engine) {
 	w.Waiting(volume[0])
 	w.Create(volume[1])
 	w.Pending(volume[1], "persistent volumes to bind")
+}
+
+const tooLargeClaims = "no other such pod of its namespace waits"
+
+// largeVolumeClaims has two pods share claims that are large only together. A third has one of them.
+func largeVolumeClaims(t *testing.T, e Engine) {
+	pods := workers("default", "g", 1, 3)
+	all := needVolumes(pods[:1])
+	for _, claim := range all[1:] {
+		claim.(apiObject).SetAnnotations(map[string]string{"a": strings.Repeat("x", 100<<10)})
+	}
+	pods[1].Spec.Volumes, pods[2].Spec.Volumes = pods[0].Spec.Volumes, pods[0].Spec.Volumes[:1]
+	w := e.NewWorld(t, Setting{Run: true, Claims: true, Objects: append(all, node("n1", "a", 8))})
+	w.Load(binding(t, "default", "{permit: wait}", ""))
+	w.Waiting(pods[0])
+	w.Create(pods[1])
+	w.Pending(pods[1], tooLargeClaims)
+	w.Waiting(pods[2])
+	w.remove(pods[0])
+	w.Eventually("the second pod waits", func() bool { return w.Scheduler.Profiles[profile].GetWaitingPod(pods[1].UID) != nil })
+}
+
+// largeResourceClaims has a pod follow when the first with a large claim is bound.
+func largeResourceClaims(t *testing.T, e Engine) {
+	claim := &resourceapi.ResourceClaim{ObjectMeta: stored("default", "large")}
+	claim.OwnerReferences, claim.Status.Allocation = []metav1.OwnerReference{{Name: strings.Repeat("x", 1<<20)}}, &resourceapi.AllocationResult{}
+	w := withDevices(t, e, Setting{Objects: []runtime.Object{claim}})
+	w.Load(exampleGang(t, "{timeoutSeconds: 600}"))
+	pair, next := workers("default", "pair", 2, 2), claiming(pod("next").Obj(), claim.Name)
+	w.Waiting(claiming(pair[0], claim.Name))
+	w.Create(next)
+	w.Pending(next, tooLargeClaims)
+	w.Create(pair[1])
+	w.Bound(next)
 }
 
 // missingClaim ends PreFilter before any policy. DynamicResources then ends PostFilter with an error.

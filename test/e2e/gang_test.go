@@ -220,3 +220,24 @@ func TestWaitingPodsShareRequests(t *testing.T) {
 		t.Errorf("want other pods served while many of %d nominations aren't written yet, got %d written", waiting, n)
 	}
 }
+
+// All pods of a gang add themselves to a shared claim at the same moment. None loses its node to a conflict.
+func TestGangSharesClaim(t *testing.T) {
+	const size = 50
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("shares", 1, cores("100"))})
+	g.load("gang", nil)
+	g.apply(`{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: shares}, spec: {}}`)
+	g.apply(`{apiVersion: resource.k8s.io/v1, kind: ResourceSlice, metadata: {name: shares},
+  spec: {driver: example.com, nodeName: shares-000, pool: {name: shares, resourceSliceCount: 1}, devices: [{name: link}]}}`)
+	first := g.pod("first", "1", func(p *corev1.Pod) { g.claimDevice(p, "shares") })
+	g.create(first)
+	g.bound("first")
+	failures := func() float64 {
+		return g.metric("scheduler_framework_extension_point_duration_seconds_count", `"Unreserve"`)
+	}
+	g.create(g.gangOf("job", size, size, func(p *corev1.Pod) { p.Spec.ResourceClaims = first.Spec.ResourceClaims })...)
+	g.until("the gang to be placed", func() bool { return failures() > 0 || g.placed("example.com/gang=job") == size })
+	if n := failures(); n > 0 {
+		t.Errorf("want each pod to keep its node, got %v failures", n)
+	}
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"fmt"
+	"reflect"
+	"sync"
+
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
+)
+
+// From Reserve until it is bound, a pod has its own copy of each unbound volume claim and its own version of each resource
+// claim. Quotas count pods and claims, but the memory grows with their product: 100 pods with four shared claims took 2 GiB.
+
+// maxClaimBytes is the size of ordinary claims of one pod together, as the API server sends them. A claim with the most
+// users has about a tenth of it. In memory, they can take eight times as much.
+const maxClaimBytes = 512 << 10
+
+// largeClaims admits one pod with larger claims per namespace. It is safe for concurrent use.
+type largeClaims struct {
+	pods sync.Map // UIDs by namespace
+}
+
+func (l *largeClaims) admit(pod *v1.Pod, bytes int) error {
+	if bytes <= maxClaimBytes {
+		return nil
+	}
+	if first, _ := l.pods.LoadOrStore(pod.Namespace, pod.UID); first == pod.UID {
+		return nil
+	}
+	return fmt.Errorf("want at most %d bytes of claims, got at least %d, so the pod is tried again until no other such pod of its namespace waits; make the claims smaller", maxClaimBytes, bytes)
+}
+
+// end is for a pod that is bound, or has lost its node.
+func (l *largeClaims) end(pod *v1.Pod) { l.pods.CompareAndDelete(pod.Namespace, pod.UID) }
+
+// claimBytes measures the versions that the plugins have, until they are too large. A lister may have smaller ones by now.
+func claimBytes(state fwk.CycleState) (bytes int) {
+	if premisesOf(state).claims == nil { // as without policies
+		return 0
+	}
+	for _, claims := range []reflect.Value{
+		privateField(state, pluginnames.DynamicResources, "claims", "claims"),
+		privateField(state, pluginnames.VolumeBinding, "podVolumeClaims", "unboundClaimsDelayBinding"),
+	} {
+		for i := 0; claims.Kind() == reflect.Slice && i < claims.Len() && bytes <= maxClaimBytes; i++ {
+			if claim, ok := reflect.TypeAssert[interface{ Size() int }](claims.Index(i)); ok {
+				bytes += claim.Size()
+			}
+		}
+	}
+	return bytes
+}
