@@ -31,16 +31,23 @@ import (
 // those from Reserve, so that what is decided counts at once. They are kept while
 // a policy declares one. It is safe for concurrent use.
 type aggregates struct {
-	used    atomic.Bool // a policy declares one
-	offered func(node string) v1.ResourceList
-	device  func(resource string) bool // says whether a DeviceClass provides it
-	members sync.Map                   // see assumedRequests
+	used     atomic.Bool // a policy declares one
+	offered  func(node string) v1.ResourceList
+	device   func(resource string) bool // says whether a DeviceClass provides it
+	members  sync.Map                   // see assumedRequests
+	reserved sync.Map                   // UID → reservation, also while no policy counts: one may come while the pod waits
 
 	changing            sync.Mutex // who uses what, and the watches; before mu
 	pods, nodes, offers watch
 
 	mu    sync.RWMutex
 	tally tally
+}
+
+// reservation is a pod from Reserve until it is bound or loses its node.
+type reservation struct {
+	pod  *v1.Pod
+	node string
 }
 
 // tally is what aggregates count.
@@ -214,6 +221,9 @@ func (a *aggregates) seen(obj any, gone bool) {
 	case gone:
 		a.remove(pod.UID)
 	case pod.Spec.NodeName == "": // may be assumed: Unreserve says if it isn't any more
+		if r := a.reservation(pod.UID); r.pod != nil && !a.has(r.pod) {
+			a.assume(r)
+		}
 	case pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed:
 		a.remove(pod.UID)
 	case !a.has(pod):
@@ -255,10 +265,24 @@ func (a *aggregates) has(pod *v1.Pod) bool {
 
 // Assume counts a pod that was given a node.
 func (a *aggregates) Assume(pod *v1.Pod, node string) {
-	if a.used.Load() {
-		a.put(counted{pod: pod, requests: a.assumedRequests(pod, node), node: node, assumed: true})
+	r := reservation{pod, node}
+	if a.reserved.Store(pod.UID, r); a.used.Load() {
+		a.assume(r)
 	}
 }
+
+func (a *aggregates) assume(r reservation) {
+	a.put(counted{pod: r.pod, requests: a.assumedRequests(r.pod, r.node), node: r.node, assumed: true})
+}
+
+func (a *aggregates) reservation(uid types.UID) reservation {
+	found, _ := a.reserved.Load(uid)
+	r, _ := found.(reservation)
+	return r
+}
+
+// Bound leaves an assumed pod to the informer.
+func (a *aggregates) Bound(uid types.UID) { a.reserved.Delete(uid) }
 
 // assumedRequests is requestsOf, kept for as long as a pod of a group lives: preemption assumes it again for each
 // pod that it might evict, and with thousands of init containers the sum takes seconds.
@@ -280,7 +304,7 @@ func (a *aggregates) assumedRequests(pod *v1.Pod, node string) map[string]int64 
 
 // Unassume takes assume back, unless the pod has its node by now.
 func (a *aggregates) Unassume(uid types.UID) {
-	if !a.used.Load() {
+	if a.reserved.Delete(uid); !a.used.Load() {
 		return
 	}
 	a.mu.Lock()
@@ -294,7 +318,7 @@ func (a *aggregates) put(c counted) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.tally
-	if !a.used.Load() || c.assumed && t.pods[c.pod.UID].pod != nil {
+	if !a.used.Load() || c.assumed && (t.pods[c.pod.UID].pod != nil || a.reservation(c.pod.UID) != reservation{c.pod, c.node}) {
 		return
 	}
 	for resource := range c.requests {

@@ -107,6 +107,29 @@ func TestAggregates(t *testing.T) {
 	w.Aggregates.drop(w, []string{"label/team"})
 }
 
+// Pods have got their nodes before any policy counts. The informer's first list has them without a node.
+func TestEarlierReservations(t *testing.T) {
+	w := &World{}
+	w.Open(&quiet{})
+	a, pods := &w.Aggregates, map[string]*v1.Pod{}
+	for _, name := range []string{"waits", "rejected", "rejected meanwhile", "bound"} {
+		pods[name] = st.MakePod().UID(name).Obj()
+		a.Assume(pods[name], "n")
+	}
+	a.Unassume("rejected")
+	a.Bound("bound")
+	a.use(w, []string{"namespace"})
+	late := a.reservation("rejected meanwhile")
+	a.Unassume("rejected meanwhile")
+	a.assume(late)
+	for _, pod := range pods {
+		a.seen(pod.DeepCopy(), false)
+	}
+	if got := a.tally.pods; len(got) != 1 || got["waits"].node != "n" {
+		t.Errorf("want only the waiting pod counted, got %v", got)
+	}
+}
+
 // counting is a world that counts pods by namespace, and how a policy reads that.
 func counting(t *testing.T) (*World, *Reading) {
 	w, _ := testWorld(&hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewClientset(), 0)})

@@ -56,6 +56,18 @@ func testCounts(t *testing.T, e Engine) {
 		}
 		w.evenly(pods, 20)
 	})
+	t.Run("pods that waited before the policy came", func(t *testing.T) {
+		w := e.NewWorld(t, Setting{Run: true, Affinities: true, Objects: objects(node("a1", "a", 64), node("b1", "b", 64))})
+		w.Load(binding(t, "default", "{permit: wait}", ""))
+		pods := workers("default", "g", 1, 9)
+		for _, p := range pods {
+			p.Labels["group"], p.Spec.NodeSelector = "g", map[string]string{v1.LabelHostname: "a1"}
+		}
+		w.Waiting(pods[1:]...)
+		w.Load(Policy{Name: "racks", Module: goGuest(t, racks)})
+		w.Create(pods[0])
+		w.Pending(pods[0], "the zone has more of the group")
+	})
 }
 
 // testCountedGang has the pods of a group counted that were placed before in the same
