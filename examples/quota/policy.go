@@ -27,6 +27,8 @@ const byNamespace = "namespace"
 
 // elastic is the plugin.
 type elastic struct {
+	divided []berth.Symbol // of the config
+
 	claims  claims // of nominated pods
 	kept    claims // of pods that aren't nominated, such as borrowers
 	reviews int64
@@ -43,6 +45,24 @@ var (
 	_ berth.FilterPlugin         = &elastic{}
 	_ berth.PostFilterPlugin     = &elastic{}
 )
+
+// Config is the policy's config.
+func (p *elastic) Config() berth.Properties {
+	return berth.Properties{
+		berth.Property("dividedResources", &p.divided, berth.ListOf(berth.Name())).
+			Doc("resources that another policy divides within a node, as gpu-share does"),
+	}
+}
+
+// isDivided says that a node's sum doesn't show whether it has enough of a resource: eight half GPUs aren't a whole one.
+func (p *elastic) isDivided(resource berth.ID) bool {
+	for _, name := range p.divided {
+		if name.ID() == resource {
+			return true
+		}
+	}
+	return false
+}
 
 // Reasons.
 var (
@@ -272,6 +292,9 @@ func (p *elastic) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.
 	u, _ := berth.StateOf[*usage](c)
 	for _, a := range u.quotas[u.own].amounts {
 		want, free := pod.Resource(a.resource).Request(), node.Resource(a.resource).Free()
+		if p.isDivided(a.resource) {
+			free = 0 // any free part may be the one that is kept
+		}
 		kept, claimed := u.keptOn(node, a.resource)
 		switch {
 		case kept > 0 && want+kept > free:

@@ -16,3 +16,5 @@ spec:
   limits:
     fuel:
       base: 50000000 # each attempt reads all quotas, and one namespace can have many
+  config:
+    dividedResources: [example.com/gpu-milli] # of the example gpu-share

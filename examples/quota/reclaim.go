@@ -2,7 +2,11 @@
 
 package main
 
-import "github.com/berth-scheduler/berth/guest-sdk/berth"
+import (
+	"math"
+
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
+)
 
 // maxChoices is how many nodes are compared. Trials are slow here: they call RemovePod and AddPod for each pod.
 const maxChoices = 10
@@ -35,7 +39,7 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		for i := range u.quotas { // a clone for each node would fill the memory
 			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
 		}
-		lack := lackOn(node, own, pod, claimed[node.Name()])
+		lack := p.lackOn(node, own, pod, claimed[node.Name()])
 		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 			var lent []berth.ID
 			leaving := other.Terminating()
@@ -203,10 +207,13 @@ type freed struct {
 	lent    []berth.ID // nil if the pod may be evicted for any reason
 }
 
-func lackOn(node berth.Node, own quota, pod berth.Pod, claims []*claim) *lack {
+func (p *elastic) lackOn(node berth.Node, own quota, pod berth.Pod, claims []*claim) *lack {
 	l := &lack{own, map[berth.ID]float64{}, map[string]freed{}}
 	for _, a := range own.amounts {
 		l.short[a.resource] = float64(pod.Resource(a.resource).Request()) - float64(node.Resource(a.resource).Free())
+		if p.isDivided(a.resource) {
+			l.short[a.resource] = math.Inf(1) // only the trial knows
+		}
 		for _, x := range claims {
 			l.short[a.resource] += float64(x.requests[a.resource])
 		}

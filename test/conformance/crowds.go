@@ -117,16 +117,16 @@ func manyQuotas() *dynamicfake.FakeDynamicClient {
 	for i := range 400 {
 		least[fmt.Sprint("team-", i)] = "0"
 	}
-	return withQuotas(least)
+	return withQuotas("cpu", least)
 }
 
-// withQuotas holds a quota for each namespace, with its minimum of CPU.
-func withQuotas(least map[string]string) *dynamicfake.FakeDynamicClient {
+// withQuotas holds a quota for each namespace, with its minimum of a resource.
+func withQuotas(resource string, least map[string]string) *dynamicfake.FakeDynamicClient {
 	var objects []runtime.Object
-	for namespace, cpu := range least {
+	for namespace, amount := range least {
 		objects = append(objects, &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": "example.com/v1alpha1", "kind": "Quota", "metadata": map[string]any{"namespace": namespace, "name": "q"},
-			"spec": map[string]any{"min": map[string]any{"cpu": cpu}},
+			"spec": map[string]any{"min": map[string]any{resource: amount}},
 		}})
 	}
 	return dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{

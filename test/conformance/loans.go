@@ -3,9 +3,11 @@
 package conformance
 
 import (
+	"fmt"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/berth-scheduler/berth/host"
 )
@@ -29,7 +31,7 @@ func testLoans(t *testing.T, e Engine) {
 			borrower.Spec.NodeName, slow.Spec.NodeName = "n", "n"
 			w := e.NewWorld(t, Setting{
 				Run: true, Fit: true, Objects: append(objects(node("n", "a", 3)), borrower, slow),
-				Options: host.Options{Dynamic: withQuotas(map[string]string{"owner": "2", "evil": "2", "borrower": "0"})},
+				Options: host.Options{Dynamic: withQuotas("cpu", map[string]string{"owner": "2", "evil": "2", "borrower": "0"})},
 			})
 			w.Load(Policy{Name: "quota", Module: goGuest(t, quotas), Fields: shippedFor(t, "quota")})
 			letGo := w.lingering("slow")
@@ -46,5 +48,36 @@ func testLoans(t *testing.T, e Engine) {
 				t.Errorf("want the first nomination to last, got %d", n)
 			}
 		})
+	}
+}
+
+// testGPULoans has a borrower on each GPU of a node, whose sum has room. A borrower of a higher priority wants the freed GPU, too.
+func testGPULoans(t *testing.T, e Engine) {
+	const milli, gpus = "example.com/gpu-milli", 5
+	share := func(namespace, name, amount string, priority int32) *v1.Pod {
+		return pod(name).Namespace(namespace).Label("policy", "quota").Label("slow", "").Priority(priority).Req(map[v1.ResourceName]string{milli: amount}).Obj()
+	}
+	n := node("n", "a", 8)
+	n.Status.Allocatable[milli] = resource.MustParse("5000")
+	w := e.NewWorld(t, Setting{
+		Run: true, Fit: true, Objects: objects(n),
+		Options: host.Options{Dynamic: withQuotas(milli, map[string]string{"owner": "5000", "borrower": "0"})},
+	})
+	w.Load(Policy{Name: "quota", Module: goGuest(t, quotas), Fields: shippedFor(t, "quota")},
+		Policy{Name: "gpus", Module: goGuest(t, gpuShare), Fields: "permissions: [{action: patch}]"})
+	letGo, borrowers := w.lingering("slow"), make([]*v1.Pod, gpus)
+	for i := range borrowers {
+		borrowers[i] = share("borrower", fmt.Sprint("b", i), "600", int32(20+i))
+		w.Create(borrowers[i])
+		w.Bound(borrowers[i])
+	}
+	owner, next := share("owner", "owner", "1000", 10), share("borrower", "next", "100", 15)
+	w.Create(owner)
+	w.Pending(owner, "nominated to node n")
+	w.Create(next)
+	w.Pending(next, "kept for another namespace's minimum")
+	letGo(borrowers[0])
+	if w.Bound(owner); len(w.evicted()) != 1 {
+		t.Errorf("want one borrower evicted, got %v", w.evicted())
 	}
 }

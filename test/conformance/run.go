@@ -109,6 +109,7 @@ var cases = []struct {
 	{"PostFilter in a running scheduler", testRunningPostFilter},
 	{"Strict budgets", testStrictBudgets},
 	{"Loans that others want", testLoans},
+	{"Loans of shared GPUs", testGPULoans},
 	{"Crowds of pods", testCrowds},
 	{"Crowds that hide usage", testHiddenUsage},
 	{"Large pods that may tolerate preemption", testLargeTolerating},
