@@ -62,7 +62,7 @@ type claimWriter struct {
 
 type claimWriterKey struct{}
 
-// send keeps the claim from other pods, from the first request until its status is written.
+// send keeps the claim from other pods, from the first request until its status is written or PreBind ends.
 func (w *claimWriter) send(r *http.Request, to target, next func(*http.Request) (*http.Response, error)) (*http.Response, error) {
 	if err := w.lock(r.Context(), types.NamespacedName{Namespace: to.namespace, Name: to.name}); err != nil {
 		return nil, err

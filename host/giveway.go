@@ -295,10 +295,11 @@ func (t *attemptTimes) resume() {
 }
 
 // RunReservePluginsReserve has the time count again: a group's pods fail or get their nodes one after the other.
+// A pod with large claims takes its namespace's place here.
 func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
 	f.way.times.Lock().resume()
 	f.way.times.Unlock()
-	if err := f.way.large.admit(pod, claimBytes(state)); err != nil {
+	if err := f.way.large.admit(pod, premisesOf(state).bytes); err != nil {
 		return fwk.AsStatus(err)
 	}
 	return f.Framework.RunReservePluginsReserve(ctx, state, pod, node)

@@ -24,14 +24,26 @@ type largeClaims struct {
 	pods sync.Map // UIDs by namespace
 }
 
+// check fails if a pod with so many bytes of claims wouldn't be admitted now.
+func (l *largeClaims) check(pod *v1.Pod, bytes int) error {
+	if first, taken := l.pods.Load(pod.Namespace); bytes > maxClaimBytes && taken && first != pod.UID {
+		return claimsTooLarge(bytes)
+	}
+	return nil
+}
+
 func (l *largeClaims) admit(pod *v1.Pod, bytes int) error {
 	if bytes <= maxClaimBytes {
 		return nil
 	}
-	if first, _ := l.pods.LoadOrStore(pod.Namespace, pod.UID); first == pod.UID {
-		return nil
+	if first, _ := l.pods.LoadOrStore(pod.Namespace, pod.UID); first != pod.UID {
+		return claimsTooLarge(bytes)
 	}
-	return fmt.Errorf("want at most %d bytes of claims, got at least %d, so the pod is tried again until no other such pod of its namespace waits; make the claims smaller", maxClaimBytes, bytes)
+	return nil
+}
+
+func claimsTooLarge(bytes int) error {
+	return fmt.Errorf("another pod with large claims waits in this namespace: want at most %d bytes of claims, got at least %d; wait, or make the claims smaller", maxClaimBytes, bytes)
 }
 
 // end is for a pod that is bound, or has lost its node.
@@ -39,9 +51,6 @@ func (l *largeClaims) end(pod *v1.Pod) { l.pods.CompareAndDelete(pod.Namespace, 
 
 // claimBytes measures the versions that the plugins have, until they are too large. A lister may have smaller ones by now.
 func claimBytes(state fwk.CycleState) (bytes int) {
-	if premisesOf(state).claims == nil { // as without policies
-		return 0
-	}
 	for _, claims := range []reflect.Value{
 		privateField(state, pluginnames.DynamicResources, "claims", "claims"),
 		privateField(state, pluginnames.VolumeBinding, "podVolumeClaims", "unboundClaimsDelayBinding"),

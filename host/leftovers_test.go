@@ -4,9 +4,11 @@ package host
 
 import (
 	"context"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -166,5 +168,19 @@ func TestLeftoversOfNoPolicy(t *testing.T) {
 		if l.way.piledUp(l.pods[:1]) {
 			t.Error("want the pod tried, got it held back")
 		}
+	})
+}
+
+func TestBoundPodIsForgotten(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "a")
+		f, pod := l.wrap(permitting{}), l.pods[0].DeepCopy()
+		kept := weak.Make(pod)
+		l.way.world.Aggregates.Assume(pod, "n")
+		f.RunPostBindPlugins(t.Context(), nil, pod, "n")
+		if runtime.GC(); kept.Value() != nil {
+			t.Error("want the pod freed, got it kept")
+		}
+		runtime.KeepAlive(f)
 	})
 }

@@ -130,7 +130,7 @@ var callLimits = []limit{
 	{"share of the time for which slow attempts of a namespace are forgiven", slowShare, "", "", "Share", "host/pace/slow_test.go TestSlowForgives"},
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},
 	{"comparisons in one check of PodDisruptionBudgets. Half is divided among the namespaces, and half among the pods to evict. Counting ready pods can take as many again.", evictor.MaxComparisons, "", "", "MaxComparisons", "host/evictor/budget_test.go TestBudgetBounded"},
-	{"ResourceClaims and unbound PersistentVolumeClaims of a pod together, bytes. Only one pod with larger claims per namespace can wait for approval or binding.", maxClaimBytes, "", "", "maxClaimBytes", "host/claimwrites_test.go TestGrownClaims"},
+	{"ResourceClaims and unbound PersistentVolumeClaims of a pod together, bytes. In each namespace, only one pod above this size can wait for approval or binding.", maxClaimBytes, "", "", "maxClaimBytes", "host/claimwrites_test.go TestGrownClaims"},
 	{"PodDisruptionBudgets that select one pod to evict. With more, the pod counts as protected.", evictor.MaxTakes, "", "", "MaxTakes", "host/evictor/budget_test.go TestManyBudgetsOfOneVictim"},
 	{"time in which evictions must begin. After that, the policy chooses again.", evictor.ChoiceLasts, "", "", "ChoiceLasts", "host/evictor/calls_test.go TestChoiceEnds"},
 	{"unfinished evictions in one namespace for the pending pods of one namespace. At this number, their line is full.", evictor.MaxUnderWay, "", "", "MaxUnderWay", "host/evictor/many_test.go TestFullLine"},

@@ -72,6 +72,7 @@ func current(pods corelisters.PodLister, pod *v1.Pod) *v1.Pod {
 }
 
 // RunPreBindPlugins ends the requests for a pod's volumes and claims with the pod, or when its devices are lost.
+// Those for resource claims go through a claimWriter.
 func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
 	lost := func() error { return f.claims.checkAllocations(state, pod) }
 	if err := lost(); err != nil {

@@ -14,10 +14,11 @@ import (
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// premises are a pod's claims as its attempt found them, for recalls.go and released.go.
+// premises are a pod's claims as its attempt found them, for recalls.go, released.go and largeclaims.go.
 type premises struct {
 	claims  sets.Set[types.UID] // for volumes and for devices
 	unbound bool                // one of them has no volume yet
+	bytes   int                 // see claimBytes
 }
 
 const premisesKey fwk.StateKey = "berth-premises"
@@ -38,16 +39,23 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 		assumed := func(name string) (metav1.Object, error) {
 			return f.SharedDRAManager().ResourceClaims().Get(pod.Namespace, name)
 		}
-		if p = findPremises(f.way.world.Handle, pod, assumed); p.claims != nil {
-			state.Write(premisesKey, p)
-		}
+		p = findPremises(f.way.world.Handle, pod, assumed)
 	}
 	result, status, plugins := f.Framework.RunPreFilterPlugins(ctx, state, pod)
-	if p.unbound && (status.IsSuccess() || status.Code() == fwk.Unschedulable) { // preemption filters, too
+	if p.claims == nil || !status.IsSuccess() && status.Code() != fwk.Unschedulable { // preemption filters, too
+		return result, status, plugins
+	}
+	if p.unbound {
 		if err := f.claims.oneVolumeEach(ctx, state, pod); err != nil { // a claim has just changed
 			return nil, fwk.AsStatus(err), nil
 		}
 	}
+	p.bytes = claimBytes(state)
+	// Reserve would be late: the pod could evict in vain, and its Unreserve would free the volumes that it shares.
+	if err := f.way.large.check(pod, p.bytes); err != nil {
+		return nil, fwk.AsStatus(err), nil
+	}
+	state.Write(premisesKey, p)
 	return result, status, plugins
 }
 

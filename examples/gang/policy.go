@@ -397,7 +397,8 @@ func (p *gang) Reserve(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status 
 }
 
 // Unreserve follows when a pod of the gang could not keep its node: its time was
-// over, or it was rejected. Then none keeps one. It also ends each simulation of a PodGroup, which gives nothing up.
+// over, or it was rejected. Then none keeps one, unless the gang was approved.
+// It also ends each simulation of a PodGroup, which gives nothing up.
 func (p *gang) Unreserve(c *berth.Cycle, pod berth.Pod, _ berth.Node) {
 	if a, ok := berth.StateOf[*attempt](c); ok && !a.permitted && pod.Group() != "" {
 		return

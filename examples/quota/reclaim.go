@@ -233,7 +233,7 @@ func (l *lack) note(other berth.NodePod, lent []berth.ID, leaving bool) {
 }
 
 // justifies says whether each borrower among the victims has something that the node lacks even without
-// the other victims. A quota gives no right to evict for a host port or an anti-affinity.
+// the other victims. A quota gives no right to evict for a host port or an anti-affinity. A divided resource always lacks.
 func (l *lack) justifies(victims []berth.Victim) bool {
 	for _, v := range victims {
 		for i, amount := range l.pods[v.UID].amounts {

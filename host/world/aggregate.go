@@ -281,7 +281,7 @@ func (a *aggregates) reservation(uid types.UID) reservation {
 	return r
 }
 
-// Bound leaves an assumed pod to the informer.
+// Bound leaves an assumed pod to the informer. A first count just then lacks the pod until its event.
 func (a *aggregates) Bound(uid types.UID) { a.reserved.Delete(uid) }
 
 // assumedRequests is requestsOf, kept for as long as a pod of a group lives: preemption assumes it again for each

@@ -89,9 +89,10 @@ func sharedClaims(t *testing.T, e Engine) {
 	w.Pending(volume[1], "persistent volumes to bind")
 }
 
-const tooLargeClaims = "no other such pod of its namespace waits"
+const tooLargeClaims = "another pod with large claims waits"
 
-// largeVolumeClaims has two pods share claims that are large only together. A third has one of them.
+// largeVolumeClaims has two pods share claims that are large only together. A third has one of them, and
+// still needs the node of the first.
 func largeVolumeClaims(t *testing.T, e Engine) {
 	pods := workers("default", "g", 1, 3)
 	all := needVolumes(pods[:1])
@@ -99,14 +100,16 @@ func largeVolumeClaims(t *testing.T, e Engine) {
 		claim.(apiObject).SetAnnotations(map[string]string{"a": strings.Repeat("x", 100<<10)})
 	}
 	pods[1].Spec.Volumes, pods[2].Spec.Volumes = pods[0].Spec.Volumes, pods[0].Spec.Volumes[:1]
-	w := e.NewWorld(t, Setting{Run: true, Claims: true, Objects: append(all, node("n1", "a", 8))})
+	pods[0].Spec.NodeSelector, pods[2].Spec.NodeSelector = map[string]string{v1.LabelHostname: "n1"}, map[string]string{v1.LabelHostname: "n2"}
+	w := e.NewWorld(t, Setting{Run: true, Claims: true, Affinities: true, Objects: append(all, node("n1", "a", 8), node("n2", "a", 8))})
 	w.Load(binding(t, "default", "{permit: wait}", ""))
 	w.Waiting(pods[0])
 	w.Create(pods[1])
 	w.Pending(pods[1], tooLargeClaims)
-	w.Waiting(pods[2])
+	w.Create(pods[2])
+	w.Pending(pods[2], "persistent volumes to bind")
 	w.remove(pods[0])
-	w.Eventually("the second pod waits", func() bool { return w.Scheduler.Profiles[profile].GetWaitingPod(pods[1].UID) != nil })
+	w.Eventually("the second pod waits", func() bool { return w.waits(pods[1]) })
 }
 
 // largeResourceClaims has a pod follow when the first with a large claim is bound.

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -232,12 +233,12 @@ func TestGangSharesClaim(t *testing.T) {
 	first := g.pod("first", "1", func(p *corev1.Pod) { g.claimDevice(p, "shares") })
 	g.create(first)
 	g.bound("first")
-	failures := func() float64 {
-		return g.metric("scheduler_framework_extension_point_duration_seconds_count", `"Unreserve"`)
+	calls := func(point string) float64 {
+		return g.metric("scheduler_framework_extension_point_duration_seconds_count", strconv.Quote(point))
 	}
 	g.create(g.gangOf("job", size, size, func(p *corev1.Pod) { p.Spec.ResourceClaims = first.Spec.ResourceClaims })...)
-	g.until("the gang to be placed", func() bool { return failures() > 0 || g.placed("example.com/gang=job") == size })
-	if n := failures(); n > 0 {
-		t.Errorf("want each pod to keep its node, got %v failures", n)
+	g.until("the gang to be placed", func() bool { return calls("Unreserve") > 0 || g.placed("example.com/gang=job") == size })
+	if reserved, lost := calls("Reserve"), calls("Unreserve"); reserved != 1+size || lost > 0 {
+		t.Errorf("want one node for each pod, got %v reserved and %v lost", reserved, lost)
 	}
 }
