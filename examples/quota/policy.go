@@ -54,16 +54,6 @@ func (p *elastic) Config() berth.Properties {
 	}
 }
 
-// isDivided says that a node's sum doesn't show whether it has enough of a resource: eight half GPUs aren't a whole one.
-func (p *elastic) isDivided(resource berth.ID) bool {
-	for _, name := range p.divided {
-		if name.ID() == resource {
-			return true
-		}
-	}
-	return false
-}
-
 // Reasons.
 var (
 	usedUp  = berth.Unschedulable("the namespace's quota is used up")
@@ -292,14 +282,11 @@ func (p *elastic) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.
 	u, _ := berth.StateOf[*usage](c)
 	for _, a := range u.quotas[u.own].amounts {
 		want, free := pod.Resource(a.resource).Request(), node.Resource(a.resource).Free()
-		if p.isDivided(a.resource) {
-			free = 0 // any free part may be the one that is kept
-		}
 		kept, claimed := u.keptOn(node, a.resource)
 		switch {
 		case kept > 0 && want+kept > free:
 			return isKept
-		case claimed > 0 && want+kept+claimed > free:
+		case claimed > 0 && (want+kept+claimed > free || p.isDivided(a.resource) && u.comesBack(node, a.resource)):
 			return isOwed
 		}
 		if s := u.check(a, want+kept); s != nil {

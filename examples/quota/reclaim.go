@@ -4,6 +4,7 @@ package main
 
 import (
 	"math"
+	"slices"
 
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 )
@@ -31,39 +32,12 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	if borrower && nominated { // only a refusal ends a nomination
 		return nil, borrows
 	}
-	loans, evicting := u.Clone().(*usage), evictions{}
-	node, victims := u.choose(c, pod, func(node berth.Node, considered func(berth.NodePod) bool) ([]berth.Victim, bool) {
-		if node.Pods().Len() > berth.MaxEligible { // one trial would take the time for all nodes
-			return nil, false
-		}
-		for i := range u.quotas { // a clone for each node would fill the memory
-			copy(loans.quotas[i].amounts, u.quotas[i].amounts)
-		}
-		lack := p.lackOn(node, own, pod, claimed[node.Name()])
-		victims, s := c.ReclaimVictims(node, func(other berth.NodePod) bool {
-			var lent []berth.ID
-			leaving := other.Terminating()
-			eligible := other.Priority() < pod.Priority()
-			switch {
-			case !considered(other):
-				return false
-			case other.Namespace() == pod.Namespace():
-			case borrower:
-				eligible = false
-			case u.of(other.Namespace()) != nil:
-				if earlier := evicting.of(c, other.Namespace()); earlier != nil {
-					leaving = leaving || earlier.Get("pods", other.UID()).Exists()
-					lent = loans.giveBack(other, node, leaving, earlier.Get("requests"), lack)
-				}
-				eligible = lent != nil
-			}
-			if eligible {
-				lack.note(other, lent, leaving)
-			}
-			return eligible
-		})
-		return victims, s == nil && lack.justifies(victims)
-	})
+	s := search{elastic: p, c: c, pod: pod, borrower: borrower, claimed: claimed, used: u, loans: u.Clone().(*usage), evicting: evictions{}}
+	try := s.try
+	if !borrower && slices.ContainsFunc(own.amounts, func(a amount) bool { return p.isDivided(a.resource) }) {
+		try = s.aim
+	}
+	node, victims := u.choose(c, pod, try)
 	if node == "" {
 		return nil, noHelp
 	}
@@ -78,15 +52,70 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 	return &berth.Nomination{Node: x.node, Victims: victims, AnyPriority: entitled, Final: true}, nil
 }
 
-// evictsOwn says whether a claim has victims in its own namespace, which then decides how long the claim lasts.
-func evictsOwn(c *berth.PostFilterCycle, x *claim, victims []berth.Victim) bool {
+// search looks for the victims of one pod.
+type search struct {
+	*elastic
+	c           *berth.PostFilterCycle
+	pod         berth.Pod
+	borrower    bool
+	claimed     map[string][]*claim // by node
+	used, loans *usage              // before and during a trial
+	evicting    evictions
+	wide        bool // a namespace that borrows may lose all its pods
+}
+
+// try is a trial.
+func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]berth.Victim, bool) {
+	c, pod, u := s.c, s.pod, s.used
+	if node.Pods().Len() > berth.MaxEligible { // one trial would take the time for all nodes
+		return nil, false
+	}
+	for i := range u.quotas { // a clone for each node would fill the memory
+		copy(s.loans.quotas[i].amounts, u.quotas[i].amounts)
+	}
+	lack := s.lackOn(node, u.quotas[u.own], pod, s.claimed[node.Name()])
+	victims, status := c.ReclaimVictims(node, func(other berth.NodePod) bool {
+		var lent []berth.ID
+		leaving := other.Terminating()
+		eligible := other.Priority() < pod.Priority()
+		switch {
+		case !considered(other):
+			return false
+		case other.Namespace() == pod.Namespace():
+		case s.borrower:
+			eligible = false
+		case u.of(other.Namespace()) != nil:
+			if earlier := s.evicting.of(c, other.Namespace()); earlier != nil {
+				leaving = leaving || earlier.Get("pods", other.UID()).Exists()
+				lent = s.loans.lentTo(other, leaving, earlier.Get("requests"), lack)
+			}
+			if eligible = lent != nil; eligible && !s.wide && !leaving {
+				s.loans.giveBack(other, node)
+			}
+		}
+		if eligible {
+			lack.note(other, lent, leaving)
+		}
+		return eligible
+	})
+	return victims, status == nil && lack.justifies(victims)
+}
+
+// among says whether a pod is one of the victims.
+func among(victims []berth.Victim) func(berth.NodePod) bool {
 	chosen := map[string]bool{}
 	for _, v := range victims {
 		chosen[v.UID] = true
 	}
+	return func(other berth.NodePod) bool { return chosen[other.UID()] }
+}
+
+// evictsOwn says whether a claim has victims in its own namespace, which then decides how long the claim lasts.
+func evictsOwn(c *berth.PostFilterCycle, x *claim, victims []berth.Victim) bool {
+	chosen := among(victims)
 	node, _ := c.Node(x.node)
 	for other := range node.Pods().All() {
-		if other.Namespace() == x.namespace && chosen[other.UID()] {
+		if other.Namespace() == x.namespace && chosen(other) {
 			return true
 		}
 	}
@@ -173,10 +202,9 @@ func (all evictions) of(c *berth.PostFilterCycle, namespace berth.ID) *berth.Obj
 	return all[namespace]
 }
 
-// giveBack takes a pod off its namespace's quota if that has more than its minimum of something
-// that is lacking, and returns these resources. A loan is given back once, so pods that are
-// leaving count only for themselves.
-func (u *usage) giveBack(other berth.NodePod, node berth.Node, leaving bool, evicted berth.Object, l *lack) (lent []berth.ID) {
+// lentTo returns the lacking resources of a pod, of which its namespace has more than its minimum.
+// A loan is given back once, so pods that are leaving count only for themselves.
+func (u *usage) lentTo(other berth.NodePod, leaving bool, evicted berth.Object, l *lack) (lent []berth.ID) {
 	q := u.of(other.Namespace())
 	for _, a := range q.amounts {
 		if !leaving {
@@ -186,12 +214,15 @@ func (u *usage) giveBack(other berth.NodePod, node berth.Node, leaving bool, evi
 			lent = append(lent, a.resource)
 		}
 	}
-	if lent != nil && !leaving {
-		for i, a := range q.amounts {
-			q.amounts[i].add(other.Requests().Get(a.resource), node, -1)
-		}
-	}
 	return lent
+}
+
+// giveBack takes a pod off its namespace's quota.
+func (u *usage) giveBack(other berth.NodePod, node berth.Node) {
+	q := u.of(other.Namespace())
+	for i, a := range q.amounts {
+		q.amounts[i].add(other.Requests().Get(a.resource), node, -1)
+	}
 }
 
 // lack is what a node lacks for a pod. Only resources of the pod's quota count: of others nothing was lent.

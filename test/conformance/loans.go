@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/host"
 )
@@ -51,33 +52,68 @@ func testLoans(t *testing.T, e Engine) {
 	}
 }
 
-// testGPULoans has a borrower on each GPU of a node, whose sum has room. A borrower of a higher priority wants the freed GPU, too.
-func testGPULoans(t *testing.T, e Engine) {
-	const milli, gpus = "example.com/gpu-milli", 5
-	share := func(namespace, name, amount string, priority int32) *v1.Pod {
-		return pod(name).Namespace(namespace).Label("policy", "quota").Label("slow", "").Priority(priority).Req(map[v1.ResourceName]string{milli: amount}).Obj()
-	}
+const gpuMilli = "example.com/gpu-milli"
+
+// gpuPod is slow to end, if the test says so.
+func gpuPod(namespace, name string, milli int, priority int32) *st.PodWrapper {
+	return pod(name).Namespace(namespace).Label("policy", "quota").Label("slow", "").Priority(priority).Req(map[v1.ResourceName]string{gpuMilli: fmt.Sprint(milli)})
+}
+
+// withGPULoans has the examples quota and gpu-share place some pods on a node with three GPUs.
+func withGPULoans(t *testing.T, e Engine, least map[string]string, placed ...*st.PodWrapper) *World {
 	n := node("n", "a", 8)
-	n.Status.Allocatable[milli] = resource.MustParse("5000")
-	w := e.NewWorld(t, Setting{
-		Run: true, Fit: true, Objects: objects(n),
-		Options: host.Options{Dynamic: withQuotas(milli, map[string]string{"owner": "5000", "borrower": "0"})},
-	})
+	n.Status.Allocatable[gpuMilli] = resource.MustParse("3000")
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Affinities: true, Objects: objects(n), Options: host.Options{Dynamic: withQuotas(gpuMilli, least)}})
 	w.Load(Policy{Name: "quota", Module: goGuest(t, quotas), Fields: shippedFor(t, "quota")},
 		Policy{Name: "gpus", Module: goGuest(t, gpuShare), Fields: "permissions: [{action: patch}]"})
-	letGo, borrowers := w.lingering("slow"), make([]*v1.Pod, gpus)
-	for i := range borrowers {
-		borrowers[i] = share("borrower", fmt.Sprint("b", i), "600", int32(20+i))
-		w.Create(borrowers[i])
-		w.Bound(borrowers[i])
+	for _, p := range placed {
+		w.Create(p.Obj())
+		w.Bound(p.Obj())
 	}
-	owner, next := share("owner", "owner", "1000", 10), share("borrower", "next", "100", 15)
-	w.Create(owner)
-	w.Pending(owner, "nominated to node n")
-	w.Create(next)
-	w.Pending(next, "kept for another namespace's minimum")
-	letGo(borrowers[0])
-	if w.Bound(owner); len(w.evicted()) != 1 {
-		t.Errorf("want one borrower evicted, got %v", w.evicted())
+	return w
+}
+
+// testGPULoans has a pod take back a whole GPU from pods that share GPUs.
+func testGPULoans(t *testing.T, e Engine) {
+	for name, c := range map[string]struct {
+		least   map[string]string
+		placed  []*st.PodWrapper
+		evicted int
+	}{
+		"the first pods have different GPUs": {map[string]string{"owner": "1000", "a": "2000"}, []*st.PodWrapper{
+			gpuPod("a", "a0", 600, 0), gpuPod("a", "a1", 600, 1), gpuPod("a", "a2", 600, 2), gpuPod("a", "a3", 400, 0), gpuPod("a", "a4", 400, 1), gpuPod("a", "a5", 400, 2),
+		}, 2},
+		"the cheapest GPU is mostly guaranteed": {map[string]string{"owner": "2100", "a": "900", "b": "0"}, []*st.PodWrapper{
+			gpuPod("a", "a0", 500, 0), gpuPod("a", "a1", 500, 0), gpuPod("b", "b0", 1000, 1), gpuPod("b", "b1", 1000, 1),
+		}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if w := withGPULoans(t, e, c.least, append(c.placed, gpuPod("owner", "owner", 1000, 0))...); len(w.evicted()) != c.evicted {
+				t.Errorf("want %d pods evicted, got %v", c.evicted, w.evicted())
+			}
+		})
 	}
+	least := map[string]string{"owner": "3000", "a": "0"}
+	t.Run("the node's sum has room", func(t *testing.T) {
+		victim, owner, next := gpuPod("a", "a0", 600, 20), gpuPod("owner", "owner", 1000, 10).Obj(), gpuPod("a", "next", 100, 15).Obj()
+		w := withGPULoans(t, e, least, victim, gpuPod("a", "a1", 600, 21), gpuPod("a", "a2", 600, 22))
+		letGo := w.lingering("slow")
+		w.Create(owner)
+		w.Pending(owner, "nominated to node n")
+		w.Create(next)
+		w.Pending(next, "kept for another namespace's minimum")
+		letGo(victim.Obj())
+		if w.Bound(owner); len(w.evicted()) != 1 {
+			t.Errorf("want one pod evicted, got %v", w.evicted())
+		}
+	})
+	t.Run("own victims close no node", func(t *testing.T) {
+		w := withGPULoans(t, e, least, gpuPod("owner", "own", 1, 0))
+		w.lingering("slow")
+		tiny, next := gpuPod("owner", "tiny", 1, 1).PodAntiAffinityExists("slow", v1.LabelHostname, st.PodAntiAffinityWithRequiredReq).Obj(), gpuPod("a", "next", 500, 2).Obj()
+		w.Create(tiny)
+		w.Pending(tiny, "nominated to node n")
+		w.Create(next)
+		w.Bound(next)
+	})
 }
