@@ -108,8 +108,8 @@ func (f *wrapped) RejectWaitingPod(uid types.UID) bool {
 // RunPostBindPlugins is the last that policies hear of a pod that is bound.
 func (f *wrapped) RunPostBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	defer f.way.leftovers.end(pod.UID)
-	f.way.world.Aggregates.Bound(pod.UID)
 	defer f.way.large.end(pod)
+	f.way.world.Aggregates.Bound(pod.UID)
 	f.Framework.RunPostBindPlugins(ctx, state, pod, node)
 }
 

@@ -99,12 +99,12 @@ func testUnsteadyFilter(t *testing.T, e Engine) {
 
 // testReservedInSearch has a victim push the first pod of a group to the GPU that the second needs. That is no change of data.
 func testReservedInSearch(t *testing.T, e Engine) {
-	const milli, index = "example.com/gpu-milli", "example.com/gpu-index"
+	const index = "example.com/gpu-index"
 	gates(t, features.GenericWorkload)
 	n := node("n", "a", 8)
-	n.Status.Allocatable[milli] = resource.MustParse("2000")
+	n.Status.Allocatable[gpuMilli] = resource.MustParse("2000")
 	share := func(name, amount string, priority int32) *st.PodWrapper {
-		return pod(name).Priority(priority).Req(map[v1.ResourceName]string{milli: amount})
+		return pod(name).Priority(priority).Req(map[v1.ResourceName]string{gpuMilli: amount})
 	}
 	w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(objects(n),
 		share("stays", "500", 20).Node("n").Annotation(index, "0").Obj(), share("victim", "200", 0).Node("n").Annotation(index, "0").Obj(),

@@ -68,14 +68,14 @@ func testGang(t *testing.T, e Engine) {
 func testGroupCommit(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload)
 	t.Run("each pod sees those before it", func(t *testing.T) {
-		const milli, size = "example.com/gpu-milli", 3
+		const size = 3
 		n1 := node("n1", "a", 8)
-		n1.Status.Allocatable[milli] = resource.MustParse("4000")
+		n1.Status.Allocatable[gpuMilli] = resource.MustParse("4000")
 		w := e.NewWorld(t, Setting{Run: true, Gang: true, Objects: append(objects(n1), gang("g", size))})
 		w.Load(Policy{Name: "gpus", Module: goGuest(t, gpuShare), Config: "{packing: BestFit}", Fields: "permissions: [{action: patch}]"})
 		pods, given := members("g", size), sets.New[string]()
 		for _, p := range pods {
-			p.Spec.Containers = []v1.Container{{Name: "c", Resources: v1.ResourceRequirements{Requests: v1.ResourceList{milli: resource.MustParse("1000")}}}}
+			p.Spec.Containers = []v1.Container{{Name: "c", Resources: v1.ResourceRequirements{Requests: v1.ResourceList{gpuMilli: resource.MustParse("1000")}}}}
 		}
 		w.Create(pods...)
 		for _, p := range pods {

@@ -14,16 +14,16 @@ import (
 // testPromisedGPUs has tiny pods wait on both GPUs of the fullest node. Their annotations aren't written yet,
 // but even a new version of the policy knows that no whole GPU is free there.
 func testPromisedGPUs(t *testing.T, e Engine) {
-	const milli, index = "example.com/gpu-milli", "example.com/gpu-index"
+	const index = "example.com/gpu-index"
 	n1, n2 := node("n1", "a", 8), node("n2", "a", 8)
-	n1.Status.Allocatable[milli], n2.Status.Allocatable[milli] = resource.MustParse("2000"), resource.MustParse("8000")
+	n1.Status.Allocatable[gpuMilli], n2.Status.Allocatable[gpuMilli] = resource.MustParse("2000"), resource.MustParse("8000")
 	w := e.NewWorld(t, Setting{Run: true, Objects: objects(n1, n2)})
 	const fields = "weight: 100\nmatch: {podSelector: {matchLabels: {gpu: any}}}\n"
 	gpus := Policy{Name: "gpus", Module: goGuest(t, gpuShare), Fields: fields + "permissions: [{action: patch}]"}
 	w.Load(gpus, binding(t, "waits", "{reserve: patch, permit: wait, preBind: patch}", ""))
 	share := func(namespace, name, amount string) *v1.Pod {
 		p := pod(name).Namespace(namespace).Label("gpu", "any").Obj()
-		p.Spec.Containers = []v1.Container{{Name: "c", Resources: v1.ResourceRequirements{Requests: v1.ResourceList{milli: resource.MustParse(amount)}}}}
+		p.Spec.Containers = []v1.Container{{Name: "c", Resources: v1.ResourceRequirements{Requests: v1.ResourceList{gpuMilli: resource.MustParse(amount)}}}}
 		if namespace == "waits" {
 			w.Waiting(p)
 		} else {
@@ -63,7 +63,7 @@ func testPromisedGPUs(t *testing.T, e Engine) {
 // testUnevenGPUs has a tiny pod of another size on each GPU, so that each is a choice of its own.
 // The default fuel is enough for a workload as long as the example's README suggests.
 func testUnevenGPUs(t *testing.T, e Engine) {
-	const milli, index = "example.com/gpu-milli", "example.com/gpu-index"
+	const index = "example.com/gpu-index"
 	workload := ""
 	for i := range 35 {
 		workload += fmt.Sprintf(`{cpu: "%d", gpu: %d}, `, 1+i%8, 100+25*i)
@@ -73,15 +73,15 @@ func testUnevenGPUs(t *testing.T, e Engine) {
 			w := e.NewWorld(t, Setting{})
 			for n := range 64 {
 				x := node(fmt.Sprint("n", n), "a", 128)
-				x.Status.Allocatable[milli] = resource.MustParse(fmt.Sprint(1000 * gpus))
+				x.Status.Allocatable[gpuMilli] = resource.MustParse(fmt.Sprint(1000 * gpus))
 				w.AddNodes(x)
 				for i := range gpus {
-					w.AddPods(pod(fmt.Sprint(x.Name, "-", i)).Node(x.Name).Annotation(index, fmt.Sprint(i)).Req(map[v1.ResourceName]string{milli: fmt.Sprint(1 + i)}).Obj())
+					w.AddPods(pod(fmt.Sprint(x.Name, "-", i)).Node(x.Name).Annotation(index, fmt.Sprint(i)).Req(map[v1.ResourceName]string{gpuMilli: fmt.Sprint(1 + i)}).Obj())
 				}
 			}
 			name := w.Load(Policy{Name: "gpus", Module: goGuest(t, gpuShare), Fields: "permissions: [{action: patch}]",
 				Config: "{packing: LeastFragmentation, workload: [" + workload + "]}"})
-			a := w.Evaluate(pod("p").Req(map[v1.ResourceName]string{milli: "500"}).Obj())
+			a := w.Evaluate(pod("p").Req(map[v1.ResourceName]string{gpuMilli: "500"}).Obj())
 			if faults := w.faults(name, "score", "fuel"); faults != 0 || len(a.Scores) != 64 {
 				t.Errorf("want 64 scores and enough fuel, got %d, %v faults and %q", len(a.Scores), faults, a.Score)
 			}
