@@ -35,9 +35,5 @@ func (s search) aim(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 		return nil, ok
 	}
 	node, _ = s.c.Node(name)
-	if victims, ok = s.try(node, among(victims)); ok {
-		return victims, true
-	}
-	node, _ = s.c.Node(name)
-	return s.try(node, considered)
+	return s.try(node, among(victims))
 }

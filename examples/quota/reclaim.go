@@ -33,11 +33,10 @@ func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.No
 		return nil, borrows
 	}
 	s := search{elastic: p, c: c, pod: pod, borrower: borrower, claimed: claimed, used: u, loans: u.Clone().(*usage), evicting: evictions{}}
-	try := s.try
-	if !borrower && slices.ContainsFunc(own.amounts, func(a amount) bool { return p.isDivided(a.resource) }) {
-		try = s.aim
+	node, victims := u.choose(c, pod, s.try)
+	if node == "" && !borrower && slices.ContainsFunc(own.amounts, func(a amount) bool { return p.isDivided(a.resource) }) {
+		node, victims = u.choose(c, pod, s.aim) // last, because a tiny loan has it simulate all pods of a namespace
 	}
-	node, victims := u.choose(c, pod, try)
 	if node == "" {
 		return nil, noHelp
 	}

@@ -93,6 +93,15 @@ func testGPULoans(t *testing.T, e Engine) {
 			}
 		})
 	}
+	t.Run("each GPU is mostly guaranteed", func(t *testing.T) {
+		var halves []*st.PodWrapper
+		for i := range 6 {
+			halves = append(halves, gpuPod("a", fmt.Sprint("a", i), 500, int32(i)))
+		}
+		w, owner := withGPULoans(t, e, map[string]string{"owner": "1000", "a": "2900"}, halves...), gpuPod("owner", "owner", 1000, 0).Obj()
+		w.Create(owner)
+		w.Pending(owner, "no evictions help")
+	})
 	least := map[string]string{"owner": "3000", "a": "0"}
 	t.Run("the node's sum has room", func(t *testing.T) {
 		victim, owner, next := gpuPod("a", "a0", 600, 20), gpuPod("owner", "owner", 1000, 10).Obj(), gpuPod("a", "next", 100, 15).Obj()
