@@ -107,8 +107,8 @@ func (p *gang) identity(pod berth.Pod) string {
 func (p *gang) begin(c *berth.Cycle, pod berth.Pod, name string) (*attempt, *berth.Status) {
 	a := &attempt{name: name, namespace: pod.Namespace(), label: name[len(pod.Namespace().String())+1:]}
 	text, sized := pod.Label(p.sizeLabel)
-	if n, err := strconv.ParseInt(text.String(), 10, 32); err == nil {
-		a.size = n
+	if n, err := strconv.ParseUint(text.String(), 10, 31); err == nil {
+		a.size = int64(n)
 	}
 	named := pod.HasLabel(p.nameLabel)
 	if named && sized {
