@@ -62,9 +62,13 @@ type gating struct {
 func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 	h := b.host
 	var buf [8]*run.Entry
-	matching := set.Matching(buf[:0], b.profile, pod)
-	if slices.ContainsFunc(matching, gates) {
-		h.desk.Served(pod, len(matching))
+	matching, comparisons := set.Compare(buf[:0], b.profile, pod)
+	work := comparisons / queue.ComparedPerServed
+	if slices.ContainsFunc(matching, func(e *run.Entry) bool { return gates(e) || isResting(e) }) {
+		work += len(matching)
+	}
+	if work > 0 {
+		h.desk.Served(pod, work)
 	}
 	if e, why := set.UnknownNamespace(matching, pod); e != nil {
 		return gating{by: e, status: fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)}, true
@@ -97,6 +101,8 @@ func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 }
 
 func gates(e *run.Entry) bool { return e.Version != nil && e.Version.Points[abi.PreEnqueue] }
+
+func isResting(e *run.Entry) bool { return e.Version != nil && e.Version.Resting.Load() }
 
 // askPreEnqueue asks one policy: nil if the pod passes.
 func (b *Berth) askPreEnqueue(v *run.Version, pod *v1.Pod) *fwk.Status {
@@ -141,7 +147,7 @@ func (h *Host) rouse(matching []*run.Entry, pod *v1.Pod) *run.Entry {
 	var resting []*run.Version
 	var first *run.Entry
 	for _, e := range matching {
-		if v := e.Version; v != nil && v.Resting.Load() && !v.OutFor(pod, h.world.Clock()) && v.Retain() {
+		if v := e.Version; isResting(e) && !v.OutFor(pod, h.world.Clock()) && v.Retain() {
 			resting = append(resting, v)
 			first = cmp.Or(first, e)
 		}

@@ -50,6 +50,9 @@ type holding struct {
 	Tenants    int  // whose pods these are
 	Small      bool // nine more tenants have as many pods as the queue doesn't pass over: none among a hundred
 	Updates    bool // podUpdateEvents
+	Others     int  // more policies, which only filter and have turned no pod down
+	Match      int  // of matches, for these
+	Resting    bool // the first policies have to start again
 	Moves      bool // another plugin's hint moves all pods, which were tried since the last event
 }
 
@@ -73,6 +76,13 @@ func objectsOf(row eventRow, own *v1.Pod) (before, after any) {
 
 // hows are what a policy does when it is asked.
 var hows = []string{"", "gate panic", "gate loop", "gate memory", "gate error", "hint panic", "hint loop", "key panic", "key loop"}
+
+// matches give each of many policies a number. The index finds only those of the first kind by one look-up.
+var matches = []string{
+	"namespaces: [tenant-%d]",
+	"podSelector: {matchLabels: {l%05x: ''}}",
+	"podSelector: {matchExpressions: [{key: l%05x, operator: DoesNotExist}]}",
+}
 
 // podFields give a pod so many entries, with a megabyte of text where the API server takes it.
 var podFields = []func(p *v1.Pod, n int){
@@ -144,6 +154,7 @@ func randomHolding(r *rand.Rand) holding {
 		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)],
 		Tenants: []int{1, 100}[r.IntN(2)], Key: r.IntN(2) == 0, Sign: r.IntN(2) == 0, Field: r.IntN(len(podFields)),
 		Updates: r.IntN(2) == 0, Small: r.IntN(2) == 0, Event: r.IntN(len(heldEvents)),
+		Others: []int{0, 8, 200}[r.IntN(3)], Match: r.IntN(len(matches)), Resting: r.IntN(4) == 0,
 	}
 }
 
@@ -221,14 +232,6 @@ func worstHolding(b *testing.B, own *v1.Pod, moves bool) (at holding) {
 	return at
 }
 
-func manyLabels(n int) map[string]string {
-	labels := make(map[string]string, n)
-	for i := range n {
-		labels[fmt.Sprintf("l%05x", i)] = ""
-	}
-	return labels
-}
-
 // lock is for how long the queue is locked for each of some events, in order of size.
 func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) []time.Duration {
 	fields := "config: {how: '" + hows[h.How] + "'}\n"
@@ -247,6 +250,9 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	}
 	x.host.gate.release()
 	active := slices.Clone(entries)
+	for i := range h.Others {
+		active = append(active, runtest.Entry(runtest.Version(b, fmt.Sprint("other-", i), fmt.Sprintf("match: {"+matches[h.Match]+"}", i), abi.Filter)))
+	}
 	if h.Sign {
 		g, err := signerGuest()
 		if err != nil {
@@ -296,7 +302,13 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 		return min(worked+waited(b, x.versions)-waitedBefore, passed)
 	}
 	var longest time.Duration
-	timed.around = func(work func()) { longest = max(longest, locked(work)) }
+	timed.around = func(work func()) {
+		for _, e := range entries {
+			e.Version.Resting.Store(h.Resting)
+			defer e.Version.Resting.Store(false)
+		}
+		longest = max(longest, locked(work))
+	}
 	took := make([]time.Duration, events)
 	for i := range took {
 		before, after := objectsOf(row, own)

@@ -27,6 +27,16 @@ const (
 	servedSecond = 25_000
 )
 
+// ComparedPerServed is how many comparisons of a pod with a policy's match count as one. Users choose their
+// labels, and thereby how many there are. With fewer, only pods that a policy may gate count. [measured: queue_lock_ms]
+const ComparedPerServed = 8
+
+// mayDelay says whether the desk can delay any pod at any time, and must therefore know its back-off.
+func (d *Desk) mayDelay() bool {
+	set := d.cycles.Active.Load()
+	return set.Asides > 0 || len(set.Entries) >= ComparedPerServed
+}
+
 // backlog is the pods that were put off. It is safe for concurrent use.
 type backlog struct {
 	mu      sync.Mutex
@@ -39,7 +49,7 @@ type backlog struct {
 	coming  map[fwk.EntityKey]int  // on their way back: they aren't put off again
 }
 
-// Served counts the policies that matched a pod of which one was to be asked under the queue's lock.
+// Served counts the work for a pod under the queue's lock, in matching policies.
 func (d *Desk) Served(pod *v1.Pod, policies int) {
 	b, priority := &d.backlog, corev1.PodPriority(pod)
 	b.mu.Lock()
@@ -53,7 +63,7 @@ func (d *Desk) Served(pod *v1.Pod, policies int) {
 // PutOff is the status of a pod that must come again, which the desk sees to; nil if it is served
 // now. A group comes again as a whole, since all of its pods must pass at once.
 func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
-	if d.cycles.Active.Load().Asides == 0 {
+	if len(d.cycles.Active.Load().Entries) == 0 {
 		return nil
 	}
 	b, priority := &d.backlog, corev1.PodPriority(pod)
@@ -100,9 +110,7 @@ func (d *Desk) workOff() {
 		if len(pods)+len(inLine) == 0 {
 			return
 		}
-		slices.SortFunc(pods, func(a, b *v1.Pod) int {
-			return cmp.Or(byPriority(a, b), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
-		})
+		slices.SortFunc(pods, byPriorityAndAge)
 		for _, pod := range pods {
 			if e := d.entity(pod); inLine[e] == nil {
 				inLine[e] = pod
@@ -123,6 +131,10 @@ func (d *Desk) workOff() {
 
 // byPriority puts the highest first.
 func byPriority(a, b *v1.Pod) int { return cmp.Compare(corev1.PodPriority(b), corev1.PodPriority(a)) }
+
+func byPriorityAndAge(a, b *v1.Pod) int {
+	return cmp.Or(byPriority(a, b), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
+}
 
 // take takes the pods, which are good until the next time. If there are none and nothing else is
 // left to do, nobody works them off from now on.

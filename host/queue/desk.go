@@ -68,11 +68,14 @@ func (d *Desk) Gone(pod *v1.Pod) {
 
 // Activate moves pods to the active queue. It must not be called under the
 // queue's lock. Activate skips back-off, so it is called once for all single pods of
-// one cause.
+// one cause. It locks the queue for no more pods at a time than an event moves.
 func (d *Desk) Activate(pods []*v1.Pod) {
 	d.Questions.doubt(pods...)
 	single, grouped := splitGrouped(d.onePerGroup(pods))
-	d.activate(single)
+	slices.SortStableFunc(single, byPriorityAndAge) // the scheduler takes pods between two parts
+	for part := range slices.Chunk(single, MaxMoved) {
+		d.activate(part)
+	}
 	d.activateEach(grouped)
 }
 

@@ -93,14 +93,21 @@ func (w *weights) add(p *policy.Policy) {
 
 // Matching appends the entries that have a say about a pod to a list, in their order.
 func (s *ActiveSet) Matching(list []*Entry, profile string, pod *v1.Pod) []*Entry {
+	list, _ = s.Compare(list, profile, pod)
+	return list
+}
+
+// Compare is Matching, and also says how many comparisons of the pod with a policy that took.
+func (s *ActiveSet) Compare(list []*Entry, profile string, pod *v1.Pod) (_ []*Entry, comparisons int) {
 	var buf [16]int
 	namespace := s.namespaceOf(pod)
-	for _, i := range s.index.Candidates(buf[:0], profile, pod, namespace) {
+	candidates := s.index.Candidates(buf[:0], profile, pod, namespace)
+	for _, i := range candidates {
 		if e := s.Entries[i]; e.matches(profile, pod, namespace) {
 			list = append(list, e)
 		}
 	}
-	return list
+	return list, s.index.Cost() + len(candidates)
 }
 
 // Matches says whether one of the set's policies has a say about a pod.
