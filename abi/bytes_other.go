@@ -6,9 +6,9 @@ package abi
 
 import "encoding/binary"
 
-func getU32(b []byte) uint32 { return binary.LittleEndian.Uint32(b) }
+func getU32(b []byte, at uint32) uint32 { return binary.LittleEndian.Uint32(b[at:]) }
 
-func getU64(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
+func getU64(b []byte, at uint32) uint64 { return binary.LittleEndian.Uint64(b[at:]) }
 
 func putU32(b []byte, v uint32) { binary.LittleEndian.PutUint32(b, v) }
 

@@ -75,6 +75,19 @@ func (w *ValueWriter) Strings(at int, l []string) {
 	}
 }
 
+// StringMap writes a map of strings.
+func (w *ValueWriter) StringMap(at int, m map[string]string) {
+	keys := make([]string, 0, len(m))
+	for k := range m {
+		keys = append(keys, k)
+	}
+	sortStrings(keys)
+	first := w.Map(at, len(keys))
+	for i, k := range keys {
+		w.String(w.Key(first+i*EntrySize, k), m[k])
+	}
+}
+
 // Map writes a map of n entries and returns the first; the others follow every
 // EntrySize bytes. Each needs its Key, in ascending order.
 func (w *ValueWriter) Map(at, n int) int {

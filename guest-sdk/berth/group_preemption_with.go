@@ -4,12 +4,7 @@
 
 package berth
 
-import (
-	"cmp"
-	"slices"
-
-	"github.com/berth-scheduler/berth/abi"
-)
+import "github.com/berth-scheduler/berth/abi"
 
 // groupPreemptionPlugin is what a plugin implements of pod_group_post_filter.
 type groupPreemptionPlugin struct {
@@ -47,12 +42,7 @@ func (g *guest) beginPodGroupPostFilter(f frame) {
 	g.beginTalk(func(t *talk) *Status {
 		nodes, s := g.plugin.groupPreemption.impl.PodGroupPostFilter(&PodGroupCycle{&t.cycle, t}, Group{&t.cycle, arg})
 		if len(nodes) > 0 && s.IsSuccess() {
-			pairs := make([]pair, 0, len(nodes))
-			for uid, node := range nodes {
-				pairs = append(pairs, pair{key: uid, value: node})
-			}
-			slices.SortFunc(pairs, func(a, b pair) int { return cmp.Compare(a.key, b.key) })
-			t.cycle.answer("nodes", func(w *abi.ValueWriter, cell int) { writePairs(w, cell, pairs) })
+			t.cycle.answer("nodes", func(w *abi.ValueWriter, cell int) { w.StringMap(cell, nodes) })
 		}
 		return s
 	})
