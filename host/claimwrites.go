@@ -57,7 +57,8 @@ type claimWriter struct {
 	locks *claimLocks
 	holds *claimLock
 	admit func(bytes int) error // see largeClaims
-	read  int                   // bytes
+	read  int                   // bytes of earlier claims
+	last  int                   // bytes of the claim that it holds
 }
 
 type claimWriterKey struct{}
@@ -81,8 +82,8 @@ func (w *claimWriter) send(r *http.Request, to target, next func(*http.Request) 
 // measure fails if the claims have grown too much since Reserve. The pod would keep them while it waits for its volumes.
 func (w *claimWriter) measure(answer *http.Response) (*http.Response, error) {
 	claim, err := io.ReadAll(answer.Body)
-	w.read += len(claim)
-	if err = cmp.Or(err, answer.Body.Close(), w.admit(w.read)); err != nil {
+	w.last = len(claim)
+	if err = cmp.Or(err, answer.Body.Close(), w.admit(w.read+w.last)); err != nil {
 		return nil, err
 	}
 	answer.Body = io.NopCloser(bytes.NewReader(claim))
@@ -110,6 +111,6 @@ func (w *claimWriter) unlock() {
 	if w.holds != nil {
 		<-w.holds.held
 		w.locks.leave(w.holds)
-		w.holds = nil
+		w.holds, w.read, w.last = nil, w.read+w.last, 0
 	}
 }

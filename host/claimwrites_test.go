@@ -109,7 +109,7 @@ func TestClaimWritesInTurn(t *testing.T) {
 
 // The claims were small at Reserve. The first pod goes on to wait for a volume.
 func TestGrownClaims(t *testing.T) {
-	const ordinary = "GET half1, PUT half1/status, GET half2, PUT half2/status"
+	const ordinary = "GET half1, GET half1, PUT half1/status, GET half2, PUT half2/status"
 	const large = ordinary + ", GET half3"
 	inBubble(t, "", func(t *testing.T) {
 		preBind := newStreet(t, "aaab").preBinding()
