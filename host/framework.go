@@ -15,6 +15,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -37,19 +38,23 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		return assumed(pod) && err == nil && now.Spec.NodeName == pod.Spec.NodeName
 	}
 	for name, f := range s.Profiles {
+		plugins := f.ListPlugins()
+		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
+		w := &wrapped{
+			Framework: f, cycles: &h.cycles, cache: s.Cache, queue: q, way: q.way, requests: &h.requests, claims: claimPluginsOf(f, plugins),
+			filters: filters && len(f.Extenders()) == 0, signs: filters || scores,
+		}
+		s.Profiles[name] = w
 		f.SetPodActivator(q)
 		for _, p := range f.EnqueueExtensions() {
-			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
+			switch p := p.(type) {
+			case *defaultpreemption.DefaultPreemption:
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}
 				h.requests.preemptInTurn(p.Executor)
 				q.preemptions = append(q.preemptions, p)
+			case *dynamicresources.DynamicResources:
+				w.listed.showTo(p)
 			}
-		}
-		plugins := f.ListPlugins()
-		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
-		s.Profiles[name] = &wrapped{
-			Framework: f, cycles: &h.cycles, cache: s.Cache, queue: q, way: q.way, requests: &h.requests, claims: claimPluginsOf(f, plugins),
-			filters: filters && len(f.Extenders()) == 0, signs: filters || scores,
 		}
 	}
 }
@@ -81,6 +86,7 @@ type wrapped struct {
 	way      *way
 	requests *requests
 	claims   claimPlugins
+	listed   ownClaims
 	filters  bool // policies do, and no extender after them
 	signs    bool // signatures have Berth's part
 

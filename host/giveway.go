@@ -302,6 +302,9 @@ func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleS
 	if err := f.way.large.admit(pod, premisesOf(state).bytes); err != nil {
 		return fwk.AsStatus(err)
 	}
+	if queue.InGroup(pod) {
+		orderAllocations(state, node)
+	}
 	return f.Framework.RunReservePluginsReserve(ctx, state, pod, node)
 }
 
@@ -367,10 +370,11 @@ func (p placing) Clone() fwk.StateData { return p }
 // RunReservePluginsUnreserve has that time count after all. A pod that is never bound could else take it again and again.
 // After Permit, policies are told last: the pod would keep its devices and volumes while it waits in their lines.
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
-	if lane, isVictim := f.requests.victims.Get(pod.UID); isVictim { // it keeps its node until its claims are free
-		ctx = pace.InLane(ctx, lane.(string))
+	placed, err := state.Read(placingKey)
+	if err != nil {
+		ctx = pace.InLane(ctx, cycleLane)
 	}
-	f.Framework.RunReservePluginsUnreserve(ctx, state, pod, node)
+	f.Framework.RunReservePluginsUnreserve(context.WithValue(ctx, unreservedPod{}, pod.UID), state, pod, node)
 	if f.way.leftovers.has(pod.UID) {
 		f.queue.released(pod, premisesOf(state))
 		f.queue.lostNode(pod, node)
@@ -383,7 +387,7 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	f.way.leftovers.end(pod.UID)
 	f.way.recalls.end(pod.UID)
 	f.way.large.end(pod)
-	if placed, err := state.Read(placingKey); err == nil {
+	if err == nil {
 		f.way.writes.expect(pod)
 		f.way.takeBack(pod, placed.(placing))
 	}

@@ -227,6 +227,9 @@ func (to target) losesNomination(ctx context.Context) bool {
 	return ctx.Value(failedPod{}) == nil && string(to.patch) == `{"status":{"nominatedNodeName":null}}`
 }
 
+// unreservedPod is the key of a UID in a context. This pod keeps its node until its claims are free, and can become a victim meanwhile.
+type unreservedPod struct{}
+
 func (q *requests) lane(ctx context.Context, to target) string {
 	if lane, named := pace.LaneOf(ctx); named {
 		return lane
@@ -234,8 +237,12 @@ func (q *requests) lane(ctx context.Context, to target) string {
 	if to.losesNomination(ctx) {
 		return to.namespace + " loses nominations"
 	}
+	uid, _ := ctx.Value(unreservedPod{}).(types.UID)
 	if to.pod != nil {
-		if lane, isVictim := q.victims.Get(to.pod.UID); isVictim {
+		uid = to.pod.UID
+	}
+	if uid != "" {
+		if lane, isVictim := q.victims.Get(uid); isVictim {
 			return lane.(string)
 		}
 	}

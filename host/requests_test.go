@@ -247,6 +247,37 @@ func TestPostFilterHasOwnLane(t *testing.T) {
 	})
 }
 
+func (c claiming) RunReservePluginsUnreserve(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ string) {
+	c.RunPreBindPlugins(ctx, nil, nil, "")
+}
+
+// A pod frees its claim behind 60 other requests for claims.
+func TestLanesOfUnreserve(t *testing.T) {
+	for name, c := range map[string]struct{ permitted, victim, soon bool }{
+		"in the attempt":         {false, false, true},
+		"after Permit":           {true, false, false},
+		"it is chosen meanwhile": {true, true, true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "aa")
+			j, state, begun := claiming{jammed: l.jam()}, framework.NewCycleState(), time.Now()
+			for range 60 {
+				go j.RunPreBindPlugins(j.ctx, nil, nil, "")
+			}
+			if synctest.Wait(); c.permitted {
+				state.Write(placingKey, placing{})
+			}
+			if c.victim {
+				time.AfterFunc(time.Second, func() { j.hurry(l.pods[1], "b") })
+			}
+			(&wrapped{Framework: j, requests: j.requests, way: l.way}).RunReservePluginsUnreserve(j.ctx, state, l.pods[1], "n")
+			if took := time.Since(begun); (took < 10*time.Second) != c.soon {
+				t.Errorf("want it sent soon: %t, got %s", c.soon, took)
+			}
+		})
+	}
+}
+
 type preemptor struct {
 	preemption.ExecutorPreemptor
 	pod *v1.Pod

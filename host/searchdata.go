@@ -57,10 +57,22 @@ func dropSearchData(state fwk.CycleState, node string) {
 	}
 }
 
-// privateField follows a path of fields from a plugin's state. The result can be set. It isn't valid if there is no such field.
+// privateField is fieldOf a plugin's state.
 func privateField(state fwk.CycleState, key fwk.StateKey, path ...string) reflect.Value {
 	data, _ := state.Read(key)
-	field := reflect.ValueOf(data)
+	return fieldOf(reflect.ValueOf(data), path...)
+}
+
+// valueOf is the zero value if a field is missing or has another type.
+func valueOf[T any](field reflect.Value) (value T) {
+	if field.IsValid() {
+		value, _ = reflect.TypeAssert[T](field)
+	}
+	return value
+}
+
+// fieldOf follows a path of fields, also private ones. The result can be set. It isn't valid if there is no such field.
+func fieldOf(field reflect.Value, path ...string) reflect.Value {
 	for _, name := range path {
 		if field = reflect.Indirect(field); field.Kind() != reflect.Struct {
 			return reflect.Value{}

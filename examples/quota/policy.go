@@ -27,7 +27,8 @@ const byNamespace = "namespace"
 
 // elastic is the plugin.
 type elastic struct {
-	divided []berth.Symbol // of the config
+	divided       []berth.Symbol // of the config
+	groupsPreempt bool           // of the config
 
 	claims  claims // of nominated pods
 	kept    claims // of pods that aren't nominated, such as borrowers
@@ -40,10 +41,11 @@ func newElastic() *elastic {
 }
 
 var (
-	_ berth.PreFilterNodesPlugin = &elastic{}
-	_ berth.PreFilterExtensions  = &elastic{}
-	_ berth.FilterPlugin         = &elastic{}
-	_ berth.PostFilterPlugin     = &elastic{}
+	_ berth.PreFilterNodesPlugin     = &elastic{}
+	_ berth.PreFilterExtensions      = &elastic{}
+	_ berth.FilterPlugin             = &elastic{}
+	_ berth.PostFilterPlugin         = &elastic{}
+	_ berth.PodGroupPostFilterPlugin = &elastic{}
 )
 
 // Config is the policy's config.
@@ -51,6 +53,8 @@ func (p *elastic) Config() berth.Properties {
 	return berth.Properties{
 		berth.Property("dividedResources", &p.divided, berth.ListOf(berth.Name())).
 			Doc("resources that another policy divides within a node, as gpu-share does"),
+		berth.Property("podGroupsPreempt", &p.groupsPreempt, berth.Bool()).Default(false).
+			Doc("whether PodGroups preempt by priority, even pods within their minimum"),
 	}
 }
 

@@ -160,13 +160,10 @@ func lostDevice(t *testing.T, e Engine) {
 	w.Waiting(claiming(stale, "shared"))
 
 	w.remove(runs)
-	shared, tracker := w.claim("shared"), w.Scheduler.Profiles[profile].SharedDRAManager().ResourceClaims()
+	shared := w.claim("shared")
 	shared.Status = resourceapi.ResourceClaimStatus{} // as Kubernetes' controller does
 	w.put(shared)
-	allFree := func() bool {
-		taken, err := tracker.ListAllAllocatedDevices()
-		return err == nil && len(taken) == 0
-	}
+	allFree := func() bool { return w.taken() == 0 }
 	w.Eventually("the claim is deallocated", allFree)
 	w.Waiting(claiming(pair[0], "shared"))
 	w.remove(stale)

@@ -4,10 +4,13 @@ package conformance
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/kubernetes/pkg/features"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/host"
@@ -48,6 +51,40 @@ func testLoans(t *testing.T, e Engine) {
 			if n := w.Events.count("owner: FailedScheduling: ", "nominated to node n"); n != 1 {
 				t.Errorf("want the first nomination to last, got %d", n)
 			}
+		})
+	}
+}
+
+// testGroupLoans has a PodGroup want the node of a pod that is within its minimum.
+func testGroupLoans(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	for name, c := range map[string]struct {
+		borrower, config string
+		preempts         bool
+	}{
+		"with a quota":    {"default", "", false},
+		"without a quota": {"another", "", true},
+		"by config":       {"default", "podGroupsPreempt: true", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			group := st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(1).Priority(10).Obj()
+			member := pod("member").PodGroupName("g").Priority(10).Req(cpus(1)).Obj()
+			w := e.NewWorld(t, Setting{
+				Run: true, Fit: true, Gang: true, Objects: append(objects(node("n", "a", 4)), group, pod("sure").Namespace("owner").Node("n").Req(cpus(4)).Obj()),
+				Options: host.Options{Dynamic: withQuotas("cpu", map[string]string{"owner": "4", c.borrower: "0"})},
+			})
+			w.Load(Policy{
+				Name: "quota", Module: goGuest(t, quotas), Config: "{" + c.config + "}",
+				Fields: "permissions: [{resource: example.com/v1alpha1/quotas}, {action: evict}, {action: reclaim}]",
+			})
+			if w.Create(member); c.preempts {
+				w.Bound(member)
+				return
+			}
+			w.Eventually("the group's condition has the reason", func() bool {
+				now, err := w.Client.SchedulingV1beta1().PodGroups("default").Get(w.ctx, "g", metav1.GetOptions{})
+				return err == nil && strings.Contains(fmt.Sprint(now.Status.Conditions), "a pod group with a quota can't preempt")
+			})
 		})
 	}
 }

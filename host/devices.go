@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"reflect"
+	"slices"
+	"sync/atomic"
+
+	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
+)
+
+// This file corrects three errors of DynamicResources in Kubernetes 1.37, with which one tenant can harm others.
+// It needs private fields: see RATIONALE.md. testDevices fails if these change.
+
+// ownClaims is the plugin's view of claims. For a pod with an extended resource, it lists all claims in search of one
+// that it made in an earlier attempt, and goes by metadata that any user can write. A forged claim would keep the
+// pod of another namespace pending, or be copied for each node.
+type ownClaims struct {
+	fwk.ResourceClaimTracker
+	pod atomic.Pointer[v1.Pod] // in PreFilter
+}
+
+type withOwnClaims struct {
+	fwk.SharedDRAManager
+	claims *ownClaims
+}
+
+func (m withOwnClaims) ResourceClaims() fwk.ResourceClaimTracker { return m.claims }
+
+// showTo is called before the scheduler runs.
+func (o *ownClaims) showTo(plugin fwk.Plugin) {
+	field := fieldOf(reflect.ValueOf(plugin), "draManager")
+	if m := valueOf[fwk.SharedDRAManager](field); m != nil {
+		o.ResourceClaimTracker = m.ResourceClaims()
+		field.Set(reflect.ValueOf(withOwnClaims{m, o}))
+	}
+}
+
+// List has only claims that hold devices for the pod. Users can't write the status that says so.
+func (o *ownClaims) List() ([]*resourceapi.ResourceClaim, error) {
+	all, err := o.ResourceClaimTracker.List()
+	pod := o.pod.Load()
+	if pod == nil {
+		return all, err
+	}
+	isPod := func(user resourceapi.ResourceClaimConsumerReference) bool { return user.UID == pod.UID }
+	return slices.DeleteFunc(all, func(c *resourceapi.ResourceClaim) bool {
+		return c.Namespace != pod.Namespace || len(c.Spec.Devices.Requests) == 0 || !slices.ContainsFunc(c.Status.ReservedFor, isPod)
+	}), err
+}
+
+// claimsIn are the plugin's versions of a pod's claims. The one for extended resources is the last.
+func claimsIn(state fwk.CycleState) []*resourceapi.ResourceClaim {
+	return valueOf[[]*resourceapi.ResourceClaim](privateField(state, pluginnames.DynamicResources, "claims", "claims"))
+}
+
+// orderAllocations is called before Reserve, which takes a node's allocations in the order of the claims. Filter puts
+// those last that the pod shares with earlier pods of its group. It would get devices that still count as free.
+func orderAllocations(state fwk.CycleState, node string) {
+	notes, byNode := privateField(state, pluginnames.DynamicResources, "informationsForClaim"), privateField(state, pluginnames.DynamicResources, "nodeAllocations")
+	if notes.Kind() != reflect.Slice || byNode.Kind() != reflect.Map {
+		return
+	}
+	var shared []*resourceapi.AllocationResult // nil for the pod's own
+	for i, claim := range claimsIn(state) {
+		if claim.Status.Allocation == nil {
+			shared = append(shared, valueOf[*resourceapi.AllocationResult](fieldOf(notes.Index(i), "allocation")))
+		}
+	}
+	found := byNode.MapIndex(reflect.ValueOf(node))
+	if !found.IsValid() || !slices.Contains(shared, nil) { // as after an earlier Reserve
+		return
+	}
+	entry := reflect.New(found.Type()) // that of a map has no address
+	entry.Elem().Set(found)
+	results := valueOf[[]resourceapi.AllocationResult](fieldOf(entry, "allocationResults"))
+	own := slices.Clone(results)
+	for i := range min(len(results), len(shared)) {
+		if shared[i] != nil {
+			results[i] = *shared[i]
+		} else {
+			results[i], own = own[0], own[1:]
+		}
+	}
+}
+
+// keepClaims returns what to call after PreBind, which reads claims again by name. If a user has replaced one,
+// Unreserve would free the devices of the new claim. Those of the old one would stay taken until a restart.
+func keepClaims(state fwk.CycleState) (restore func()) {
+	claims := claimsIn(state)
+	uids := make([]types.UID, min(len(claims), valueOf[int](privateField(state, pluginnames.DynamicResources, "claims", "numUserOwned"))))
+	for i := range uids {
+		uids[i] = claims[i].UID
+	}
+	return func() {
+		for i, uid := range uids {
+			if c := claims[i]; c.UID != uid {
+				claims[i] = &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: c.Namespace, Name: c.Name, UID: uid}}
+			}
+		}
+	}
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conformance
+
+import (
+	"fmt"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
+)
+
+// testDevices has tenants use the errors of DynamicResources that host/devices.go corrects.
+func testDevices(t *testing.T, e Engine) {
+	t.Run("claims for extended resources", func(t *testing.T) { extendedClaims(t, e) })
+	t.Run("a group has shared and own claims", func(t *testing.T) { mixedClaims(t, e) })
+	t.Run("a claim is replaced in PreBind", func(t *testing.T) { replacedClaim(t, e) })
+}
+
+func (w *World) tracker() fwk.ResourceClaimTracker {
+	return w.Scheduler.Profiles[profile].SharedDRAManager().ResourceClaims()
+}
+
+// taken counts the devices that the scheduler gives to no further claim. It is -1 during a change.
+func (w *World) taken() int {
+	devices, err := w.tracker().ListAllAllocatedDevices()
+	if err != nil {
+		return -1
+	}
+	return len(devices)
+}
+
+// extendedClaims has a claim that looks as if the scheduler had made it for a pod. Only a real one is deleted.
+func extendedClaims(t *testing.T, e Engine) {
+	for name, c := range map[string]struct {
+		namespace                   string
+		requests, reserved, deleted bool
+	}{
+		"of an earlier attempt": {"default", true, true, true},
+		"of another namespace":  {"evil", true, true, false},
+		"without a status":      {"default", true, false, false},
+		"without requests":      {"default", false, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := pod("p").Req(map[v1.ResourceName]string{"deviceclass.resource.kubernetes.io/gpu": "1"}).Obj()
+			claim := &resourceapi.ResourceClaim{ObjectMeta: stored(c.namespace, "old")}
+			claim.Annotations = map[string]string{resourceapi.ExtendedResourceClaimAnnotation: "true"}
+			claim.OwnerReferences = []metav1.OwnerReference{{Name: p.Name, UID: p.UID, Controller: new(true)}}
+			if c.requests {
+				claim.Spec = st.MakeResourceClaim().Request("gpu").Spec
+			}
+			if c.reserved {
+				claim.Status.Allocation, claim.Status.ReservedFor = &resourceapi.AllocationResult{}, []resourceapi.ResourceClaimConsumerReference{{UID: p.UID}}
+			}
+			w := withDevices(t, e, Setting{Objects: []runtime.Object{claim}}, "unused")
+			w.Load(binding(t, "default", "{permit: wait}", ""))
+			w.Waiting(p)
+			if _, err := w.tracker().Get(c.namespace, claim.Name); (err != nil) != c.deleted || w.taken() != 1 {
+				t.Errorf("want one device taken and the claim deleted: %t, got %d and %v", c.deleted, w.taken(), err)
+			}
+		})
+	}
+}
+
+// mixedClaims has each pod name the shared claim between two of its own.
+func mixedClaims(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	names := []string{"shared", "a0", "b0", "a1", "b1"}
+	w := withDevices(t, e, Setting{Gang: true, Objects: []runtime.Object{gang("g", 2)}}, names...)
+	w.Load(binding(t, "default", "{permit: wait}", ""))
+	pods := members("g", 2)
+	for i, p := range pods {
+		for _, name := range []string{fmt.Sprint("a", i), "shared", fmt.Sprint("b", i)} {
+			p.Spec.ResourceClaims = append(p.Spec.ResourceClaims, v1.PodResourceClaim{Name: name, ResourceClaimName: &name})
+		}
+	}
+	w.Create(pods...)
+	w.Eventually("both pods wait", func() bool { return w.waits(pods[0]) && w.waits(pods[1]) })
+	if w.taken() != len(names) {
+		t.Errorf("want %d devices taken, got %d", len(names), w.taken())
+	}
+}
+
+// replacedClaim has a pod wait for the binding conditions of a device. Its new claim says that they have failed.
+func replacedClaim(t *testing.T, e Engine) {
+	slice := st.MakeResourceSlice("n1", "slow.example.com").Device("gpu").Obj()
+	slice.Spec.Devices[0].BindingConditions, slice.Spec.Devices[0].BindingFailureConditions = []string{"Ready"}, []string{"Broken"}
+	claim := st.MakeResourceClaim().Request("gpu").Obj()
+	claim.ObjectMeta = stored("default", "c")
+	w, p := withDevices(t, e, Setting{Objects: []runtime.Object{slice, claim}}), claiming(pod("p").Obj(), claim.Name)
+	w.Create(p)
+	w.Eventually("the pod waits for its device", func() bool { return w.Events.has("p: ", "waiting for binding conditions") })
+
+	next := w.claim(claim.Name)
+	device := next.Status.Allocation.Devices.Results[0]
+	next.UID, next.Status.Devices = "next", []resourceapi.AllocatedDeviceStatus{{
+		Driver: device.Driver, Pool: device.Pool, Device: device.Device, Conditions: []metav1.Condition{{Type: "Broken", Status: metav1.ConditionTrue}},
+	}}
+	w.put(next)
+	w.Pending(p, "binding failed")
+	if w.tracker().GetPendingAllocation(claim.UID) != nil {
+		t.Error("want the old claim's device free, got it taken")
+	}
+}
