@@ -23,7 +23,7 @@ type claimPlugins struct {
 	volumes      fwk.PreFilterPlugin
 	devices      fwk.PostFilterPlugin
 	groupDevices fwk.PodGroupPostFilterPlugin
-	tracker      fwk.ResourceClaimTracker // for allocations.go
+	tracker      fwk.ResourceClaimTracker // for allocations.go and devices.go
 }
 
 func claimPluginsOf(f framework.Framework, enabled *config.Plugins) (c claimPlugins) {

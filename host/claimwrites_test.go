@@ -15,6 +15,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/client-go/util/flowcontrol"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -58,7 +59,7 @@ func (w writing) RunPreBindPlugins(ctx context.Context, _ fwk.CycleState, pod *v
 // preBinding returns a function that runs PreBind for a pod. No lock may be left after the test.
 func (l *street) preBinding() func(pod int, steps string) error {
 	q := &requests{
-		next: claimServer{}, lanes: pace.Lanes{Rate: flowcontrol.NewFakeAlwaysRateLimiter()},
+		next: claimServer{}, lanes: pace.Lanes{Rate: flowcontrol.NewFakeAlwaysRateLimiter()}, victims: cache.NewExpiring(),
 		cycles: l.way.cycles, pods: l.handle.Factory.Core().V1().Pods().Lister(),
 	}
 	l.t.Cleanup(func() {

@@ -9,7 +9,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
@@ -42,16 +41,16 @@ func (o *ownClaims) showTo(plugin fwk.Plugin) {
 	}
 }
 
-// List has only claims that hold devices for the pod. Users can't write the status that says so.
+// List leaves out other namespaces, and claims without requests, which the plugin would take for its template.
+// Any other forged claim is just deleted.
 func (o *ownClaims) List() ([]*resourceapi.ResourceClaim, error) {
 	all, err := o.ResourceClaimTracker.List()
 	pod := o.pod.Load()
 	if pod == nil {
 		return all, err
 	}
-	isPod := func(user resourceapi.ResourceClaimConsumerReference) bool { return user.UID == pod.UID }
 	return slices.DeleteFunc(all, func(c *resourceapi.ResourceClaim) bool {
-		return c.Namespace != pod.Namespace || len(c.Spec.Devices.Requests) == 0 || !slices.ContainsFunc(c.Status.ReservedFor, isPod)
+		return c.Namespace != pod.Namespace || len(c.Spec.Devices.Requests) == 0
 	}), err
 }
 
@@ -90,19 +89,21 @@ func orderAllocations(state fwk.CycleState, node string) {
 	}
 }
 
-// keepClaims returns what to call after PreBind, which reads claims again by name. If a user has replaced one,
-// Unreserve would free the devices of the new claim. Those of the old one would stay taken until a restart.
-func keepClaims(state fwk.CycleState) (restore func()) {
-	claims := claimsIn(state)
-	uids := make([]types.UID, min(len(claims), valueOf[int](privateField(state, pluginnames.DynamicResources, "claims", "numUserOwned"))))
-	for i := range uids {
-		uids[i] = claims[i].UID
+// claimUIDs are those of the claims that a pod names.
+func claimUIDs(state fwk.CycleState) (uids []types.UID) {
+	named := valueOf[int](privateField(state, pluginnames.DynamicResources, "claims", "numUserOwned"))
+	for _, claim := range claimsIn(state)[:named] {
+		uids = append(uids, claim.UID)
 	}
-	return func() {
-		for i, uid := range uids {
-			if c := claims[i]; c.UID != uid {
-				claims[i] = &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: c.Namespace, Name: c.Name, UID: uid}}
-			}
+	return uids
+}
+
+// freeReplaced is called after PreBind, which reads claims again by name. If a user has replaced one,
+// Unreserve knows only the new claim. The devices of the old one would stay taken until a restart.
+func (c claimPlugins) freeReplaced(state fwk.CycleState, before []types.UID) {
+	for i, uid := range claimUIDs(state) {
+		if uid != before[i] {
+			c.tracker.MaybeRemoveClaimPendingAllocation(before[i], false)
 		}
 	}
 }

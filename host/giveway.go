@@ -59,6 +59,7 @@ type way struct {
 	times  locked.Value[attemptTimes]
 	writes statusWrites
 	group  wholeGroup
+	rouses func(*v1.Pod) bool // some of its policies have to start first
 
 	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack
 
@@ -92,6 +93,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(),
 	}
+	w.rouses = func(pod *v1.Pod) bool { return h.rouse(h.cycles.Active.Load(), pod.Spec.SchedulerName, pod) != nil }
 	h.requests.wrote = w.wrote
 	return w
 }
@@ -122,7 +124,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			return true
 		})
 		switch {
-		case slices.ContainsFunc(pods, w.writes.has):
+		case slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
 		case w.piledUp(pods):
 			w.tell(pods, "deleted pods of this namespace are still being cleaned up")
 		case !w.cycles.HasPolicies() || w.begin(pods):
@@ -371,10 +373,10 @@ func (p placing) Clone() fwk.StateData { return p }
 // After Permit, policies are told last: the pod would keep its devices and volumes while it waits in their lines.
 func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) {
 	placed, err := state.Read(placingKey)
-	if err != nil {
+	if err != nil { // all pods wait for this attempt
 		ctx = pace.InLane(ctx, cycleLane)
 	}
-	f.Framework.RunReservePluginsUnreserve(context.WithValue(ctx, unreservedPod{}, pod.UID), state, pod, node)
+	f.Framework.RunReservePluginsUnreserve(onBehalfOf(ctx, pod), state, pod, node)
 	if f.way.leftovers.has(pod.UID) {
 		f.queue.released(pod, premisesOf(state))
 		f.queue.lostNode(pod, node)

@@ -106,6 +106,7 @@ type Host struct {
 	leftovers  leftovers
 	recalls    recalls
 	awake      run.Awake
+	rousing    locked.Value[pace.Budget] // in seconds; see rouseBurst
 	shadow     *shadow.Observer
 	ungated    ungated
 	deleted    locked.Value[[]types.UID]   // pods; see forgetAgain

@@ -78,15 +78,15 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 	if err := lost(); err != nil {
 		return fwk.AsStatus(err)
 	}
-	if len(pod.Spec.ResourceClaims) > 0 {
-		defer keepClaims(state)()
+	if f.claims.tracker != nil {
+		defer f.claims.freeReplaced(state, claimUIDs(state))
 	}
 	if len(pod.Spec.ResourceClaims) > 0 && f.requests.shared() {
 		w := &claimWriter{locks: &f.requests.claims, admit: func(bytes int) error { return f.way.large.admit(pod, bytes) }}
 		defer w.unlock()
 		ctx = context.WithValue(ctx, claimWriterKey{}, w)
 	}
-	return f.Framework.RunPreBindPlugins(f.requests.whileExists(mootIf(ctx, lost), errDeleted, pod), state, pod, node)
+	return f.Framework.RunPreBindPlugins(f.requests.whileExists(mootIf(onBehalfOf(ctx, pod), lost), errDeleted, pod), state, pod, node)
 }
 
 // preemptInTurn has the requests of kube-scheduler's own preemption take the turns of the preemptor.

@@ -3,9 +3,7 @@
 package host
 
 import (
-	"cmp"
 	"context"
-	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -62,26 +60,18 @@ type gating struct {
 func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 	h := b.host
 	var buf [8]*run.Entry
-	matching, comparisons := set.Compare(buf[:0], b.profile, pod)
-	work := comparisons / queue.ComparedPerServed
-	if slices.ContainsFunc(matching, func(e *run.Entry) bool { return gates(e) || isResting(e) }) {
-		work += len(matching)
+	gates := set.Gates(buf[:0], b.profile, pod)
+	if len(gates) > 0 {
+		h.desk.Served(pod, len(gates))
 	}
-	if work > 0 {
-		h.desk.Served(pod, work)
-	}
-	if e, why := set.UnknownNamespace(matching, pod); e != nil {
+	if e, why := set.UnknownNamespace(b.profile, pod); e != nil {
 		return gating{by: e, status: fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)}, true
 	}
-	if e := h.rouse(matching, pod); e != nil {
+	if e := h.rouseInTime(set, b.profile, pod); e != nil {
 		return gating{by: e, status: e.Version.Aside.Wait}, true
 	}
-	now := h.world.Clock()
-	for _, e := range matching {
-		if !gates(e) {
-			continue
-		}
-		v, blocked := e.AvailableAt(abi.PreEnqueue, pod.Namespace, now)
+	for _, e := range gates {
+		v, blocked := e.AvailableAt(abi.PreEnqueue, pod.Namespace, h.world.Clock())
 		switch {
 		case blocked != nil:
 			return gating{e, true, blocked}, true
@@ -99,10 +89,6 @@ func (b *Berth) gateOf(set *run.ActiveSet, pod *v1.Pod) (gating, bool) {
 	}
 	return gating{}, true
 }
-
-func gates(e *run.Entry) bool { return e.Version != nil && e.Version.Points[abi.PreEnqueue] }
-
-func isResting(e *run.Entry) bool { return e.Version != nil && e.Version.Resting.Load() }
 
 // askPreEnqueue asks one policy: nil if the pod passes.
 func (b *Berth) askPreEnqueue(v *run.Version, pod *v1.Pod) *fwk.Status {
@@ -137,30 +123,4 @@ func (h *Host) noteGate(set *run.ActiveSet, g gating, pod *v1.Pod) {
 	if current != set && !current.Has(g.by) || g.quarantined && !g.by.Version.OutFor(pod, h.world.Clock()) {
 		h.desk.Wake(pod)
 	}
-}
-
-// rouse has the policies that match a pod and rest start again, if there are any, and
-// returns one of them. The pod stays out of the queue until they have: nobody else
-// waits for it, which takes some 10 ms for each, and 200 ms where the code was given
-// back, too.
-func (h *Host) rouse(matching []*run.Entry, pod *v1.Pod) *run.Entry {
-	var resting []*run.Version
-	var first *run.Entry
-	for _, e := range matching {
-		if v := e.Version; isResting(e) && !v.OutFor(pod, h.world.Clock()) && v.Retain() {
-			resting = append(resting, v)
-			first = cmp.Or(first, e)
-		}
-	}
-	if first == nil {
-		return nil
-	}
-	h.world.Closing.Go(func() {
-		for _, v := range resting {
-			v.Rouse()
-			v.Release()
-		}
-		h.desk.Wake(pod)
-	})
-	return first
 }

@@ -4,8 +4,6 @@ package host
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"testing"
 	"time"
 
@@ -104,52 +102,4 @@ func TestRetries(t *testing.T) {
 	if !r.Forget("p") || r.Forget("p") || r.Next("p") != time.Second {
 		t.Error("want it to begin anew")
 	}
-}
-
-// One event moves many pods. No policy has pre_enqueue.
-func TestComparisonsCount(t *testing.T) {
-	const byLabel, many = "podSelector: {matchLabels: {l%05x: ''}}", 5000
-	for name, c := range map[string]struct {
-		match            string
-		policies, labels int
-		resting          bool
-		atOnce           int
-	}{
-		"few policies":       {byLabel, queue.ComparedPerServed - 1, 200, false, many},
-		"other namespaces":   {"namespaces: [n%d]", 200, 0, false, many},
-		"all their labels":   {byLabel, 200, 200, false, 10},
-		"none of the labels": {byLabel, 200, 0, false, 86},
-		"not in the index":   {"podSelector: {matchExpressions: [{key: l%d, operator: Exists}]}", 200, 0, false, 11},
-		"a policy rests":     {byLabel, 1, 1, true, queue.ServedAtOnce},
-	} {
-		inBubble(t, name, func(t *testing.T) {
-			var entries []*run.Entry
-			for i := range c.policies {
-				v := runtest.Version(t, fmt.Sprint("p", i), fmt.Sprintf("match: {"+c.match+"}", i), abi.Filter)
-				if v.Resting.Store(c.resting); c.resting {
-					v.Release() // it has no module to start
-				}
-				entries = append(entries, runtest.Entry(v))
-			}
-			h, b, _ := testHost(entries...)
-			defer h.world.Closing.Wait()
-			h.openGate("test")
-			pod, served := hosttest.Pod("p"), 0
-			pod.Labels = manyLabels(c.labels)
-			for served < many && !errors.Is(b.PreEnqueue(t.Context(), pod).AsError(), run.ErrNotAskedYet) {
-				served++
-			}
-			if served != c.atOnce {
-				t.Errorf("want %d pods served at once, got %d", c.atOnce, served)
-			}
-		})
-	}
-}
-
-func manyLabels(n int) map[string]string {
-	labels := make(map[string]string, n)
-	for i := range n {
-		labels[fmt.Sprintf("l%05x", i)] = ""
-	}
-	return labels
 }

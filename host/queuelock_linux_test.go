@@ -232,6 +232,14 @@ func worstHolding(b *testing.B, own *v1.Pod, moves bool) (at holding) {
 	return at
 }
 
+func manyLabels(n int) map[string]string {
+	labels := make(map[string]string, n)
+	for i := range n {
+		labels[fmt.Sprintf("l%05x", i)] = ""
+	}
+	return labels
+}
+
 // lock is for how long the queue is locked for each of some events, in order of size.
 func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) []time.Duration {
 	fields := "config: {how: '" + hows[h.How] + "'}\n"
@@ -302,11 +310,14 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 		return min(worked+waited(b, x.versions)-waitedBefore, passed)
 	}
 	var longest time.Duration
-	timed.around = func(work func()) {
+	rest := func(rests bool) {
 		for _, e := range entries {
-			e.Version.Resting.Store(h.Resting)
-			defer e.Version.Resting.Store(false)
+			e.Version.Resting.Store(rests)
 		}
+	}
+	timed.around = func(work func()) {
+		rest(h.Resting)
+		defer rest(false)
 		longest = max(longest, locked(work))
 	}
 	took := make([]time.Duration, events)

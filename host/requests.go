@@ -227,8 +227,13 @@ func (to target) losesNomination(ctx context.Context) bool {
 	return ctx.Value(failedPod{}) == nil && string(to.patch) == `{"status":{"nominatedNodeName":null}}`
 }
 
-// unreservedPod is the key of a UID in a context. This pod keeps its node until its claims are free, and can become a victim meanwhile.
-type unreservedPod struct{}
+type behalfKey struct{}
+
+// onBehalfOf is for the requests about a pod's claims and volumes. The pod can become a victim while they wait,
+// and a volume has no namespace of its own.
+func onBehalfOf(ctx context.Context, pod *v1.Pod) context.Context {
+	return context.WithValue(ctx, behalfKey{}, pod)
+}
 
 func (q *requests) lane(ctx context.Context, to target) string {
 	if lane, named := pace.LaneOf(ctx); named {
@@ -237,14 +242,12 @@ func (q *requests) lane(ctx context.Context, to target) string {
 	if to.losesNomination(ctx) {
 		return to.namespace + " loses nominations"
 	}
-	uid, _ := ctx.Value(unreservedPod{}).(types.UID)
-	if to.pod != nil {
-		uid = to.pod.UID
-	}
-	if uid != "" {
-		if lane, isVictim := q.victims.Get(uid); isVictim {
+	pod, _ := ctx.Value(behalfKey{}).(*v1.Pod)
+	if pod = cmp.Or(to.pod, pod); pod != nil {
+		if lane, isVictim := q.victims.Get(pod.UID); isVictim {
 			return lane.(string)
 		}
+		to.namespace = pod.Namespace
 	}
 	return to.namespace + "/" + to.resource + "/" + to.action
 }

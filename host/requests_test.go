@@ -278,6 +278,29 @@ func TestLanesOfUnreserve(t *testing.T) {
 	}
 }
 
+// bindingVolume is a framework that updates a PersistentVolume.
+type bindingVolume struct{ claiming }
+
+func (b bindingVolume) RunPreBindPlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ string) *fwk.Status {
+	_, _, err := jammed{b.requests, ctx, ""}.send(http.MethodPut, "/api/v1/persistentvolumes/v")
+	return fwk.AsStatus(err)
+}
+
+func TestLanesOfVolumes(t *testing.T) {
+	inBubble(t, "beside 60 of another namespace", func(t *testing.T) {
+		l := newStreet(t, "ab")
+		j, begun := l.jam(), time.Now()
+		f := &wrapped{Framework: bindingVolume{claiming{jammed: j}}, requests: j.requests}
+		for range 60 {
+			go f.RunPreBindPlugins(j.ctx, framework.NewCycleState(), l.pods[0], "n")
+		}
+		synctest.Wait()
+		if s := f.RunPreBindPlugins(j.ctx, framework.NewCycleState(), l.pods[1], "n"); s != nil || time.Since(begun) > 5*time.Second {
+			t.Errorf("want it sent soon, got %v after %s", s, time.Since(begun))
+		}
+	})
+}
+
 type preemptor struct {
 	preemption.ExecutorPreemptor
 	pod *v1.Pod

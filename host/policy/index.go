@@ -116,9 +116,6 @@ func (p *Policy) conditions() (all [][]term) {
 	return all
 }
 
-// Cost is the time that Candidates takes for any pod, in calls of Matches. One is as slow as looking for about eight labels.
-func (x *Index) Cost() int { return (len(x.labels) + len(x.namespaceLabels)) / 8 }
-
 // Candidates appends the policies that may match a pod to a list, in their order.
 // Matches, which takes the same labels of the pod's namespace, tells whether they do.
 func (x *Index) Candidates(list []int, profile string, pod *v1.Pod, namespace labels.Set) []int {

@@ -27,16 +27,6 @@ const (
 	servedSecond = 25_000
 )
 
-// ComparedPerServed is how many comparisons of a pod with a policy's match count as one. Users choose their
-// labels, and thereby how many there are. With fewer, only pods that a policy may gate count. [measured: queue_lock_ms]
-const ComparedPerServed = 8
-
-// mayDelay says whether the desk can delay any pod at any time, and must therefore know its back-off.
-func (d *Desk) mayDelay() bool {
-	set := d.cycles.Active.Load()
-	return set.Asides > 0 || len(set.Entries) >= ComparedPerServed
-}
-
 // backlog is the pods that were put off. It is safe for concurrent use.
 type backlog struct {
 	mu      sync.Mutex
@@ -49,7 +39,7 @@ type backlog struct {
 	coming  map[fwk.EntityKey]int  // on their way back: they aren't put off again
 }
 
-// Served counts the work for a pod under the queue's lock, in matching policies.
+// Served counts the policies that are to be asked about a pod under the queue's lock.
 func (d *Desk) Served(pod *v1.Pod, policies int) {
 	b, priority := &d.backlog, corev1.PodPriority(pod)
 	b.mu.Lock()
@@ -63,7 +53,7 @@ func (d *Desk) Served(pod *v1.Pod, policies int) {
 // PutOff is the status of a pod that must come again, which the desk sees to; nil if it is served
 // now. A group comes again as a whole, since all of its pods must pass at once.
 func (d *Desk) PutOff(pod *v1.Pod) *fwk.Status {
-	if len(d.cycles.Active.Load().Entries) == 0 {
+	if d.cycles.Active.Load().Asides == 0 {
 		return nil
 	}
 	b, priority := &d.backlog, corev1.PodPriority(pod)

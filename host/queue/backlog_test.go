@@ -54,14 +54,14 @@ func (q *gatingQueue) move(pods []*v1.Pod) (passed int) {
 func TestBacklog(t *testing.T) {
 	const many = 5000
 	for name, c := range map[string]struct {
-		policies []*run.Entry
-		atOnce   int
+		point  abi.Point
+		atOnce int
 	}{
-		"a gate":    {[]*run.Entry{runtest.Entry(runtest.Version(t, "p", "", abi.PreEnqueue))}, ServedAtOnce + 1},
-		"no policy": {nil, many},
+		"a gate":  {abi.PreEnqueue, ServedAtOnce + 1},
+		"no gate": {abi.Filter, many},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h, _ := testHost(c.policies...)
+			h, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", c.point)))
 			q := &gatingQueue{desk: &h.desk, lock: make(chan struct{}, 1)}
 			h.world.Handle = q
 			pods := make([]*v1.Pod, many)
@@ -127,7 +127,7 @@ func TestBacklogOfGroups(t *testing.T) {
 func TestLineUpPutsNobodyOff(t *testing.T) {
 	var d Desk
 	d.cycles = &run.Cycles{}
-	d.cycles.Active.Store(&run.ActiveSet{Entries: make([]*run.Entry, 1)})
+	d.cycles.Active.Store(&run.ActiveSet{Asides: 1})
 	d.backlog.worked = true // so that the pod stays in line
 	if d.LineUp(&v1.Pod{}); d.PutOff(&v1.Pod{}) != nil {
 		t.Error("want the next pod served, got it put off")
@@ -143,18 +143,4 @@ func TestActivateInParts(t *testing.T) {
 	if want := []int{MaxMoved, MaxMoved, 1}; !slices.Equal(q.turns, want) || q.passed[2*MaxMoved] != pods[0].Name {
 		t.Errorf("want parts of %v with the lowest priority last, got %v", want, q.turns)
 	}
-}
-
-// Many policies can have a pod put off, although none of them is asked by the queue.
-func TestPutOffKeepsBackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h, _ := testHost(slices.Repeat([]*run.Entry{runtest.Entry(runtest.Version(t, "p", "", abi.Filter))}, ComparedPerServed)...)
-		pods := podsOf("a", 2*EarlyBurst)
-		for _, pod := range pods {
-			h.desk.BeginAttempt(pod)
-		}
-		if n := len(h.desk.due("", pods)); n == len(pods) {
-			t.Errorf("want about %d pods back at once, got %d", EarlyBurst, n)
-		}
-	})
 }

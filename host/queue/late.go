@@ -222,11 +222,11 @@ func (d *Desk) answerQuestion(q *Question) *lateAnswer {
 	return r
 }
 
-// BeginAttempt forgets what was known of a pod that is tried. Where the desk may
-// delay pods, the attempt counts for the pod's back-off also if no policy turns it down.
+// BeginAttempt forgets what was known of a pod that is tried. Where the queue asks
+// policies, the attempt counts for the pod's back-off also if no policy turns it down.
 func (d *Desk) BeginAttempt(pod *v1.Pod) {
 	d.Rejections.Clear(pod)
-	if d.mayDelay() {
+	if d.cycles.Active.Load().Asides > 0 {
 		d.Rejections.remember(pod)
 		d.Questions.Forget(pod.UID)
 	}
@@ -235,7 +235,7 @@ func (d *Desk) BeginAttempt(pod *v1.Pod) {
 // FailedInGroup begins the back-off of a pod whose group has had some attempts. The pod itself may not
 // have been tried, and a late answer about it would bring the whole group back at once.
 func (d *Desk) FailedInGroup(pod *v1.Pod, attempts int) {
-	if d.mayDelay() {
+	if d.cycles.Active.Load().Asides > 0 {
 		d.Rejections.failed(pod, attempts)
 	}
 }

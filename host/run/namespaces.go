@@ -45,10 +45,11 @@ func (s *ActiveSet) namespaceOf(pod *v1.Pod) labels.Set {
 
 // UnknownNamespace is why a pod whose namespace isn't known must wait, if that matters to
 // one of the policies that match it so far: that policy.
-func (s *ActiveSet) UnknownNamespace(matching []*Entry, pod *v1.Pod) (by *Entry, why string) {
+func (s *ActiveSet) UnknownNamespace(profile string, pod *v1.Pod) (by *Entry, why string) {
 	if !s.SelectsNamespaces || s.namespaceOf(pod) != nil {
 		return nil, ""
 	}
+	matching := s.Matching(nil, profile, pod)
 	i := slices.IndexFunc(matching, func(e *Entry) bool { return e.Policy.SelectsNamespaces() })
 	if i < 0 {
 		return nil, ""

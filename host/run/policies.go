@@ -25,11 +25,27 @@ type ActiveSet struct {
 	Serial  uint64
 	Entries []*Entry // by order, then name
 	Asides  int      // of them, how many the queue asks
-	index   *policy.Index
+	all     indexed
+	gates   indexed // those with pre_enqueue
 	weights weights // at Score
+	keys    *Entry  // see KeyGiver
 
 	SelectsNamespaces bool                        // some policy goes by their labels
 	Namespaces        corelisters.NamespaceLister // nil where there is no API server
+}
+
+// indexed are some policies in their order.
+type indexed struct {
+	entries []*Entry
+	index   *policy.Index
+}
+
+func indexOf(entries []*Entry) indexed {
+	policies := make([]*policy.Policy, len(entries))
+	for i, e := range entries {
+		policies[i] = e.Policy
+	}
+	return indexed{entries, policy.NewIndex(policies)}
 }
 
 // weights are sums of the weights of scoring policies.
@@ -60,9 +76,8 @@ func NewActiveSet(serial uint64, entries []*Entry) *ActiveSet {
 		return cmp.Or(cmp.Compare(a.Order, b.Order), cmp.Compare(a.Name, b.Name))
 	})
 	s := &ActiveSet{Serial: serial, Entries: entries}
-	policies := make([]*policy.Policy, len(entries))
-	for i, e := range entries {
-		policies[i] = e.Policy
+	var gates []*Entry
+	for _, e := range entries {
 		s.SelectsNamespaces = s.SelectsNamespaces || e.Policy.SelectsNamespaces()
 		if e.Version == nil || e.Suspend {
 			continue
@@ -70,11 +85,17 @@ func NewActiveSet(serial uint64, entries []*Entry) *ActiveSet {
 		if e.Version.blocksQueue() {
 			s.Asides++
 		}
+		if e.Version.Points[abi.PreEnqueue] {
+			gates = append(gates, e)
+		}
+		if e.Version.Points[abi.QueueKey] {
+			s.keys = cmp.Or(s.keys, e)
+		}
 		if e.Version.Points[abi.Score] {
 			s.weights.add(e.Policy)
 		}
 	}
-	s.index = policy.NewIndex(policies)
+	s.all, s.gates = indexOf(entries), indexOf(gates)
 	return s
 }
 
@@ -93,21 +114,27 @@ func (w *weights) add(p *policy.Policy) {
 
 // Matching appends the entries that have a say about a pod to a list, in their order.
 func (s *ActiveSet) Matching(list []*Entry, profile string, pod *v1.Pod) []*Entry {
-	list, _ = s.Compare(list, profile, pod)
-	return list
+	return s.among(s.all, list, profile, pod)
 }
 
-// Compare is Matching, and also says how many comparisons of the pod with a policy that took.
-func (s *ActiveSet) Compare(list []*Entry, profile string, pod *v1.Pod) (_ []*Entry, comparisons int) {
+// Gates is Matching for policies with pre_enqueue. The others take no time, however many of their labels a
+// pod has. [measured: queue_lock_ms]
+func (s *ActiveSet) Gates(list []*Entry, profile string, pod *v1.Pod) []*Entry {
+	return s.among(s.gates, list, profile, pod)
+}
+
+func (s *ActiveSet) among(some indexed, list []*Entry, profile string, pod *v1.Pod) []*Entry {
+	if len(some.entries) == 0 {
+		return list
+	}
 	var buf [16]int
 	namespace := s.namespaceOf(pod)
-	candidates := s.index.Candidates(buf[:0], profile, pod, namespace)
-	for _, i := range candidates {
-		if e := s.Entries[i]; e.matches(profile, pod, namespace) {
+	for _, i := range some.index.Candidates(buf[:0], profile, pod, namespace) {
+		if e := some.entries[i]; e.matches(profile, pod, namespace) {
 			list = append(list, e)
 		}
 	}
-	return list, s.index.Cost() + len(candidates)
+	return list
 }
 
 // Matches says whether one of the set's policies has a say about a pod.
@@ -216,11 +243,4 @@ func (s *ActiveSet) matchesAll(e *Entry, profile string, pods []*v1.Pod) bool {
 // KeyGiver is the policy that gives sort keys: the first that can. Keys of two
 // policies mean nothing to each other, so no other is ever asked, also not about
 // pods that this one doesn't match.
-func (s *ActiveSet) KeyGiver() *Entry {
-	for _, e := range s.Entries {
-		if !e.Suspend && e.Version != nil && e.Version.Points[abi.QueueKey] {
-			return e
-		}
-	}
-	return nil
-}
+func (s *ActiveSet) KeyGiver() *Entry { return s.keys }

@@ -38,13 +38,12 @@ func (w *World) taken() int {
 // extendedClaims has a claim that looks as if the scheduler had made it for a pod. Only a real one is deleted.
 func extendedClaims(t *testing.T, e Engine) {
 	for name, c := range map[string]struct {
-		namespace                   string
-		requests, reserved, deleted bool
+		namespace         string
+		requests, deleted bool
 	}{
-		"of an earlier attempt": {"default", true, true, true},
-		"of another namespace":  {"evil", true, true, false},
-		"without a status":      {"default", true, false, false},
-		"without requests":      {"default", false, true, false},
+		"of an earlier attempt": {"default", true, true},
+		"of another namespace":  {"evil", true, false},
+		"without requests":      {"default", false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := pod("p").Req(map[v1.ResourceName]string{"deviceclass.resource.kubernetes.io/gpu": "1"}).Obj()
@@ -54,9 +53,7 @@ func extendedClaims(t *testing.T, e Engine) {
 			if c.requests {
 				claim.Spec = st.MakeResourceClaim().Request("gpu").Spec
 			}
-			if c.reserved {
-				claim.Status.Allocation, claim.Status.ReservedFor = &resourceapi.AllocationResult{}, []resourceapi.ResourceClaimConsumerReference{{UID: p.UID}}
-			}
+			claim.Status.Allocation = &resourceapi.AllocationResult{}
 			w := withDevices(t, e, Setting{Objects: []runtime.Object{claim}}, "unused")
 			w.Load(binding(t, "default", "{permit: wait}", ""))
 			w.Waiting(p)
@@ -105,5 +102,8 @@ func replacedClaim(t *testing.T, e Engine) {
 	w.Pending(p, "binding failed")
 	if w.tracker().GetPendingAllocation(claim.UID) != nil {
 		t.Error("want the old claim's device free, got it taken")
+	}
+	if users := w.claim(claim.Name).Status.ReservedFor; len(users) > 0 {
+		t.Errorf("want the new claim free, got it reserved for %v", users)
 	}
 }
