@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -63,7 +64,7 @@ func (c claimPlugins) oneVolumeEach(ctx context.Context, state fwk.CycleState, p
 		return nil
 	}
 	_, status := c.volumes.PreFilter(ctx, state, &once, nil)
-	return status.AsError()
+	return cmp.Or(status.AsError(), checkUnbound(unboundIn(state)))
 }
 
 // DynamicResources frees the devices of a pod that can't use their node, in PostFilter. If a policy ends that chain

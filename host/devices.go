@@ -14,7 +14,7 @@ import (
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 )
 
-// This file corrects three errors of DynamicResources in Kubernetes 1.37, with which one tenant can harm others.
+// This file corrects three errors of DynamicResources in Kubernetes 1.37, with which one tenant can harm others, while there are policies.
 // It needs private fields: see RATIONALE.md. testDevices fails if these change.
 
 // ownClaims is the plugin's view of claims. For a pod with an extended resource, it lists all claims in search of one

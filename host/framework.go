@@ -46,6 +46,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		}
 		s.Profiles[name] = w
 		f.SetPodActivator(q)
+		correctVolumePlugins(f, &h.cycles)
 		for _, p := range f.EnqueueExtensions() {
 			switch p := p.(type) {
 			case *defaultpreemption.DefaultPreemption:

@@ -4,12 +4,10 @@ package host
 
 import (
 	"fmt"
-	"reflect"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
-	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 )
 
 // From Reserve until it is bound, a pod has its own copy of each unbound volume claim and its own version of each resource
@@ -50,16 +48,13 @@ func claimsTooLarge(bytes int) error {
 func (l *largeClaims) end(pod *v1.Pod) { l.pods.CompareAndDelete(pod.Namespace, pod.UID) }
 
 // claimBytes measures the versions that the plugins have, until they are too large. A lister may have smaller ones by now.
-func claimBytes(state fwk.CycleState) (bytes int) {
-	for _, claims := range []reflect.Value{
-		privateField(state, pluginnames.DynamicResources, "claims", "claims"),
-		privateField(state, pluginnames.VolumeBinding, "podVolumeClaims", "unboundClaimsDelayBinding"),
-	} {
-		for i := 0; claims.Kind() == reflect.Slice && i < claims.Len() && bytes <= maxClaimBytes; i++ {
-			if claim, ok := reflect.TypeAssert[interface{ Size() int }](claims.Index(i)); ok {
-				bytes += claim.Size()
-			}
-		}
+func claimBytes(state fwk.CycleState) int {
+	return addSizes(addSizes(0, claimsIn(state)), unboundIn(state))
+}
+
+func addSizes[Claim interface{ Size() int }](bytes int, claims []Claim) int {
+	for i := 0; i < len(claims) && bytes <= maxClaimBytes; i++ {
+		bytes += claims[i].Size()
 	}
 	return bytes
 }

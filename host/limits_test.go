@@ -72,6 +72,7 @@ var callLimits = []limit{
 	{"memory for the events of one namespace that wait for `queueing_hint`, bytes. With more, rejected pods are tried again one by one.", queue.MaxHeardBytes, "", "", "MaxHeardBytes", "host/queue/weight_test.go TestLargeEventsKept"},
 	{"objects of one namespace with events that wait for `queueing_hint`. With more, rejected pods are tried again one by one.", queue.MaxHappenings, "", "", "maxHappenings", "host/queue/hearing_test.go TestHearing"},
 	{"pods that enter the queue at once, per priority. A pod counts once per matching policy with `pre_enqueue` or `queue_key`. Other pods follow.", queue.ServedAtOnce, "", "", "ServedAtOnce", "host/queue/backlog_test.go TestBacklog"},
+	{"access modes, selector keys and selector values in the unbound PersistentVolumeClaims of one pod. With more, the pod stays pending.", maxClaimTerms, "", "", "at most 512", "test/conformance/volumes.go testVolumes"},
 	{"time in which the queue looks for unloaded policies of its pods, at once. Other pods have them started when it is their turn.", rouseBurst, "", "", "rouseBurst", "host/rouse_test.go TestRousingBounded"},
 	{"pods that one event returns to the queue at once. Others follow.", queue.MaxMoved, "", "", "maxMoved", "host/hints_test.go TestMoves"},
 	{"pods that an event returns at once if over 256 pods wait only for policies. Each namespace has an equal part. If a namespace exceeds its part, all its pods return a moment later.", queue.MaxWalked, "", "", "maxWalked", "host/inflight_test.go TestPassedOver"},

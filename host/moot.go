@@ -78,7 +78,7 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 	if err := lost(); err != nil {
 		return fwk.AsStatus(err)
 	}
-	if f.claims.tracker != nil {
+	if _, err := state.Read(allocationsKey); err == nil { // it has claims, and there are policies
 		defer f.claims.freeReplaced(state, claimUIDs(state))
 	}
 	if len(pod.Spec.ResourceClaims) > 0 && f.requests.shared() {

@@ -40,10 +40,10 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 			return f.SharedDRAManager().ResourceClaims().Get(pod.Namespace, name)
 		}
 		p = findPremises(f.way.world.Handle, pod, assumed)
+		f.listed.pod.Store(pod)
+		defer f.listed.pod.Store(nil)
 	}
-	f.listed.pod.Store(pod)
 	result, status, plugins := f.Framework.RunPreFilterPlugins(ctx, state, pod)
-	f.listed.pod.Store(nil)
 	if p.claims == nil || !status.IsSuccess() && status.Code() != fwk.Unschedulable { // preemption filters, too
 		return result, status, plugins
 	}

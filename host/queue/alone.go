@@ -168,10 +168,29 @@ func (d *Desk) HearOfAll(c *Crowd, name string, before, after any, interests fun
 	if len(by) == 0 || len(c.passed) == 0 {
 		return
 	}
-	all := audienceOf(c.passed)
+	audiences := d.Rejections.audiences(c)
 	x := d.Hearings.docket.Lock()
 	defer d.Hearings.docket.Unlock()
 	for _, e := range by {
-		x.summon(d, e.Name, name, before, after).invite(all)
+		x.summon(d, e.Name, name, before, after).invite(audiences[e.Name])
 	}
+}
+
+// audiences are the pods that were passed over, by the names of the policies that turned them down.
+func (r *rejections) audiences(c *Crowd) map[string]*audience {
+	all := map[string]*audience{}
+	for e := range c.by {
+		if len(c.by) == 1 { // no look-ups [measured: queue_event_vs_gates]
+			return map[string]*audience{e.Name: audienceOf(c.passed)}
+		}
+		all[e.Name] = &audience{}
+	}
+	for _, pod := range c.passed {
+		for _, e := range r.By(pod.UID) {
+			if a := all[e.Name]; a != nil {
+				a.pods = append(a.pods, pod.UID)
+			}
+		}
+	}
+	return all
 }

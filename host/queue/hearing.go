@@ -47,14 +47,15 @@ const (
 // hearing is what a policy is to be asked about.
 type hearing struct {
 	list          []*happening
-	size, between int         // bytes of the objects, and of their versions in between
-	pods          []*audience // of each event
-	many          int         // pods of all but the last
-	all           bool        // about each pod that the policy turned down
-	full          bool        // more happened than is in the list
+	size, between int // bytes of the objects, and of their versions in between
+	pods          []*audience
+	many          int  // pods of all but the last
+	all           bool // about each pod that the policy turned down
+	full          bool // more happened than is in the list
 }
 
-// audience are the pods to which an event came, whoever turned them down. It keeps no version of them.
+// audience are pods to which an event came. It keeps no version of them. A policy gets only those that it has
+// turned down: one pending pod for each of 200 policies would else have all others looked up 200 times.
 type audience struct{ pods []types.UID }
 
 func audienceOf(pods []*v1.Pod) *audience {
@@ -106,11 +107,10 @@ type event struct {
 	moved     int // pods at once
 	listeners []listener
 	last      int // that was looked for: mostly the next one follows
-	audience  *audience
 
 	// Who turned down the last pod that stayed where it was. For the next one it is mostly the same.
-	by    []*run.Entry
-	noted bool // in the audience
+	by       []*run.Entry
+	audience *audience // of such pods in a row; nil if no hearing needs them
 }
 
 // listener is what the event is to a policy: the same for each of thousands of pods.
@@ -145,25 +145,28 @@ func (d *Desk) Hear(by []*run.Entry, pod *v1.Pod, name string, before, after any
 		x.event, x.other = x.other, x.event
 	}
 	if e := x.event; !e.is(name, before, after) {
-		*e = event{happening: happening{event: name, before: before, after: after}, at: d.world.Clock(), listeners: e.listeners[:0], audience: &audience{}}
+		*e = event{happening: happening{event: name, before: before, after: after}, at: d.world.Clock(), listeners: e.listeners[:0]}
 	}
 	if e := x.event; !slices.Equal(by, e.by) {
 		if e.moves(by, pod, interests) {
 			d.Questions.doubt(pod)
 			return true
 		}
-		e.by, e.noted = by, false
+		e.by, e.audience = by, nil
+		row := &audience{}
 		for _, entry := range by {
 			l := e.listener(entry, interests)
 			if l.interested && l.hearing == nil {
 				l.hearing = x.summon(d, entry.Name, name, before, after)
-				l.hearing.invite(e.audience)
 			}
-			e.noted = e.noted || l.interested && !l.hearing.all
+			if l.interested && !l.hearing.all {
+				e.audience = row
+				l.hearing.invite(row)
+			}
 		}
 	}
-	if x.event.noted {
-		x.event.audience.pods = append(x.event.audience.pods, pod.UID) // a map would take five times as long
+	if a := x.event.audience; a != nil {
+		a.pods = append(a.pods, pod.UID) // a map would take five times as long
 	}
 	return false
 }
@@ -367,7 +370,7 @@ func (h *hearings) next(of sender) *hearing {
 	r := x.by[of]
 	x.by[of] = &hearing{}
 	for _, e := range [...]*event{x.event, x.other} {
-		e.listeners, e.audience, e.by = e.listeners[:0], &audience{}, nil // from now on for the next one
+		e.listeners, e.audience, e.by = e.listeners[:0], nil, nil // from now on for the next one
 	}
 	return r
 }

@@ -424,3 +424,31 @@ func TestHappeningEncode(t *testing.T) {
 		t.Errorf("want only names shown, and that, got %d keys", v.Len())
 	}
 }
+
+// Two policies have turned down every other pod.
+func TestAudiencesApart(t *testing.T) {
+	for _, crowd := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			by := []*run.Entry{runtest.Entry(runtest.Version(t, "a", "", abi.QueueingHint)), runtest.Entry(runtest.Version(t, "b", "", abi.QueueingHint))}
+			h, _ := testHost(by...)
+			pods, node, interests := podsOf("x", 4), &v1.Node{}, func(*run.Version) bool { return true }
+			for i, pod := range pods {
+				if h.desk.Rejections.Add(pod, by[i%2]); !crowd {
+					h.desk.Hear(h.desk.Rejections.By(pod.UID), pod, "node/add", nil, node, interests)
+				}
+			}
+			if crowd {
+				h.desk.HearOfAll(&Crowd{by: sets.New(by...), passed: pods}, "node/add", nil, node, interests)
+			}
+			for i, e := range by {
+				var got audience
+				for _, a := range h.desk.Hearings.next(sender{policy: e.Name}).pods {
+					got.pods = append(got.pods, a.pods...)
+				}
+				if want := audienceOf([]*v1.Pod{pods[i], pods[i+2]}); !slices.Equal(got.pods, want.pods) {
+					t.Errorf("crowd %t, policy %s: want pods %v, got %v", crowd, e.Name, want.pods, got.pods)
+				}
+			}
+		})
+	}
+}

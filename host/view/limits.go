@@ -112,7 +112,7 @@ func resized(pod *v1.Pod) bool {
 // within says whether every quantity of a is in b.
 func within(a, b v1.ResourceList) bool {
 	for name, q := range a {
-		if p, ok := b[name]; !ok || wild(&q) || wild(&p) || q.Cmp(p) != 0 {
+		if p, ok := b[name]; !ok || Wild(&q) || Wild(&p) || q.Cmp(p) != 0 {
 			return false
 		}
 	}

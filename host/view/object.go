@@ -382,7 +382,7 @@ func (w *Writer) quantity(at int, q resource.Quantity, depth int) error {
 	if err := w.pay(price); err != nil {
 		return err
 	}
-	if wild(&q) { // it may take seconds to print
+	if Wild(&q) { // it may take seconds to print
 		q = *resource.NewQuantity(whole(&q), resource.DecimalSI)
 	}
 	return w.any(at, abi.Quantity{Text: q.String(), Value: whole(&q), Milli: milli(&q)}, nil, inner, depth)

@@ -70,7 +70,7 @@ func exact(name v1.ResourceName, q *resource.Quantity) (int64, bool) {
 	case name != v1.ResourceCPU:
 	case ok && v < math.MaxInt64/1000:
 		v *= 1000
-	case wild(q):
+	case Wild(q):
 	default:
 		v = q.MilliValue()
 		ok = q.Cmp(*resource.NewMilliQuantity(v, resource.DecimalSI)) == 0

@@ -17,7 +17,8 @@ import (
 // seconds. Views have 64 bits for it, so it is as good as any other above wildFrom.
 const wildFrom = 1e30
 
-func wild(q *resource.Quantity) bool { return math.Abs(approximate(q)) > wildFrom }
+// Wild says whether a quantity is so large.
+func Wild(q *resource.Quantity) bool { return math.Abs(approximate(q)) > wildFrom }
 
 // approximate is AsApproximateFloat64, which would copy a million digits.
 func approximate(q *resource.Quantity) float64 {
@@ -111,7 +112,7 @@ func wildOf(pod *v1.Pod) iter.Seq2[v1.ResourceList, v1.ResourceName] {
 	return func(yield func(v1.ResourceList, v1.ResourceName) bool) {
 		for _, list := range lists {
 			for name, q := range list {
-				if wild(&q) && !yield(list, name) {
+				if Wild(&q) && !yield(list, name) {
 					return
 				}
 			}

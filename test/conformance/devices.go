@@ -90,6 +90,7 @@ func replacedClaim(t *testing.T, e Engine) {
 	claim := st.MakeResourceClaim().Request("gpu").Obj()
 	claim.ObjectMeta = stored("default", "c")
 	w, p := withDevices(t, e, Setting{Objects: []runtime.Object{slice, claim}}), claiming(pod("p").Obj(), claim.Name)
+	w.Load(binding(t, "default", "{}", ""))
 	w.Create(p)
 	w.Eventually("the pod waits for its device", func() bool { return w.Events.has("p: ", "waiting for binding conditions") })
 

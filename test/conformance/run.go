@@ -69,6 +69,7 @@ var cases = []struct {
 	{"A wait from before a restart", testOldWait},
 	{"A failure before the wait", testAbandonedWait},
 	{"Volumes and devices", testClaims},
+	{"Volumes of others", testVolumes},
 	{"Devices of others", testDevices},
 	{"Memory of waiting pods", testWaitingMemory},
 	{"Binding", testBinding},

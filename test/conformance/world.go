@@ -77,7 +77,7 @@ type Setting struct {
 	// Fit adds NodeResourcesFit as a filter, Scorers in-tree scorers.
 	Fit     bool
 	Scorers []config.Plugin
-	// Claims adds VolumeBinding and DynamicResources.
+	// Claims adds the plugins for volumes and devices.
 	Claims bool
 	// Affinities adds NodeAffinity, InterPodAffinity and PodTopologySpread.
 	Affinities bool
@@ -246,7 +246,7 @@ func (w *World) profiles(s Setting) []config.KubeSchedulerProfile {
 			p.MultiPoint.Enabled = []config.Plugin{{Name: host.Name, Weight: 100}, {Name: host.RemainderName, Weight: 1}}
 		}
 		if s.Claims {
-			p.MultiPoint.Enabled = append(set(names.VolumeBinding, names.DynamicResources).Enabled, p.MultiPoint.Enabled...)
+			p.MultiPoint.Enabled = append(set(names.VolumeRestrictions, names.NodeVolumeLimits, names.VolumeBinding, names.DynamicResources).Enabled, p.MultiPoint.Enabled...)
 		}
 		if s.Affinities {
 			p.MultiPoint.Enabled = append(set(names.NodeAffinity, names.InterPodAffinity, names.PodTopologySpread).Enabled, p.MultiPoint.Enabled...)

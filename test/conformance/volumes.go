@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conformance
+
+import (
+	"slices"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// testVolumes has tenants use the errors of kube-scheduler's plugins that host/volumes.go corrects.
+func testVolumes(t *testing.T, e Engine) {
+	t.Run("a placed pod has faulty volumes", func(t *testing.T) { faultyVolumes(t, e) })
+	t.Run("claims are slow to read", func(t *testing.T) { slowClaims(t, e) })
+	t.Run("claims have the same name", func(t *testing.T) { namesakeClaims(t, e) })
+}
+
+const diskDriver = "ebs.csi.aws.com"
+
+// boundClaim is a claim for one pod, and its volume.
+func boundClaim(namespace, name string) []runtime.Object {
+	claim, volume := &v1.PersistentVolumeClaim{ObjectMeta: stored(namespace, name)}, &v1.PersistentVolume{ObjectMeta: stored("", namespace+name)}
+	claim.Annotations = map[string]string{"pv.kubernetes.io/bind-completed": "yes"}
+	claim.Spec.VolumeName, claim.Spec.AccessModes = volume.Name, []v1.PersistentVolumeAccessMode{v1.ReadWriteOncePod}
+	volume.Spec.CSI = &v1.CSIPersistentVolumeSource{Driver: diskDriver, VolumeHandle: volume.Name}
+	return []runtime.Object{claim, volume}
+}
+
+// faultyVolumes has a node for three disks. The placed pod takes two, although its ephemeral claim has no owner.
+func faultyVolumes(t *testing.T, e Engine) {
+	limits := &storagev1.CSINode{ObjectMeta: stored("", "n")}
+	limits.Spec.Drivers = []storagev1.CSINodeDriver{{Name: diskDriver, Allocatable: &storagev1.VolumeNodeResources{Count: new(int32(3))}}}
+	limits.Annotations = map[string]string{v1.MigratedPluginsAnnotationKey: "kubernetes.io/aws-ebs"}
+	placed := pod("placed").Namespace("evil").Node("n").Volumes([]v1.Volume{
+		{Name: "v", VolumeSource: v1.VolumeSource{Ephemeral: &v1.EphemeralVolumeSource{}}},
+		{VolumeSource: v1.VolumeSource{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://zone/vol-1"}}},
+		{VolumeSource: v1.VolumeSource{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://zone/invalid"}}},
+	}).Obj()
+	claims := slices.Concat(boundClaim("evil", "placed-v"), boundClaim("default", "a"), boundClaim("default", "b"))
+	w := e.NewWorld(t, Setting{Run: true, Claims: true, Objects: append(claims, node("n", "a", 4), limits, placed)})
+	third, fourth := pod("third").PVC("a").Obj(), pod("fourth").PVC("b").Obj()
+	w.Create(third)
+	w.Pending(third, "pod is not owner") // as kube-scheduler does; if not, the correction can go
+	w.Load(binding(t, "default", "{}", ""))
+	w.Bound(third)
+	w.Create(fourth)
+	w.Pending(fourth, "exceed max volume count")
+}
+
+// slowClaims has pods with eight claims each, so 64 terms per claim are at the limit.
+func slowClaims(t *testing.T, e Engine) {
+	type spec = v1.PersistentVolumeClaimSpec
+	values := func(n int) *metav1.LabelSelector {
+		return &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "k", Operator: metav1.LabelSelectorOpIn, Values: make([]string, n)}}}
+	}
+	for name, c := range map[string]struct {
+		spec spec
+		want string
+	}{
+		"at the limit": {spec{Selector: values(63)}, ""},
+		"values":       {spec{Selector: values(64)}, "at most 512 access modes, selector keys and values, got at least 520"},
+		"labels":       {spec{Selector: &metav1.LabelSelector{MatchLabels: numbered("l", 33)}}, "got at least 528"},
+		"access modes": {spec{AccessModes: make([]v1.PersistentVolumeAccessMode, 65)}, "got at least 520"},
+		"size":         {spec{Resources: v1.VolumeResourceRequirements{Requests: v1.ResourceList{"storage": resource.MustParse("1e31")}}}, "want a size of at most 1e30"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := pod("p").Obj()
+			all := needVolumes([]*v1.Pod{p})
+			c.spec.StorageClassName = new(all[0].(apiObject).GetName())
+			for _, claim := range all[1:] {
+				claim.(*v1.PersistentVolumeClaim).Spec = c.spec
+			}
+			w := e.NewWorld(t, Setting{Run: true, Claims: true, Objects: append(all, node("n", "a", 4))})
+			if w.Load(binding(t, "default", "{permit: wait}", "")); c.want == "" {
+				w.Waiting(p)
+				return
+			}
+			w.Create(p)
+			w.Pending(p, c.want)
+		})
+	}
+}
+
+// namesakeClaims has a pod preempt the user of its claim. Cheaper victims of another namespace have a claim of that name.
+func namesakeClaims(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Run: true, Claims: true, Objects: append(boundClaim("default", "data"), node("n1", "a", 4), node("n2", "a", 4),
+		pod("user").Node("n1").Priority(1).PVC("data").Obj(),
+		pod("near").Namespace("a").Node("n1").PVC("data").Obj(), pod("far").Namespace("b").Node("n2").PVC("data").Obj(),
+	)})
+	w.Load(binding(t, "default", "{}", ""))
+	p := pod("p").Priority(2).PVC("data").Obj()
+	w.Create(p)
+	if w.Bound(p); w.boundTo("a", "near") == "" || w.boundTo("b", "far") == "" {
+		t.Errorf("want only the claim's user evicted, got %s", w.Events.all())
+	}
+}
