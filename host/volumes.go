@@ -130,7 +130,7 @@ func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
 		for _, v := range pod.Spec.Volumes {
 			if claim := view.ClaimOf(pod, &v); claim != "" {
 				v.VolumeSource = v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}
-			} else if _, err := csitranslation.New().TranslateInTreeInlineVolumeToCSI(klog.Logger{}, &v, pod.Namespace); err != nil {
+			} else if untranslatable(&v, pod.Namespace) {
 				continue
 			}
 			sound.Spec.Volumes = append(sound.Spec.Volumes, v)
@@ -138,4 +138,13 @@ func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
 		pods = append(pods, &framework.PodInfo{Pod: sound})
 	}
 	return pods
+}
+
+func untranslatable(v *v1.Volume, namespace string) bool {
+	t := csitranslation.New()
+	if !t.IsInlineMigratable(v) || v.AzureFile != nil { // that one never fails, and is slow for a long name
+		return false
+	}
+	_, err := t.TranslateInTreeInlineVolumeToCSI(klog.Logger{}, v, namespace)
+	return err != nil
 }

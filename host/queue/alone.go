@@ -168,7 +168,7 @@ func (d *Desk) HearOfAll(c *Crowd, name string, before, after any, interests fun
 	if len(by) == 0 || len(c.passed) == 0 {
 		return
 	}
-	audiences := d.Rejections.audiences(c)
+	audiences := d.Rejections.audiences(c, by)
 	x := d.Hearings.docket.Lock()
 	defer d.Hearings.docket.Unlock()
 	for _, e := range by {
@@ -176,13 +176,13 @@ func (d *Desk) HearOfAll(c *Crowd, name string, before, after any, interests fun
 	}
 }
 
-// audiences are the pods that were passed over, by the names of the policies that turned them down.
-func (r *rejections) audiences(c *Crowd) map[string]*audience {
+// audiences has the passed pods of some of a crowd's policies, by their names.
+func (r *rejections) audiences(c *Crowd, of []*run.Entry) map[string]*audience {
+	if len(c.by) == 1 { // no look-ups [measured: queue_event_vs_gates]
+		return map[string]*audience{of[0].Name: audienceOf(c.passed)}
+	}
 	all := map[string]*audience{}
-	for e := range c.by {
-		if len(c.by) == 1 { // no look-ups [measured: queue_event_vs_gates]
-			return map[string]*audience{e.Name: audienceOf(c.passed)}
-		}
+	for _, e := range of {
 		all[e.Name] = &audience{}
 	}
 	for _, pod := range c.passed {

@@ -6,7 +6,9 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -214,5 +216,22 @@ func TestShed(t *testing.T) {
 	}
 	if v.pool.made != 0 || v.Aside.session.Inst != nil {
 		t.Errorf("want no others, got %d workers, and one for the queue %t", v.pool.made, v.Aside.session.Inst != nil)
+	}
+}
+
+// A pod that finds the policy awake must not wait for its start.
+func TestRestsUntilStarted(t *testing.T) {
+	v := newCluster(t, settings{nodes: 1, wasm: purePools}).versions[0]
+	v.rest()
+	var rousing sync.WaitGroup
+	defer rousing.Wait()
+	if !v.Resting.Load() {
+		t.Fatal("want it resting, got it awake")
+	}
+	for rousing.Go(v.Rouse); v.Resting.Load(); {
+		runtime.Gosched()
+	}
+	if v.own.inst == nil {
+		t.Error("want an instance, got none")
 	}
 }

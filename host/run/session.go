@@ -186,7 +186,9 @@ func noRestart() error {
 // live makes sure that there is an instance to call for a namespace.
 func (s *session) live(namespace string) error {
 	if s.inst == nil || s.inst.Dead() {
-		if s != &s.own || !s.Resting.Swap(false) { // else no fault is the cause
+		if s == &s.own && s.Resting.Load() { // no fault is the cause
+			defer s.Resting.Store(false) // not earlier, or the next pod would wait for this start in its attempt
+		} else {
 			metrics.Instances.WithLabelValues(s.Name).Inc()
 			done, err := s.restarts.begin(namespace)
 			if err != nil {
