@@ -247,7 +247,7 @@ func (q *requests) lane(ctx context.Context, to target) string {
 		if lane, isVictim := q.victims.Get(pod.UID); isVictim {
 			return lane.(string)
 		}
-		to.namespace = pod.Namespace
+		to.namespace = cmp.Or(to.namespace, pod.Namespace)
 	}
 	return to.namespace + "/" + to.resource + "/" + to.action
 }
