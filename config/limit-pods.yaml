@@ -2,7 +2,7 @@
 #
 # Made of chart/templates/limit-pods.yaml by: go test ./config -update
 #
-# Rejects pods with very long lists in namespaces with the label berth.dev/limit-pods=true.
+# Rejects pods with very long lists or huge requests in namespaces with the label berth.dev/limit-pods=true.
 # One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -19,7 +19,7 @@ spec:
     - apiGroups: [""]
       apiVersions: [v1]
       operations: [CREATE, UPDATE]
-      resources: [pods]
+      resources: [pods, pods/resize]
   variables:
   - name: spec
     expression: dyn(object.spec)
@@ -29,20 +29,30 @@ spec:
     expression: size(object.metadata.?labels.orValue({}))
   - name: containers
     expression: size(variables.allContainers)
+  - name: requests
+    expression: (variables.allContainers + [variables.spec]).map(c, c.?resources.requests.orValue({}))
   - name: resources
-    expression: (variables.allContainers + [variables.spec]).map(c, size(c.?resources.requests.orValue({}))).sum()
+    expression: variables.requests.map(r, size(r)).sum()
   - name: ports
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
   - name: volumes
     expression: size(variables.spec.?volumes.orValue([]))
   - name: claims
     expression: size(variables.spec.?resourceClaims.orValue([]))
-  - name: terms
+  - name: affinities
     expression: >-
-      size(variables.spec.?topologySpreadConstraints.orValue([])) +
       [variables.spec.?affinity.podAffinity, variables.spec.?affinity.podAntiAffinity].map(a,
-        size(a.?requiredDuringSchedulingIgnoredDuringExecution.orValue([])) +
-        size(a.?preferredDuringSchedulingIgnoredDuringExecution.orValue([]))).sum()
+        a.?requiredDuringSchedulingIgnoredDuringExecution.orValue([]) +
+        a.?preferredDuringSchedulingIgnoredDuringExecution.orValue([]).map(p, p.podAffinityTerm))
+  - name: podTerms
+    expression: variables.spec.?topologySpreadConstraints.orValue([]) + variables.affinities[0] + variables.affinities[1]
+  - name: terms
+    expression: size(variables.podTerms)
+  - name: podSelection
+    expression: >-
+      variables.podTerms.map(t,
+        size(t.?namespaces.orValue([])) + size(t.?matchLabelKeys.orValue([])) + [t.?labelSelector, t.?namespaceSelector].map(s,
+          size(s.?matchLabels.orValue({})) + s.?matchExpressions.orValue([]).map(e, 1 + size(e.?values.orValue([]))).sum()).sum()).sum()
   - name: nodeTerms
     expression: >-
       variables.spec.?affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms.orValue([]) +
@@ -66,6 +76,9 @@ spec:
   - expression: oldObject != null && object.spec.?nodeSelector == oldObject.spec.?nodeSelector && object.spec.?affinity == oldObject.spec.?affinity || variables.nodeSelection <= 1024
     messageExpression: >-
       "want at most 1024 entries in nodeSelector and node affinity, got " + string(variables.nodeSelection) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null || variables.podSelection <= 256
+    messageExpression: >-
+      "want at most 256 entries in the selectors of pod affinity terms and spread constraints, got " + string(variables.podSelection) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null || variables.ports <= 256
     messageExpression: >-
       "want at most 256 ports, got " + string(variables.ports) + "; use fewer, or ask an administrator for a higher limit"
@@ -81,6 +94,11 @@ spec:
   - expression: oldObject != null || variables.volumes <= 128
     messageExpression: >-
       "want at most 128 volumes, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
+  # Larger amounts can overflow in a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
+  - expression: >-
+      oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,
+        size(r[name]) <= 32 && !r[name].matches("e[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
+    message: want requests of at most 1M for cpu and 1P for other resources, got more; request less
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -74,7 +74,7 @@ assignPods:
   enabled: false
 
 limitPods:
-  # Reject pods with very long lists in namespaces with the label `berth.dev/limit-pods=true`. Such pods stall any kube-scheduler.
+  # Reject pods with very long lists or huge requests in namespaces with the label `berth.dev/limit-pods=true`. Such pods stall any kube-scheduler.
   enabled: false
   # The most labels of a pod.
   labels: 64
@@ -90,6 +90,8 @@ limitPods:
   claims: 64
   # The most pod affinity terms, pod anti-affinity terms and spread constraints of a pod.
   terms: 32
+  # The most entries in the selectors of a pod's affinity terms and spread constraints. Each label, expression, value, namespace and key in matchLabelKeys is one entry.
+  podSelection: 256
   # The most entries in a pod's nodeSelector and node affinity. Each label, term, expression and value is one entry.
   nodeSelection: 1024
   # The most tolerations of a pod.

@@ -50,6 +50,19 @@ var podLimits = map[string]struct {
 		in := &p.Spec.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution[0].Preference.MatchExpressions[0]
 		in.Values = append(in.Values, name)
 	}},
+	"entries in the selectors of pod affinity terms and spread constraints": {most: 256, first: 5, add: func(p *corev1.Pod, name string) {
+		if p.Spec.Affinity == nil {
+			one := &metav1.LabelSelector{MatchLabels: map[string]string{"k": ""}}
+			term := corev1.PodAffinityTerm{TopologyKey: "k", LabelSelector: one, NamespaceSelector: one, Namespaces: []string{"n"}}
+			p.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{{Weight: 1, PodAffinityTerm: term}}}}
+			p.Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{
+				MaxSkew: 1, TopologyKey: "k", WhenUnsatisfiable: corev1.DoNotSchedule, MatchLabelKeys: []string{"other"},
+				LabelSelector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "k", Operator: metav1.LabelSelectorOpIn}}},
+			}}
+		}
+		in := &p.Spec.TopologySpreadConstraints[0].LabelSelector.MatchExpressions[0]
+		in.Values = append(in.Values, name)
+	}},
 	"pod affinity terms and spread constraints": {most: 32, add: func(p *corev1.Pod, name string) {
 		term := corev1.PodAffinityTerm{TopologyKey: name}
 		switch a := p.Spec.Affinity; {
@@ -89,7 +102,10 @@ func TestLimitPods(t *testing.T) {
 	w.check(create("volumes", "volumes", 1))
 	w.check(create("tolerations", "tolerations", 1))
 	w.check(create("nodes", nodeEntries, 1))
+	w.check(w.requesting("small", "memory", "1"))
+	w.check(w.requesting("huge", "memory", "2P"))
 	limited(true)
+	w.wantAmountsLimited()
 	for kind, limit := range podLimits {
 		w.check(create("new", kind, 0, metav1.DryRunAll))
 		want := fmt.Sprintf("want at most %d %s, got %d", limit.most, kind, limit.most+1)
@@ -103,6 +119,7 @@ func TestLimitPods(t *testing.T) {
 	}{
 		{"labels", "/metadata/labels/x0", `"new"`, true},
 		{"labels", "/metadata/labels/another", `""`, false},
+		{"huge", "/metadata/labels", `{"a":""}`, true},
 		{"volumes", "/metadata/labels", `{"a":""}`, true},
 		{"tolerations", "/metadata/labels", `{"a":""}`, true},
 		{"tolerations", "/spec/tolerations/-", `{"key":"a"}`, false},
@@ -116,4 +133,28 @@ func TestLimitPods(t *testing.T) {
 		}
 	}
 	limited(false)
+}
+
+func (w *world) requesting(name string, what corev1.ResourceName, amount string, dryRun ...string) error {
+	p := w.pod(name, "a")
+	p.Spec.Containers[0].Resources.Requests[what] = resource.MustParse(amount)
+	_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, metav1.CreateOptions{DryRun: dryRun})
+	return err
+}
+
+// wantAmountsLimited tries each amount with a new pod, and by resizing the pod "small".
+func (w *world) wantAmountsLimited() {
+	for _, c := range []struct {
+		what    corev1.ResourceName
+		amount  string
+		allowed bool
+	}{{"cpu", "1M", true}, {"cpu", "1001k", false}, {"memory", "1e15", true}, {"memory", "1Pi", false}, {"memory", "1e9999", false}} {
+		patch := fmt.Appendf(nil, `[{"op":"add","path":"/spec/containers/0/resources/requests/%s","value":%q}]`, c.what, c.amount)
+		_, resized := cluster.Client.CoreV1().Pods(w.name).Patch(w.ctx, "small", types.JSONPatchType, patch, metav1.PatchOptions{}, "resize")
+		for _, err := range []error{w.requesting("new", c.what, c.amount, metav1.DryRunAll), resized} {
+			if (err == nil) != c.allowed || err != nil && !strings.Contains(err.Error(), "want requests of at most") {
+				w.t.Errorf("%s of %s: want it allowed %t, got %v", c.amount, c.what, c.allowed, err)
+			}
+		}
+	}
 }
