@@ -15,6 +15,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/client-go/util/flowcontrol"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -120,4 +121,12 @@ func TestGrownClaims(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestUnprintableClaimIsLarge(t *testing.T) {
+	claim := &v1.PersistentVolumeClaim{}
+	claim.Spec.Resources.Limits = v1.ResourceList{"storage": resource.MustParse("1234567890123456789012e99999")}
+	if got := addSizes(0, []*v1.PersistentVolumeClaim{claim}); got <= maxClaimBytes {
+		t.Errorf("want the claim taken for large without being printed, got %d bytes", got)
+	}
 }

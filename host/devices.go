@@ -3,19 +3,86 @@
 package host
 
 import (
+	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
+
+	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/run"
 )
 
-// This file corrects three errors of DynamicResources in Kubernetes 1.37, with which one tenant can harm others, while there are policies.
-// It needs private fields: see RATIONALE.md. testDevices fails if these change.
+// devices is DynamicResources with Berth's corrections. They need private fields: see RATIONALE.md.
+type devices struct {
+	*dynamicresources.DynamicResources
+	cycles  *run.Cycles
+	claims  ownClaims
+	timeout time.Duration // filterTimeout; 0 is none
+}
+
+func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles) fwk.Plugin {
+	field := fieldOf(reflect.ValueOf(plugin), "draManager")
+	m := valueOf[fwk.SharedDRAManager](field)
+	if m == nil { // the feature is off
+		return plugin
+	}
+	guardQuantities(plugin, cycles)
+	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))}
+	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
+	return p
+}
+
+func (p *devices) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
+	if !p.cycles.HasPolicies() {
+		return p.DynamicResources.PreFilter(ctx, state, pod, nodes)
+	}
+	p.claims.pod.Store(pod)
+	defer p.claims.pod.Store(nil)
+	result, status := p.DynamicResources.PreFilter(ctx, state, pod, nodes)
+	if !status.IsSuccess() {
+		return result, status
+	}
+	if err := checkUnallocated(claimsIn(state)); err != nil {
+		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
+	}
+	state.Write(deviceSearchKey, &deviceSearch{})
+	return result, status
+}
+
+// Filter ends a slow search with an error, as the plugin does for one node. A rejection would make needless victims.
+func (p *devices) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	noted, _ := state.Read(deviceSearchKey)
+	if search, ok := noted.(*deviceSearch); ok && p.timeout > 0 {
+		defer search.add(-1)
+		if search.add(1) > p.timeout {
+			return fwk.AsStatus(fmt.Errorf("search for devices: want at most %s for all nodes, got more; simplify the claims, or raise filterTimeout", p.timeout))
+		}
+	}
+	return p.DynamicResources.Filter(ctx, state, pod, ni)
+}
+
+func (p *devices) Reserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
+	if queue.InGroup(pod) && p.cycles.HasPolicies() {
+		orderAllocations(state, node)
+	}
+	return p.DynamicResources.Reserve(ctx, state, pod, node)
+}
+
+func (p *devices) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
+	if p.cycles.HasPolicies() {
+		defer p.freeReplaced(state, claimUIDs(state))
+	}
+	return p.DynamicResources.PreBind(ctx, state, pod, node)
+}
 
 // ownClaims is the plugin's view of claims. For a pod with an extended resource, it lists all claims in search of one
 // that it made in an earlier attempt, and goes by metadata that any user can write. A forged claim would keep the
@@ -31,15 +98,6 @@ type withOwnClaims struct {
 }
 
 func (m withOwnClaims) ResourceClaims() fwk.ResourceClaimTracker { return m.claims }
-
-// showTo is called before the scheduler runs.
-func (o *ownClaims) showTo(plugin fwk.Plugin) {
-	field := fieldOf(reflect.ValueOf(plugin), "draManager")
-	if m := valueOf[fwk.SharedDRAManager](field); m != nil {
-		o.ResourceClaimTracker = m.ResourceClaims()
-		field.Set(reflect.ValueOf(withOwnClaims{m, o}))
-	}
-}
 
 // List leaves out other namespaces, and claims without requests, which the plugin would take for its template.
 // Any other forged claim is just deleted.
@@ -100,10 +158,10 @@ func claimUIDs(state fwk.CycleState) (uids []types.UID) {
 
 // freeReplaced is called after PreBind, which reads claims again by name. If a user has replaced one,
 // Unreserve knows only the new claim. The devices of the old one would stay taken until a restart.
-func (c claimPlugins) freeReplaced(state fwk.CycleState, before []types.UID) {
+func (p *devices) freeReplaced(state fwk.CycleState, before []types.UID) {
 	for i, uid := range claimUIDs(state) {
 		if uid != before[i] {
-			c.tracker.MaybeRemoveClaimPendingAllocation(before[i], false)
+			p.claims.MaybeRemoveClaimPendingAllocation(before[i], false)
 		}
 	}
 }

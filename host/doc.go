@@ -44,9 +44,9 @@
 //     rouse.go starts policies that rest beside the attempts.
 //   - What no plugin can do: framework.go wraps the profiles, inflight.go, released.go, wholegroup.go and nominations.go the queue,
 //     and requests.go the client. recalls.go ends the wait of a pod whose requests or claims change.
-//     claims.go keeps pods from holding volumes and devices that they can't use, and allocations.go from taking those of others.
+//     claims.go keeps pods from holding devices that they can't use, and allocations.go from taking those of others.
 //     searchdata.go frees what other plugins keep for a pod that waits, and largeclaims.go bounds the rest.
-//     claimwrites.go has pods take turns at a shared claim. devices.go and volumes.go correct errors of kube-scheduler's plugins.
+//     claimwrites.go has pods take turns at a shared claim. corrections.go lists the plugins of kube-scheduler whose errors Berth corrects.
 //
 // The life of a pod, and the function to open for each step:
 //

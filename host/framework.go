@@ -15,7 +15,6 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
-	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -37,6 +36,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		now, err := s.Cache.GetPod(pod)
 		return assumed(pod) && err == nil && now.Spec.NodeName == pod.Spec.NodeName
 	}
+	Correct(h, s.Profiles)
 	for name, f := range s.Profiles {
 		plugins := f.ListPlugins()
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)
@@ -46,15 +46,11 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		}
 		s.Profiles[name] = w
 		f.SetPodActivator(q)
-		correctVolumePlugins(f, &h.cycles)
 		for _, p := range f.EnqueueExtensions() {
-			switch p := p.(type) {
-			case *defaultpreemption.DefaultPreemption:
+			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}
 				h.requests.preemptInTurn(p.Executor)
 				q.preemptions = append(q.preemptions, p)
-			case *dynamicresources.DynamicResources:
-				w.listed.showTo(p)
 			}
 		}
 	}
@@ -87,7 +83,6 @@ type wrapped struct {
 	way      *way
 	requests *requests
 	claims   claimPlugins
-	listed   ownClaims
 	filters  bool // policies do, and no extender after them
 	signs    bool // signatures have Berth's part
 

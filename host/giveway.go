@@ -304,9 +304,6 @@ func (f *wrapped) RunReservePluginsReserve(ctx context.Context, state fwk.CycleS
 	if err := f.way.large.admit(pod, premisesOf(state).bytes); err != nil {
 		return fwk.AsStatus(err)
 	}
-	if queue.InGroup(pod) && f.cycles.HasPolicies() {
-		orderAllocations(state, node)
-	}
 	return f.Framework.RunReservePluginsReserve(ctx, state, pod, node)
 }
 

@@ -8,6 +8,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/unprintable"
 )
 
 // From Reserve until it is bound, a pod has its own copy of each unbound volume claim and its own version of each resource
@@ -54,6 +56,9 @@ func claimBytes(state fwk.CycleState) int {
 
 func addSizes[Claim interface{ Size() int }](bytes int, claims []Claim) int {
 	for i := 0; i < len(claims) && bytes <= maxClaimBytes; i++ {
+		if unprintable.In(claims[i]) { // Size would take seconds
+			return maxClaimBytes + 1
+		}
 		bytes += claims[i].Size()
 	}
 	return bytes

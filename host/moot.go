@@ -78,9 +78,6 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 	if err := lost(); err != nil {
 		return fwk.AsStatus(err)
 	}
-	if _, err := state.Read(allocationsKey); err == nil { // it has claims, and there are policies
-		defer f.claims.freeReplaced(state, claimUIDs(state))
-	}
 	if len(pod.Spec.ResourceClaims) > 0 && f.requests.shared() {
 		w := &claimWriter{locks: &f.requests.claims, admit: func(bytes int) error { return f.way.large.admit(pod, bytes) }}
 		defer w.unlock()

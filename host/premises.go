@@ -40,17 +40,10 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 			return f.SharedDRAManager().ResourceClaims().Get(pod.Namespace, name)
 		}
 		p = findPremises(f.way.world.Handle, pod, assumed)
-		f.listed.pod.Store(pod)
-		defer f.listed.pod.Store(nil)
 	}
 	result, status, plugins := f.Framework.RunPreFilterPlugins(ctx, state, pod)
 	if p.claims == nil || !status.IsSuccess() && status.Code() != fwk.Unschedulable { // preemption filters, too
 		return result, status, plugins
-	}
-	if p.unbound {
-		if err := f.claims.oneVolumeEach(ctx, state, pod); err != nil { // a claim has just changed
-			return nil, fwk.AsStatus(err), nil
-		}
 	}
 	p.bytes = claimBytes(state)
 	// Reserve would be late: the pod could evict in vain, and its Unreserve would free the volumes that it shares.

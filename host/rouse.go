@@ -23,6 +23,9 @@ const (
 
 // rouseInTime is rouse under the queue's lock. It finds nothing if there is no time left.
 func (h *Host) rouseInTime(set *run.ActiveSet, profile string, pod *v1.Pod) *run.Entry {
+	if len(set.Entries) == 0 {
+		return nil
+	}
 	budget := h.rousing.Lock()
 	defer h.rousing.Unlock()
 	begun := time.Now()

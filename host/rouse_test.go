@@ -51,11 +51,13 @@ func TestRousedBeforeAttempt(t *testing.T) {
 		l, v := newStreet(t, "ab"), x.versions[0]
 		v.Points = [64]bool{abi.Filter: true}
 		l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{runtest.Entry(v)}))
+		go l.desk.Waker.Run(t.Context())
 		v.Resting.Store(true)
 		first := l.next().Pod.Namespace
 		v.Resting.Store(false)
-		if got := first + l.next().Pod.Namespace; got != "ba" {
-			t.Errorf("want the other namespace first, got %s", got)
+		begun := time.Now()
+		if got := first + l.next().Pod.Namespace; got != "ba" || time.Since(begun) > time.Second/2 {
+			t.Errorf("want the other namespace first and no back-off, got %s after %s", got, time.Since(begun))
 		}
 	})
 }

@@ -5,7 +5,6 @@ package host
 import (
 	"context"
 	"fmt"
-	"reflect"
 
 	v1 "k8s.io/api/core/v1"
 	csitranslation "k8s.io/csi-translation-lib"
@@ -13,43 +12,26 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodevolumelimits"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumebinding"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumerestrictions"
 
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// correctVolumePlugins corrects three errors of Kubernetes 1.37, with which one tenant can harm others, while there are policies. It
-// changes the framework's private lists, because preemption calls plugins past wrapped. testVolumes fails if these change.
-func correctVolumePlugins(f framework.Framework, cycles *run.Cycles) {
-	preFilters := valueOf[[]fwk.PreFilterPlugin](fieldOf(reflect.ValueOf(f), "preFilterPlugins"))
-	for i, p := range preFilters {
-		switch p.Name() {
-		case pluginnames.VolumeBinding:
-			preFilters[i] = quickClaims{p, cycles}
-		case pluginnames.VolumeRestrictions:
-			preFilters[i] = ownNamespace{p, cycles}
-		}
-	}
-	filters := valueOf[[]fwk.FilterPlugin](fieldOf(reflect.ValueOf(f), "filterPlugins"))
-	for i, p := range filters {
-		if p.Name() == pluginnames.NodeVolumeLimits {
-			filters[i] = tolerantLimits{p, cycles}
-		}
-	}
-}
-
 // quickClaims is VolumeBinding, which reads each unbound claim again for each node and volume. A long
 // selector or a huge size would stop all scheduling for minutes.
 type quickClaims struct {
-	fwk.PreFilterPlugin
+	*volumebinding.VolumeBinding
 	cycles *run.Cycles
 }
 
 // maxClaimTerms is how many access modes, selector keys and selector values the unbound claims of one pod may have together.
 const maxClaimTerms = 512
 
-func (p quickClaims) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
-	result, status := p.PreFilterPlugin.PreFilter(ctx, state, pod, nodes)
+func (p *quickClaims) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
+	result, status := p.VolumeBinding.PreFilter(ctx, state, pod, nodes)
 	if status.IsSuccess() && p.cycles.HasPolicies() {
 		if err := checkUnbound(unboundIn(state)); err != nil {
 			return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
@@ -67,7 +49,7 @@ func checkUnbound(claims []*v1.PersistentVolumeClaim) error {
 	terms := 0
 	for _, claim := range claims {
 		if view.Wild(claim.Spec.Resources.Requests.Storage()) {
-			return fmt.Errorf("claim %s: want a size of at most 1e30, got more; create a smaller claim", claim.Name)
+			return wildClaim(claim.Name)
 		}
 		terms += len(claim.Spec.AccessModes)
 		if s := claim.Spec.Selector; s != nil {
@@ -83,40 +65,45 @@ func checkUnbound(claims []*v1.PersistentVolumeClaim) error {
 	return nil
 }
 
+// wildClaim is the error for a claim of volumes or devices that requests a view.Wild amount.
+func wildClaim(name string) error {
+	return fmt.Errorf("claim %s: want a size of at most 1e30, got more; create a smaller claim", name)
+}
+
 // ownNamespace is VolumeRestrictions, which knows the claims of victims only by name. A pod whose ReadWriteOncePod
 // claim is in use would evict pods of other namespaces in vain.
 type ownNamespace struct {
-	fwk.PreFilterPlugin
+	*volumerestrictions.VolumeRestrictions
 	cycles *run.Cycles
 }
 
-func (p ownNamespace) PreFilterExtensions() fwk.PreFilterExtensions { return p }
+func (p *ownNamespace) PreFilterExtensions() fwk.PreFilterExtensions { return p }
 
-func (p ownNamespace) AddPod(ctx context.Context, state fwk.CycleState, pod *v1.Pod, other fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
+func (p *ownNamespace) AddPod(ctx context.Context, state fwk.CycleState, pod *v1.Pod, other fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
 	if other.GetPod().Namespace != pod.Namespace && p.cycles.HasPolicies() {
 		return nil
 	}
-	return p.PreFilterPlugin.PreFilterExtensions().AddPod(ctx, state, pod, other, ni)
+	return p.VolumeRestrictions.AddPod(ctx, state, pod, other, ni)
 }
 
-func (p ownNamespace) RemovePod(ctx context.Context, state fwk.CycleState, pod *v1.Pod, other fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
+func (p *ownNamespace) RemovePod(ctx context.Context, state fwk.CycleState, pod *v1.Pod, other fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
 	if other.GetPod().Namespace != pod.Namespace && p.cycles.HasPolicies() {
 		return nil
 	}
-	return p.PreFilterPlugin.PreFilterExtensions().RemovePod(ctx, state, pod, other, ni)
+	return p.VolumeRestrictions.RemovePod(ctx, state, pod, other, ni)
 }
 
 // tolerantLimits is NodeVolumeLimits, which ends the whole attempt if any pod on a node has a faulty volume.
 type tolerantLimits struct {
-	fwk.FilterPlugin
+	*nodevolumelimits.CSILimits
 	cycles *run.Cycles
 }
 
-func (p tolerantLimits) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
-	if status := p.FilterPlugin.Filter(ctx, state, pod, ni); !status.IsError() || !p.cycles.HasPolicies() {
+func (p *tolerantLimits) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	if status := p.CSILimits.Filter(ctx, state, pod, ni); !status.IsError() || !p.cycles.HasPolicies() {
 		return status
 	}
-	return p.FilterPlugin.Filter(ctx, state, pod, soundVolumes{ni})
+	return p.CSILimits.Filter(ctx, state, pod, soundVolumes{ni})
 }
 
 // soundVolumes is a node whose pods have only volumes that can be counted. A claim counts whoever its owner is.

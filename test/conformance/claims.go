@@ -53,20 +53,25 @@ func stored(namespace, name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(nextVersion()), ResourceVersion: nextVersion()}
 }
 
-// repeatedClaim has two volumes for two claims, whose pods both get as far as Permit.
-func repeatedClaim(t *testing.T, e Engine) {
+// localVolumes are a node, some free volumes, and the claims v0 and v1.
+func localVolumes(volumes int) []runtime.Object {
 	class := &storagev1.StorageClass{ObjectMeta: stored("", "local"), VolumeBindingMode: new(storagev1.VolumeBindingWaitForFirstConsumer)}
 	all := append(objects(node("n1", "a", 4)), class)
-	for i := range 2 {
-		name := fmt.Sprint("v", i)
-		all = append(all,
-			&v1.PersistentVolumeClaim{ObjectMeta: stored("default", name), Spec: v1.PersistentVolumeClaimSpec{StorageClassName: &class.Name}},
-			&v1.PersistentVolume{
-				ObjectMeta: stored("", name), Spec: v1.PersistentVolumeSpec{StorageClassName: class.Name},
-				Status: v1.PersistentVolumeStatus{Phase: v1.VolumeAvailable},
-			})
+	for _, name := range []string{"v0", "v1"} {
+		all = append(all, &v1.PersistentVolumeClaim{ObjectMeta: stored("default", name), Spec: v1.PersistentVolumeClaimSpec{StorageClassName: &class.Name}})
 	}
-	w := e.NewWorld(t, Setting{Run: true, Claims: true, Objects: all})
+	for i := range volumes {
+		all = append(all, &v1.PersistentVolume{
+			ObjectMeta: stored("", fmt.Sprint("v", i)), Spec: v1.PersistentVolumeSpec{StorageClassName: class.Name},
+			Status: v1.PersistentVolumeStatus{Phase: v1.VolumeAvailable},
+		})
+	}
+	return all
+}
+
+// repeatedClaim has two volumes for two claims, whose pods both get as far as Permit.
+func repeatedClaim(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Run: true, Claims: true, Objects: localVolumes(2)})
 	w.Load(binding(t, "default", "{permit: wait}", ""))
 	w.Waiting(pod("greedy").PVC("v0").PVC("v0").Obj())
 	w.Waiting(pod("modest").PVC("v1").Obj())

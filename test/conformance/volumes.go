@@ -11,13 +11,15 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/kubernetes/pkg/features"
 )
 
-// testVolumes has tenants use the errors of kube-scheduler's plugins that host/volumes.go corrects.
+// testVolumes has tenants use the errors of kube-scheduler's plugins that host/corrections.go lists.
 func testVolumes(t *testing.T, e Engine) {
 	t.Run("a placed pod has faulty volumes", func(t *testing.T) { faultyVolumes(t, e) })
 	t.Run("claims are slow to read", func(t *testing.T) { slowClaims(t, e) })
 	t.Run("claims have the same name", func(t *testing.T) { namesakeClaims(t, e) })
+	t.Run("two claims want one volume", func(t *testing.T) { heldVolume(t, e) })
 }
 
 const diskDriver = "ebs.csi.aws.com"
@@ -97,5 +99,33 @@ func namesakeClaims(t *testing.T, e Engine) {
 	w.Create(p)
 	if w.Bound(p); w.boundTo("a", "near") == "" || w.boundTo("b", "far") == "" {
 		t.Errorf("want only the claim's user evicted, got %s", w.Events.all())
+	}
+}
+
+// heldVolume has a rival for the only volume, who gets it when the last waiting pod ends.
+func heldVolume(t *testing.T, e Engine) {
+	for name, pods := range map[string][]*v1.Pod{
+		"a shared claim":  {pod("last").Obj(), pod("first").Obj()},
+		"a pod group":     members("g", 1),
+		"another profile": {pod("last").SchedulerName("other").Obj()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			gates(t, features.GenericWorkload)
+			w := e.NewWorld(t, Setting{Run: true, Claims: true, Gang: true, Profiles: []string{profile, "other"}, Objects: append(localVolumes(1), gang("g", 1))})
+			w.Load(binding(t, "default", "{permit: wait}", ""))
+			for _, p := range pods {
+				p.Spec.Volumes = pod("").PVC("v0").Spec.Volumes
+				w.Waiting(p)
+			}
+			for _, p := range pods[1:] {
+				w.remove(p)
+				w.Eventually("it has lost its node", func() bool { return w.calls(w.Named("default"), "unreserve") > 0 })
+			}
+			rival := pod("rival").PVC("v1").Obj()
+			w.Create(rival)
+			w.Pending(rival, "persistent volumes to bind")
+			w.remove(pods[0])
+			w.Eventually("the rival waits", func() bool { return w.waits(rival) })
+		})
 	}
 }

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuregatetesting "k8s.io/component-base/featuregate/testing"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
+)
+
+const fits = "fits"
+
+// wantDecision checks a part of what is decided about a pod, or of the error.
+func wantDecision(t *testing.T, s *Simulator, p *st.PodWrapper, want string) {
+	t.Helper()
+	got := fits
+	if d, err := s.Decide(t.Context(), p.Obj()); err != nil {
+		got = err.Error()
+	} else if d.Node == "" {
+		got = d.Message
+	}
+	if !strings.Contains(got, want) {
+		t.Errorf("%s: want %q, got %q", p.GetName(), want, got)
+	}
+}
+
+// TestCorrections shows those of host.Correct that one decision shows. Without a policy, kube-scheduler's behaviour stays.
+func TestCorrections(t *testing.T) {
+	corrected := withPolicy(t, "./testdata/limit", "")
+	t.Run("scores", func(t *testing.T) { correctedScores(t, corrected) })
+	t.Run("volumes", func(t *testing.T) { correctedVolumes(t, corrected) })
+	t.Run("devices", func(t *testing.T) { correctedDevices(t, corrected) })
+	t.Run("timeout", func(t *testing.T) { correctedTimeout(t, corrected) })
+}
+
+func correctedScores(t *testing.T, corrected string) {
+	featuregatetesting.SetFeatureGatesDuringTest(t, utilfeature.DefaultFeatureGate, featuregatetesting.FeatureOverrides{
+		features.GenericWorkload: true, features.TopologyAwareWorkloadScheduling: true,
+	})
+	wrapping := pod("evil", "1").Node("a").Req(map[v1.ResourceName]string{"memory": "18446742974197923840"}) // 2^64 - 1Ti
+	objects := []runtime.Object{node("a", "4").Obj(), node("b", "4").Obj(), wrapping.Obj()}
+	wantDecision(t, of(t, stock, objects...), pod("small", "1"), "invalid score")
+	s := of(t, strings.Replace(corrected, `"enabled"`, `"disabled": [{"name": "PodGroupPodsCount"}], "enabled"`, 1), objects...) // it needs a real group
+	wantDecision(t, s, pod("small", "1"), fits)
+	wantDecision(t, s, pod("large", "1").Req(map[v1.ResourceName]string{"memory": "256Gi"}), fits) // for the score of balance
+	nodes, _ := s.snapshot.List()
+	_, status := s.scheduler.Profiles[v1.DefaultSchedulerName].RunPlacementScorePlugins(t.Context(), framework.NewCycleState(), &framework.PodGroupInfo{},
+		[]*fwk.PodGroupAssignments{{Placement: &fwk.Placement{Nodes: nodes}}}, []fwk.PlacementCycleState{framework.NewCycleState()})
+	if !status.IsSuccess() {
+		t.Errorf("want a set of nodes scored, got %v", status)
+	}
+}
+
+// correctedVolumes has a CSIStorageCapacity without a capacity, which crashes kube-scheduler.
+func correctedVolumes(t *testing.T, corrected string) {
+	class := st.MakeStorageClass().Name("late").Provisioner("example.com").VolumeBindingMode(storagev1.VolumeBindingWaitForFirstConsumer).Obj()
+	objects := []runtime.Object{
+		node("a", "4").Obj(), node("b", "4").Obj(), class, st.MakeCSIDriver().Name(class.Provisioner).StorageCapacity(new(true)).Obj(),
+		&storagev1.CSIStorageCapacity{StorageClassName: class.Name, NodeTopology: &metav1.LabelSelector{}, MaximumVolumeSize: new(resource.MustParse("1Ti"))},
+	}
+	for _, size := range []string{"1e9", "1e31"} {
+		requests := v1.VolumeResourceRequirements{Requests: v1.ResourceList{"storage": resource.MustParse(size)}}
+		objects = append(objects, st.MakePersistentVolumeClaim().Namespace("default").Name(size).StorageClassName(&class.Name).Resources(requests).Obj())
+	}
+	s := of(t, corrected, objects...)
+	wantDecision(t, s, pod("small", "1").PVC("1e9"), fits)
+	wantDecision(t, s, pod("huge", "1").PVC("1e31"), "claim 1e31: want a size of at most")
+}
+
+func claiming(claim string) *st.PodWrapper {
+	return pod(claim, "1").PodResourceClaims(v1.PodResourceClaim{ResourceClaimName: &claim})
+}
+
+// correctedDevices has each request once by itself, and once as an alternative.
+func correctedDevices(t *testing.T, corrected string) {
+	type request = resourceapi.DeviceSubRequest
+	const one, all = resourceapi.DeviceAllocationModeExactCount, resourceapi.DeviceAllocationModeAll
+	selecting := func(mode resourceapi.DeviceAllocationMode, times int, expression string) request {
+		return request{AllocationMode: mode, Selectors: slices.Repeat([]resourceapi.DeviceSelector{{CEL: &resourceapi.CELDeviceSelector{Expression: expression}}}, times)}
+	}
+	needing := func(name, amount string) request {
+		amounts := map[resourceapi.QualifiedName]resource.Quantity{resourceapi.QualifiedName(name): resource.MustParse(amount)}
+		return request{AllocationMode: one, Capacity: &resourceapi.CapacityRequirements{Requests: amounts}}
+	}
+	const none, badQuantity = "cannot allocate", "quantity: want at most 64 characters"
+	cases := map[string]struct {
+		request
+		stock, want string
+	}{
+		"capacity":         {needing("memory", "1e29"), none, none},
+		"huge capacity":    {needing("memory", "1e31"), none, "want a size of at most 1e30"},
+		"long capacity":    {needing(strings.Repeat("x", 70000), "1"), none, "got at least 70000"},
+		"quantity":         {selecting(one, 1, `isQuantity("1Gi") && !isQuantity("x") && quantity("1Gi").isLessThan(quantity("1e99"))`), fits, fits},
+		"invalid quantity": {selecting(one, 1, `quantity("x").isInteger()`), "must match", "must match"},
+		"huge quantity":    {selecting(one, 1, `!quantity("1e" + "100").isInteger()`), fits, badQuantity},
+		"long quantity":    {selecting(one, 1, `!quantity("`+strings.Repeat("1", 65)+`").isInteger()`), fits, badQuantity},
+		"tiny quantity":    {selecting(one, 1, `isQuantity("1E-100")`), fits, none},
+		"five for all":     {selecting(all, 5, "true"), fits, fits},
+		"six for all":      {selecting(all, 6, "true"), fits, "want at most 5 selectors"},
+		"most bytes":       {selecting(one, 8, fmt.Sprintf("%8192t", true)), fits, fits},
+		"too many bytes":   {selecting(one, 8, fmt.Sprintf("%8193t", true)), fits, "want at most 65536 bytes"},
+	}
+	objects := []runtime.Object{node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}}}
+	for name, c := range cases {
+		c.Name, c.DeviceClassName, c.Count = "first", "gpu", 1
+		exact, first := st.MakeResourceClaim().Namespace("default").Name(name).Request("gpu").Obj(), st.MakeResourceClaim().Namespace("default").Name(name+" first").Obj()
+		e := exact.Spec.Devices.Requests[0].Exactly
+		e.AllocationMode, e.Selectors, e.Capacity = c.AllocationMode, c.Selectors, c.Capacity
+		first.Spec.Devices.Requests = []resourceapi.DeviceRequest{{Name: "r", FirstAvailable: []request{c.request}}}
+		allocated := exact.DeepCopy()
+		allocated.Name, allocated.Status.Allocation = name+" allocated", &resourceapi.AllocationResult{}
+		objects = append(objects, exact, first, allocated)
+	}
+	plain, s := of(t, stock, objects...), of(t, corrected, objects...)
+	for name, c := range cases {
+		wantDecision(t, plain, claiming(name), c.stock)
+		wantDecision(t, s, claiming(name), c.want)
+		wantDecision(t, s, claiming(name+" first"), c.want)
+		wantDecision(t, s, claiming(name+" allocated"), fits)
+	}
+}
+
+// correctedTimeout has an allocated claim, so that the plugin's own timeout doesn't apply.
+func correctedTimeout(t *testing.T, corrected string) {
+	objects := []runtime.Object{st.MakeResourceClaim().Namespace("default").Name("c").Allocation(&resourceapi.AllocationResult{}).Obj()}
+	for i := range 20 {
+		objects = append(objects, node(fmt.Sprint(i), "4").Obj())
+	}
+	for timeout, want := range map[string]string{"1ns": "want at most 1ns for all nodes", "0s": fits} {
+		const list = `"pluginConfig": [`
+		configuration := strings.Replace(corrected, list, list+`{"name": "DynamicResources", "args": {"filterTimeout": "`+timeout+`"}}, `, 1)
+		wantDecision(t, of(t, configuration, objects...), claiming("c"), want)
+	}
+}
