@@ -125,7 +125,7 @@ func TestGrownClaims(t *testing.T) {
 
 func TestUnprintableClaimIsLarge(t *testing.T) {
 	claim := &v1.PersistentVolumeClaim{}
-	claim.Spec.Resources.Limits = v1.ResourceList{"storage": resource.MustParse("1234567890123456789012e99999")}
+	claim.Spec.Resources.Limits = v1.ResourceList{"storage": resource.MustParse("1234567890123456789012e276")}
 	if got := addSizes(0, []*v1.PersistentVolumeClaim{claim}); got <= maxClaimBytes {
 		t.Errorf("want the claim taken for large without being printed, got %d bytes", got)
 	}

@@ -4,7 +4,6 @@ package host
 
 import (
 	"context"
-	"fmt"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -35,7 +34,7 @@ func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycle
 	if m == nil { // the feature is off
 		return plugin
 	}
-	guardQuantities(plugin, cycles)
+	guardSelectors(plugin, cycles)
 	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))}
 	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
 	return p
@@ -56,18 +55,6 @@ func (p *devices) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.P
 	}
 	state.Write(deviceSearchKey, &deviceSearch{})
 	return result, status
-}
-
-// Filter ends a slow search with an error, as the plugin does for one node. A rejection would make needless victims.
-func (p *devices) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
-	noted, _ := state.Read(deviceSearchKey)
-	if search, ok := noted.(*deviceSearch); ok && p.timeout > 0 {
-		defer search.add(-1)
-		if search.add(1) > p.timeout {
-			return fwk.AsStatus(fmt.Errorf("search for devices: want at most %s for all nodes, got more; simplify the claims, or raise filterTimeout", p.timeout))
-		}
-	}
-	return p.DynamicResources.Filter(ctx, state, pod, ni)
 }
 
 func (p *devices) Reserve(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {

@@ -3,24 +3,17 @@
 package host
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"iter"
-	"reflect"
-	"regexp"
 	"time"
 
-	"github.com/google/cel-go/cel"
-	"github.com/google/cel-go/common/types"
-	"github.com/google/cel-go/common/types/ref"
+	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/apimachinery/pkg/util/version"
-	apiservercel "k8s.io/apiserver/pkg/cel"
-	"k8s.io/apiserver/pkg/cel/environment"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/locked"
-	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -51,6 +44,36 @@ func (s *deviceSearch) add(nodes int) time.Duration {
 	}
 	t.nodes, t.since = t.nodes+nodes, now
 	return t.took
+}
+
+var errSlowSearch = errors.New("the search for devices is too slow")
+
+// searching is add for a pod's state. It fails when the time is used up.
+func (p *devices) searching(state fwk.CycleState, nodes int) *fwk.Status {
+	noted, _ := state.Read(deviceSearchKey)
+	if search, ok := noted.(*deviceSearch); ok && p.timeout > 0 && search.add(nodes) > p.timeout {
+		return fwk.AsStatus(fmt.Errorf("%w: want at most %s for all nodes, got more; simplify the claims, or raise filterTimeout", errSlowSearch, p.timeout))
+	}
+	return nil
+}
+
+func (p *devices) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	defer p.searching(state, -1)
+	if late := p.searching(state, 1); late != nil {
+		return late
+	}
+	return p.DynamicResources.Filter(ctx, state, pod, ni)
+}
+
+func (p *devices) PreFilterExtensions() fwk.PreFilterExtensions { return p }
+
+func (*devices) AddPod(context.Context, fwk.CycleState, *v1.Pod, fwk.PodInfo, fwk.NodeInfo) *fwk.Status {
+	return nil
+}
+
+// RemovePod ends a preemption. That takes an error of Filter for a rejection, and would make victims of all remaining pods.
+func (p *devices) RemovePod(_ context.Context, state fwk.CycleState, _ *v1.Pod, _ fwk.PodInfo, _ fwk.NodeInfo) *fwk.Status {
+	return p.searching(state, 0)
 }
 
 const (
@@ -106,43 +129,4 @@ func unallocatedRequests(claims []*resourceapi.ResourceClaim) iter.Seq2[string, 
 			}
 		}
 	}
-}
-
-// maxQuantityText is for a quantity in a selector. Parsing alone can take hours, so its text is checked.
-const maxQuantityText = 64
-
-var longExponent = regexp.MustCompile(`[eE][-+]?\d{3}`)
-
-// guardQuantities replaces the two functions with which selectors parse quantities. A selector can compute their arguments.
-func guardQuantities(plugin fwk.Plugin, cycles *run.Cycles) {
-	parsing := func(name, overload string, result *cel.Type, value func(resource.Quantity, error) ref.Val) cel.EnvOption {
-		return cel.Function(name, cel.Overload(overload, []*cel.Type{cel.StringType}, result, cel.UnaryBinding(func(arg ref.Val) ref.Val {
-			text, _ := arg.Value().(string)
-			if (len(text) > maxQuantityText || longExponent.MatchString(text)) && cycles.HasPolicies() {
-				return value(resource.Quantity{}, fmt.Errorf("quantity: want at most %d characters and an exponent of at most two digits, got %.20q", maxQuantityText, text))
-			}
-			return value(resource.ParseQuantity(text))
-		})))
-	}
-	compiler := fieldOf(reflect.ValueOf(plugin), "celCache", "compiler")
-	plain := valueOf[*environment.EnvSet](fieldOf(compiler, "envset"))
-	if plain == nil {
-		return
-	}
-	guarded, err := plain.Extend(environment.VersionedOptions{IntroducedVersion: version.MajorMinor(1, 0), EnvOptions: []cel.EnvOption{
-		parsing("isQuantity", "is_quantity_string", cel.BoolType, func(_ resource.Quantity, err error) ref.Val { return types.Bool(err == nil) }),
-		parsing("quantity", "string_to_quantity", apiservercel.QuantityType, func(q resource.Quantity, err error) ref.Val {
-			if err != nil {
-				return types.WrapErr(err)
-			}
-			return apiservercel.Quantity{Quantity: &q}
-		}),
-	}})
-	if err != nil { // no input has a part in it
-		panic(err)
-	}
-	own := reflect.New(compiler.Type().Elem()) // the whole process shares the plugin's
-	own.Elem().Set(compiler.Elem())
-	fieldOf(own, "envset").Set(reflect.ValueOf(guarded))
-	compiler.Set(own)
 }

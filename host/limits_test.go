@@ -75,6 +75,7 @@ var callLimits = []limit{
 	{"access modes, selector keys and selector values in the unbound PersistentVolumeClaims of one pod. With more, the pod stays pending.", maxClaimTerms, "", "", "at most 512", "test/conformance/volumes.go testVolumes"},
 	{"selectors and capacity names in the unallocated ResourceClaims of one pod, bytes. With more, the pod stays pending.", maxSelectorBytes, "", "", "at most 65536 bytes", "host/simulator/corrections_test.go TestCorrections"},
 	{"selectors of a device request with `allocationMode: All`. With more, the pod stays pending.", maxSelectorsForAll, "", "", "at most 5 selectors", "host/simulator/corrections_test.go TestCorrections"},
+	{"a value that a device selector computes, bytes. Each value inside it counts as 16 bytes plus its text. With more, the attempt fails.", maxSelectorValue, "", "", "at most 16384 bytes", "host/simulator/corrections_test.go TestCorrections"},
 	{"characters of a quantity in a device selector. A longer text is no valid quantity.", maxQuantityText, "", "", "at most 64 characters", "host/simulator/corrections_test.go TestCorrections"},
 	{"time that the queue spends in a row on finding unloaded policies. For further pods, a policy starts just before the attempt.", rouseBurst, "", "", "rouseBurst", "host/rouse_test.go TestRousingBounded"},
 	{"pods that one event returns to the queue at once. Others follow.", queue.MaxMoved, "", "", "maxMoved", "host/hints_test.go TestMoves"},

@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -40,10 +41,10 @@ func (b *Berth) newRoom(ctx context.Context, cs *run.CycleState, point abi.Point
 	return room{Berth: b, ctx: ctx, stop: stop, cs: cs, point: point}
 }
 
-// trust returns the status of a dry run. If another namespace made it fail, the search ends without an
+// trust returns the status of a dry run. If another namespace or slow devices made it fail, the search ends without an
 // answer. The policy would take that for a lack of room, and give up the nodes that it has already.
 func (r *room) trust(status *fwk.Status) *fwk.Status {
-	if run.Foreign(status) {
+	if run.Foreign(status) || status.IsError() && errors.Is(status.AsError(), errSlowSearch) {
 		r.stop(status.AsError())
 	}
 	return status

@@ -35,11 +35,12 @@ func (b *volumeBinder) GetPodVolumeClaims(logger klog.Logger, pod *v1.Pod) (*vol
 	return claims, err
 }
 
-// FindPodVolumes leaves out a CSIStorageCapacity that only has a maximumVolumeSize. Score would crash the scheduler.
+// FindPodVolumes leaves out a CSIStorageCapacity on which Score would crash the scheduler: if only an annotation
+// has the claim's class, or the capacity has only a maximumVolumeSize.
 func (b *volumeBinder) FindPodVolumes(logger klog.Logger, pod *v1.Pod, claims *volumebinding.PodVolumeClaims, node *v1.Node) (*volumebinding.PodVolumes, volumebinding.ConflictReasons, error) {
 	chosen, reasons, err := b.SchedulerVolumeBinder.FindPodVolumes(logger, pod, claims, node)
 	for _, p := range chosen.DynamicProvisions {
-		if p.NodeCapacity != nil && p.NodeCapacity.Capacity == nil {
+		if p.PVC.Spec.StorageClassName == nil || p.NodeCapacity != nil && p.NodeCapacity.Capacity == nil {
 			p.NodeCapacity = nil
 		}
 	}

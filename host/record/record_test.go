@@ -19,6 +19,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
@@ -261,6 +262,21 @@ func TestBound(t *testing.T) {
 	sort.Strings(names)
 	if len(slices.Compact(names)) != len(got) {
 		t.Error("want each attempt once")
+	}
+}
+
+func TestFailuresBounded(t *testing.T) {
+	const bytes, pods = 1 << 20, 500
+	r := New(t.Context(), bytes)
+	for i := range pods {
+		r.add(&watched{attempt: Attempt{UID: types.UID(fmt.Sprint(i))}})
+	}
+	for i := range pods {
+		r.fail(&failure{pod: types.UID(fmt.Sprint(i)), status: fwk.NewStatus(fwk.Error, strings.Repeat("x", 10_000))})
+	}
+	defer r.ring.Unlock()
+	if size := r.ring.Lock().size; size > bytes {
+		t.Errorf("want at most %d bytes, got %d", bytes, size)
 	}
 }
 

@@ -107,7 +107,9 @@ func (r *Recorder) fail(f *failure) {
 	changed := *ring.attempts[i] // readers may have the old one
 	changed.Failure = f.words(changed.Node != "")
 	ring.size += changed.size() - ring.attempts[i].size()
-	ring.attempts[i] = &changed
+	if ring.attempts[i] = &changed; ring.size > ring.most { // all pods of a group fail after its last attempt
+		ring.trim()
+	}
 }
 
 func final(s *fwk.Status) bool { return s.Code() == fwk.UnschedulableAndUnresolvable }

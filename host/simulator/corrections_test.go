@@ -65,20 +65,23 @@ func correctedScores(t *testing.T, corrected string) {
 	}
 }
 
-// correctedVolumes has a CSIStorageCapacity without a capacity, which crashes kube-scheduler.
+// correctedVolumes has two claims that crash kube-scheduler: "unsized" and "annotated".
 func correctedVolumes(t *testing.T, corrected string) {
-	class := st.MakeStorageClass().Name("late").Provisioner("example.com").VolumeBindingMode(storagev1.VolumeBindingWaitForFirstConsumer).Obj()
-	objects := []runtime.Object{
-		node("a", "4").Obj(), node("b", "4").Obj(), class, st.MakeCSIDriver().Name(class.Provisioner).StorageCapacity(new(true)).Obj(),
-		&storagev1.CSIStorageCapacity{StorageClassName: class.Name, NodeTopology: &metav1.LabelSelector{}, MaximumVolumeSize: new(resource.MustParse("1Ti"))},
-	}
-	for _, size := range []string{"1e9", "1e31"} {
-		requests := v1.VolumeResourceRequirements{Requests: v1.ResourceList{"storage": resource.MustParse(size)}}
-		objects = append(objects, st.MakePersistentVolumeClaim().Namespace("default").Name(size).StorageClassName(&class.Name).Resources(requests).Obj())
+	objects := []runtime.Object{node("a", "4").Obj(), node("b", "4").Obj(), st.MakeCSIDriver().Name("example.com").StorageCapacity(new(true)).Obj()}
+	for name, size := range map[string]string{"unsized": "1Gi", "annotated": "1Gi", "huge": "1e31"} {
+		class := st.MakeStorageClass().Name(name).Provisioner("example.com").VolumeBindingMode(storagev1.VolumeBindingWaitForFirstConsumer).Obj()
+		requests := v1.ResourceList{"storage": resource.MustParse(size)}
+		claim := st.MakePersistentVolumeClaim().Namespace("default").Name(name).StorageClassName(&name).Resources(v1.VolumeResourceRequirements{Requests: requests}).Obj()
+		capacity := &storagev1.CSIStorageCapacity{ObjectMeta: claim.ObjectMeta, StorageClassName: name, NodeTopology: &metav1.LabelSelector{}, MaximumVolumeSize: requests.Storage()}
+		if name == "annotated" {
+			claim.Annotations, claim.Spec.StorageClassName, capacity.Capacity = map[string]string{v1.BetaStorageClassAnnotation: name}, nil, requests.Storage()
+		}
+		objects = append(objects, class, claim, capacity)
 	}
 	s := of(t, corrected, objects...)
-	wantDecision(t, s, pod("small", "1").PVC("1e9"), fits)
-	wantDecision(t, s, pod("huge", "1").PVC("1e31"), "claim 1e31: want a size of at most")
+	for name, want := range map[string]string{"unsized": fits, "annotated": fits, "huge": "claim huge: want a size of at most"} {
+		wantDecision(t, s, pod(name, "1").PVC(name), want)
+	}
 }
 
 func claiming(claim string) *st.PodWrapper {
@@ -96,7 +99,10 @@ func correctedDevices(t *testing.T, corrected string) {
 		amounts := map[resourceapi.QualifiedName]resource.Quantity{resourceapi.QualifiedName(name): resource.MustParse(amount)}
 		return request{AllocationMode: one, Capacity: &resourceapi.CapacityRequirements{Requests: amounts}}
 	}
-	const none, badQuantity = "cannot allocate", "quantity: want at most 64 characters"
+	doubling := func(first, next string) request {
+		return selecting(one, 1, "cel.bind(a, "+first+", "+strings.Repeat("cel.bind(a, dyn("+next+"), ", 11)+"a == a"+strings.Repeat(")", 12))
+	}
+	const none, badQuantity, large = "cannot allocate", "quantity: want at most 64 characters", "want values of at most 16384 bytes"
 	cases := map[string]struct {
 		request
 		stock, want string
@@ -109,6 +115,13 @@ func correctedDevices(t *testing.T, corrected string) {
 		"huge quantity":    {selecting(one, 1, `!quantity("1e" + "100").isInteger()`), fits, badQuantity},
 		"long quantity":    {selecting(one, 1, `!quantity("`+strings.Repeat("1", 65)+`").isInteger()`), fits, badQuantity},
 		"tiny quantity":    {selecting(one, 1, `isQuantity("1E-100")`), fits, none},
+		"ordinary values":  {selecting(one, 1, `[device].map(d, d.driver + "!") == ["example.com!"] && {1: 2}.transformMap(k, v, [v])[1] == [2] && device.driver.matches("^e")`), fits, fits},
+		"nested lists":     {selecting(one, 1, "[[1]]"+strings.Repeat(".map(a, [a, a])", 10)+".size() == 1"), fits, large},
+		"wide list":        {selecting(one, 1, "cel.bind(a, lists.range(500), [a, a, a].size() == 3)"), fits, large},
+		"nested maps":      {doubling("1", "{1: a, 2: a}"), fits, large},
+		"nested optionals": {doubling("1", "optional.of([a, a])"), fits, large},
+		"long text":        {doubling(`"12345678"`, "a + a"), fits, large},
+		"many bytes":       {doubling(`b"12345678"`, "a + a"), fits, large},
 		"five for all":     {selecting(all, 5, "true"), fits, fits},
 		"six for all":      {selecting(all, 6, "true"), fits, "want at most 5 selectors"},
 		"most bytes":       {selecting(one, 8, fmt.Sprintf("%8192t", true)), fits, fits},

@@ -11,8 +11,11 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// In says whether an API object has a quantity beyond the range of a float, or a year that RFC 3339 doesn't have. [measured] It
-// takes seconds to print 1234567890123456789012e99999, and an object's Size prints all.
+// MaxQuantity is far above any real amount. [measured] It takes seconds to print 1234567890123456789012e99999, or
+// 30,000 such numbers that end in e276. An object's Size prints all.
+const MaxQuantity = 1e30
+
+// In says whether an API object has a quantity beyond MaxQuantity, or a year that RFC 3339 doesn't have.
 func In(object any) bool { return in(reflect.ValueOf(object)) }
 
 func in(v reflect.Value) (found bool) {
@@ -24,7 +27,7 @@ func in(v reflect.Value) (found bool) {
 		return in(v.Elem())
 	case reflect.Struct:
 		if q, ok := reflect.TypeAssert[resource.Quantity](v); ok {
-			return math.IsInf(q.AsApproximateFloat64(), 0)
+			return math.Abs(q.AsApproximateFloat64()) > MaxQuantity
 		}
 		if t, ok := reflect.TypeAssert[time.Time](v); ok {
 			return t.UTC().Year() < 0 || t.UTC().Year() > 9999

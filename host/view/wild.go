@@ -11,11 +11,13 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/berth-scheduler/berth/host/unprintable"
 )
 
 // The API server takes a quantity such as 1e6000000. To add it to another, or to compare them, takes
 // seconds. Views have 64 bits for it, so it is as good as any other above wildFrom.
-const wildFrom = 1e30
+const wildFrom = unprintable.MaxQuantity
 
 // Wild says whether a quantity is so large.
 func Wild(q *resource.Quantity) bool { return math.Abs(approximate(q)) > wildFrom }

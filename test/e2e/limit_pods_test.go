@@ -148,7 +148,7 @@ func (w *world) wantAmountsLimited() {
 		what    corev1.ResourceName
 		amount  string
 		allowed bool
-	}{{"cpu", "1M", true}, {"cpu", "1001k", false}, {"memory", "1e15", true}, {"memory", "1Pi", false}, {"memory", "1e9999", false}} {
+	}{{"cpu", "1M", true}, {"cpu", "1001k", false}, {"memory", "1e15", true}, {"memory", "1Pi", false}, {"memory", "1E+9999", false}} {
 		patch := fmt.Appendf(nil, `[{"op":"add","path":"/spec/containers/0/resources/requests/%s","value":%q}]`, c.what, c.amount)
 		_, resized := cluster.Client.CoreV1().Pods(w.name).Patch(w.ctx, "small", types.JSONPatchType, patch, metav1.PatchOptions{}, "resize")
 		for _, err := range []error{w.requesting("new", c.what, c.amount, metav1.DryRunAll), resized} {

@@ -78,10 +78,10 @@ spec:
     messageExpression: >-
       "want at most {{ int $most }} {{ get $words $name | default $name }}, got " + string(variables.{{ $name }}) + "; use fewer, or ask an administrator for a higher limit"
   {{- end }}
-  # Larger amounts can overflow in a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
+  # With larger amounts, a few pods overflow a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
   - expression: >-
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,
-        size(r[name]) <= 32 && !r[name].matches("e[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
+        size(r[name]) <= 32 && !r[name].matches("[eE][-+]?[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
     message: want requests of at most 1M for cpu and 1P for other resources, got more; request less
 ---
 apiVersion: admissionregistration.k8s.io/v1
