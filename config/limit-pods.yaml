@@ -3,7 +3,7 @@
 # Made of chart/templates/limit-pods.yaml by: go test ./config -update
 #
 # Rejects pods with very long lists or huge requests in namespaces with the label berth.dev/limit-pods=true.
-# One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have.
+# One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have, unless they are resized.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -100,6 +100,51 @@ spec:
         size(r[name]) <= 32 && !r[name].matches("[eE][-+]?[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
     message: want requests of at most 1M for cpu and 1P for other resources, got more; request less
 ---
+# CEL's cost limit allows device selectors that run for hours: with loops, counted repeats in regular expressions, or nested lists.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: berth-scheduler-limit-claims
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [resource.k8s.io]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [resourceclaims, resourceclaimtemplates]
+  variables:
+  - name: spec
+    expression: dyn(object.spec).?spec.orValue(dyn(object.spec))
+  - name: selectors
+    expression: >-
+      variables.spec.?devices.requests.orValue([]).map(r, (has(r.exactly) ? [r.exactly] : r.firstAvailable).map(x,
+        x.?selectors.orValue([]).map(s, s.cel.expression)).flatten()).flatten()
+  - name: functions
+    expression: >-
+      ["compareTo", "contains", "endsWith", "has", "hasValue", "in", "includes", "isGreaterThan", "isLessThan", "lowerAscii",
+      "major", "matches", "minor", "orValue", "patch", "quantity", "semver", "size", "startsWith", "upperAscii"]
+  # Strings are skipped. That is exact only without escapes, comments and other quotes.
+  - name: otherCalls
+    expression: >-
+      variables.selectors.map(s, s.findAll(r"\x22[^\x22]*\x22|'[^']*'|\w+\s*[(]")).flatten().filter(c, c.endsWith("(")).map(c,
+        c.find(r"\w+")).filter(c, !(c in variables.functions))
+  validations:
+  - expression: size(variables.selectors) <= 8
+    messageExpression: >-
+      "want at most 8 device selectors, got " + string(size(variables.selectors)) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: variables.selectors.all(s, size(s) <= 1024 && size(s.findAll(r"\[")) <= 24)
+    message: want device selectors with at most 1024 characters and 24 opening brackets, got more; ask an administrator for a DeviceClass
+  - expression: variables.selectors.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))
+    message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; ask an administrator for a DeviceClass
+  - expression: size(variables.otherCalls) == 0
+    messageExpression: >-
+      "want device selectors that call only " + variables.functions.join(", ") + ", got " + string(variables.otherCalls[0]) + "; ask an administrator for a DeviceClass"
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -110,6 +155,22 @@ metadata:
     app.kubernetes.io/managed-by: kustomize
 spec:
   policyName: berth-scheduler-limit-pods
+  validationActions: [Deny]
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        berth.dev/limit-pods: "true"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: berth-scheduler-limit-claims
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  policyName: berth-scheduler-limit-claims
   validationActions: [Deny]
   matchResources:
     namespaceSelector:

@@ -5,14 +5,11 @@ package host
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/cel-go/cel"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
-
-	"github.com/berth-scheduler/berth/host/run"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 )
 
 // Nodes that are searched at once count once, and the time between searches doesn't count.
@@ -29,8 +26,11 @@ func TestDeviceSearchTime(t *testing.T) {
 	})
 }
 
-// The time runs out while victims are put back. That ends the preemption of kube-scheduler and that of a policy.
+// When the time has run out, no victim can be removed from a copy of the state, and a policy's search ends.
 func TestSlowSearchMakesNoVictims(t *testing.T) {
+	if new(dynamicresources.DynamicResources).PreFilterExtensions() != nil {
+		t.Error("want DynamicResources without AddPod and RemovePod, got them; call them in those of devices")
+	}
 	inBubble(t, "", func(t *testing.T) {
 		p, state := &devices{timeout: time.Second}, framework.NewCycleState()
 		state.Write(deviceSearchKey, &deviceSearch{})
@@ -44,20 +44,4 @@ func TestSlowSearchMakesNoVictims(t *testing.T) {
 			}
 		}
 	})
-}
-
-// CEL itself looks for a timeout only in loops.
-func TestSelectorInterrupted(t *testing.T) {
-	h, _, _ := testHost(&run.Entry{})
-	env, _ := cel.NewEnv()
-	sum, _ := env.Compile("1 + 1")
-	program, err := env.Program(sum, cel.CustomDecoratorV2(selectorGuard{&h.cycles}.decorate), cel.InterruptCheckFrequency(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, _, err := program.ContextEval(ctx, cel.NoVars()); err == nil || !strings.Contains(err.Error(), "operation interrupted") {
-		t.Errorf("want the words by which the plugin knows a timeout, got %v", err)
-	}
 }

@@ -100,8 +100,8 @@ func (h heldVolume) is(v *v1.PersistentVolume) bool {
 func (h *heldVolumes) showIn(volumes []*v1.PersistentVolume) {
 	all := *h.byName.Lock()
 	defer h.byName.Unlock()
-	for i, v := range volumes {
-		if held := all[v.Name]; held.is(v) {
+	for i := 0; len(all) > 0 && i < len(volumes); i++ {
+		if held := all[volumes[i].Name]; held.is(volumes[i]) {
 			volumes[i] = held.volume
 		}
 	}

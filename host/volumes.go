@@ -65,7 +65,7 @@ func checkUnbound(claims []*v1.PersistentVolumeClaim) error {
 	return nil
 }
 
-// wildClaim is the error for a claim of volumes or devices that requests a view.Wild amount.
+// wildClaim is the error for a claim of volumes or devices that requests more than unprintable.MaxQuantity.
 func wildClaim(name string) error {
 	return fmt.Errorf("claim %s: want a size of at most 1e30, got more; create a smaller claim", name)
 }

@@ -74,7 +74,7 @@ assignPods:
   enabled: false
 
 limitPods:
-  # Reject pods with very long lists or huge requests in namespaces with the label `berth.dev/limit-pods=true`. Such pods stall any kube-scheduler.
+  # Reject pods with very long lists or huge requests, and claims with slow device selectors, in namespaces with the label `berth.dev/limit-pods=true`. Such pods stall any kube-scheduler.
   enabled: false
   # The most labels of a pod.
   labels: 64
@@ -88,6 +88,8 @@ limitPods:
   volumes: 128
   # The most resource claims of a pod.
   claims: 64
+  # The most device selectors of a ResourceClaim. The scheduler keeps only ten selectors compiled, including those of DeviceClasses.
+  deviceSelectors: 8
   # The most pod affinity terms, pod anti-affinity terms and spread constraints of a pod.
   terms: 32
   # The most entries in the selectors of a pod's affinity terms and spread constraints. Each label, expression, value, namespace and key in matchLabelKeys is one entry.

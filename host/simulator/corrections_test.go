@@ -4,7 +4,6 @@ package simulator
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -38,7 +37,7 @@ func wantDecision(t *testing.T, s *Simulator, p *st.PodWrapper, want string) {
 	}
 }
 
-// TestCorrections shows those of host.Correct that one decision shows. Without a policy, kube-scheduler's behaviour stays.
+// TestCorrections covers the parts of host.Correct that need no running scheduler.
 func TestCorrections(t *testing.T) {
 	corrected := withPolicy(t, "./testdata/limit", "")
 	t.Run("scores", func(t *testing.T) { correctedScores(t, corrected) })
@@ -91,48 +90,31 @@ func claiming(claim string) *st.PodWrapper {
 // correctedDevices has each request once by itself, and once as an alternative.
 func correctedDevices(t *testing.T, corrected string) {
 	type request = resourceapi.DeviceSubRequest
-	const one, all = resourceapi.DeviceAllocationModeExactCount, resourceapi.DeviceAllocationModeAll
-	selecting := func(mode resourceapi.DeviceAllocationMode, times int, expression string) request {
-		return request{AllocationMode: mode, Selectors: slices.Repeat([]resourceapi.DeviceSelector{{CEL: &resourceapi.CELDeviceSelector{Expression: expression}}}, times)}
+	selecting := func(expression string) request {
+		return request{Selectors: []resourceapi.DeviceSelector{{CEL: &resourceapi.CELDeviceSelector{Expression: expression}}}}
 	}
-	needing := func(name, amount string) request {
-		amounts := map[resourceapi.QualifiedName]resource.Quantity{resourceapi.QualifiedName(name): resource.MustParse(amount)}
-		return request{AllocationMode: one, Capacity: &resourceapi.CapacityRequirements{Requests: amounts}}
+	needing := func(amount string) request {
+		return request{Capacity: &resourceapi.CapacityRequirements{Requests: map[resourceapi.QualifiedName]resource.Quantity{"memory": resource.MustParse(amount)}}}
 	}
-	doubling := func(first, next string) request {
-		return selecting(one, 1, "cel.bind(a, "+first+", "+strings.Repeat("cel.bind(a, dyn("+next+"), ", 11)+"a == a"+strings.Repeat(")", 12))
-	}
-	const none, badQuantity, large = "cannot allocate", "quantity: want at most 64 characters", "want values of at most 16384 bytes"
+	const none, badQuantity = "cannot allocate", "quantity: want at most 64 characters"
 	cases := map[string]struct {
 		request
 		stock, want string
 	}{
-		"capacity":         {needing("memory", "1e29"), none, none},
-		"huge capacity":    {needing("memory", "1e31"), none, "want a size of at most 1e30"},
-		"long capacity":    {needing(strings.Repeat("x", 70000), "1"), none, "got at least 70000"},
-		"quantity":         {selecting(one, 1, `isQuantity("1Gi") && !isQuantity("x") && quantity("1Gi").isLessThan(quantity("1e99"))`), fits, fits},
-		"invalid quantity": {selecting(one, 1, `quantity("x").isInteger()`), "must match", "must match"},
-		"huge quantity":    {selecting(one, 1, `!quantity("1e" + "100").isInteger()`), fits, badQuantity},
-		"long quantity":    {selecting(one, 1, `!quantity("`+strings.Repeat("1", 65)+`").isInteger()`), fits, badQuantity},
-		"tiny quantity":    {selecting(one, 1, `isQuantity("1E-100")`), fits, none},
-		"ordinary values":  {selecting(one, 1, `[device].map(d, d.driver + "!") == ["example.com!"] && {1: 2}.transformMap(k, v, [v])[1] == [2] && device.driver.matches("^e")`), fits, fits},
-		"nested lists":     {selecting(one, 1, "[[1]]"+strings.Repeat(".map(a, [a, a])", 10)+".size() == 1"), fits, large},
-		"wide list":        {selecting(one, 1, "cel.bind(a, lists.range(500), [a, a, a].size() == 3)"), fits, large},
-		"nested maps":      {doubling("1", "{1: a, 2: a}"), fits, large},
-		"nested optionals": {doubling("1", "optional.of([a, a])"), fits, large},
-		"long text":        {doubling(`"12345678"`, "a + a"), fits, large},
-		"many bytes":       {doubling(`b"12345678"`, "a + a"), fits, large},
-		"five for all":     {selecting(all, 5, "true"), fits, fits},
-		"six for all":      {selecting(all, 6, "true"), fits, "want at most 5 selectors"},
-		"most bytes":       {selecting(one, 8, fmt.Sprintf("%8192t", true)), fits, fits},
-		"too many bytes":   {selecting(one, 8, fmt.Sprintf("%8193t", true)), fits, "want at most 65536 bytes"},
+		"capacity":         {needing("1e29"), none, none},
+		"huge capacity":    {needing("1e31"), none, "want a size of at most 1e30"},
+		"quantity":         {selecting(`isQuantity("1Gi") && !isQuantity("x") && quantity("1Gi").isLessThan(quantity("1e99"))`), fits, fits},
+		"invalid quantity": {selecting(`quantity("x").isInteger()`), "must match", "must match"},
+		"huge quantity":    {selecting(`!quantity("1e" + "100").isInteger()`), fits, badQuantity},
+		"long quantity":    {selecting(`!quantity("` + strings.Repeat("1", 65) + `").isInteger()`), fits, badQuantity},
+		"tiny quantity":    {selecting(`isQuantity("1E-100")`), fits, none},
 	}
 	objects := []runtime.Object{node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}}}
 	for name, c := range cases {
-		c.Name, c.DeviceClassName, c.Count = "first", "gpu", 1
+		c.Name, c.DeviceClassName, c.AllocationMode = "first", "gpu", resourceapi.DeviceAllocationModeAll
 		exact, first := st.MakeResourceClaim().Namespace("default").Name(name).Request("gpu").Obj(), st.MakeResourceClaim().Namespace("default").Name(name+" first").Obj()
 		e := exact.Spec.Devices.Requests[0].Exactly
-		e.AllocationMode, e.Selectors, e.Capacity = c.AllocationMode, c.Selectors, c.Capacity
+		e.Selectors, e.Capacity = c.Selectors, c.Capacity
 		first.Spec.Devices.Requests = []resourceapi.DeviceRequest{{Name: "r", FirstAvailable: []request{c.request}}}
 		allocated := exact.DeepCopy()
 		allocated.Name, allocated.Status.Allocation = name+" allocated", &resourceapi.AllocationResult{}

@@ -4,10 +4,12 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -106,6 +108,7 @@ func TestLimitPods(t *testing.T) {
 	w.check(w.requesting("huge", "memory", "2P"))
 	limited(true)
 	w.wantAmountsLimited()
+	w.wantSelectorsLimited()
 	for kind, limit := range podLimits {
 		w.check(create("new", kind, 0, metav1.DryRunAll))
 		want := fmt.Sprintf("want at most %d %s, got %d", limit.most, kind, limit.most+1)
@@ -154,6 +157,50 @@ func (w *world) wantAmountsLimited() {
 		for _, err := range []error{w.requesting("new", c.what, c.amount, metav1.DryRunAll), resized} {
 			if (err == nil) != c.allowed || err != nil && !strings.Contains(err.Error(), "want requests of at most") {
 				w.t.Errorf("%s of %s: want it allowed %t, got %v", c.amount, c.what, c.allowed, err)
+			}
+		}
+	}
+}
+
+// selecting tries a claim, and a template that has the same selectors in an alternative.
+func (w *world) selecting(times int, expression string) []error {
+	selectors := slices.Repeat([]resourceapi.DeviceSelector{{CEL: &resourceapi.CELDeviceSelector{Expression: expression}}}, times)
+	name, dry := metav1.ObjectMeta{Name: "c"}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}
+	claim, template := &resourceapi.ResourceClaim{ObjectMeta: name}, &resourceapi.ResourceClaimTemplate{ObjectMeta: name}
+	claim.Spec.Devices.Requests = []resourceapi.DeviceRequest{{Name: "r", Exactly: &resourceapi.ExactDeviceRequest{DeviceClassName: "gpu", Selectors: selectors}}}
+	template.Spec.Spec.Devices.Requests = []resourceapi.DeviceRequest{{Name: "r", FirstAvailable: []resourceapi.DeviceSubRequest{{Name: "a", DeviceClassName: "gpu", Selectors: selectors}}}}
+	_, ofClaim := cluster.Client.ResourceV1().ResourceClaims(w.name).Create(w.ctx, claim, dry)
+	_, ofTemplate := cluster.Client.ResourceV1().ResourceClaimTemplates(w.name).Create(w.ctx, template, dry)
+	return []error{ofClaim, ofTemplate}
+}
+
+func (w *world) wantSelectorsLimited() {
+	w.until("the policy for claims", func() bool { return w.selecting(9, "true")[0] != nil })
+	const odd = "in ASCII without"
+	for _, c := range []struct {
+		times            int
+		expression, want string
+	}{
+		{0, "", ""},
+		{1, `device.attributes["example.com"].name.lowerAscii().matches('^a(100|30)') && device.driver != "x(y)"`, ""},
+		{1, `device.capacity["example.com"].memory.compareTo(quantity("40Gi")) >= 0`, ""},
+		{8, fmt.Sprintf("%1024t", true), ""},
+		{9, "true", "at most 8 device selectors, got 9"},
+		{1, fmt.Sprintf("%1025t", true), "at most 1024 characters"},
+		{1, strings.Repeat("1 in [1] && ", 24) + "true", ""},
+		{1, strings.Repeat("1 in [1] && ", 25) + "true", "24 opening brackets"},
+		{1, "cel.bind\n(a, true, a)", "got bind"},
+		{1, `"'".findAll("'") == []`, "got findAll"},
+		{1, `"a".matches("a{1000}")`, odd},
+		{1, `"a".matches("a\x7b1000}")`, odd},
+		{1, `"a".matches("(?i)[a-ä]")`, odd},
+		{1, "[1].all //\n(a, true)", odd},
+		{1, `"""a"b""".findAll("a") == []`, odd},
+		{1, `'''a'b'''.findAll('a') == []`, odd},
+	} {
+		for _, err := range w.selecting(c.times, c.expression) {
+			if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+				w.t.Errorf("%.50q: want the error %q, got %v", c.expression, c.want, err)
 			}
 		}
 	}

@@ -2,7 +2,7 @@
 {{- if .Values.limitPods.enabled }}
 #
 # Rejects pods with very long lists or huge requests in namespaces with the label berth.dev/limit-pods=true.
-# One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have.
+# One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have, unless they are resized.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -73,7 +73,7 @@ spec:
     "labels" "variables.labels <= size(oldObject.metadata.?labels.orValue({}))"
     "tolerations" "variables.tolerations <= size(oldObject.spec.?tolerations.orValue([]))"
     "nodeSelection" "object.spec.?nodeSelector == oldObject.spec.?nodeSelector && object.spec.?affinity == oldObject.spec.?affinity" }}
-  {{- range $name, $most := omit .Values.limitPods "enabled" }}
+  {{- range $name, $most := omit .Values.limitPods "enabled" "deviceSelectors" }}
   - expression: oldObject != null{{ with get $notGrown $name }} && {{ . }}{{ end }} || variables.{{ $name }} <= {{ int $most }}
     messageExpression: >-
       "want at most {{ int $most }} {{ get $words $name | default $name }}, got " + string(variables.{{ $name }}) + "; use fewer, or ask an administrator for a higher limit"
@@ -84,17 +84,63 @@ spec:
         size(r[name]) <= 32 && !r[name].matches("[eE][-+]?[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
     message: want requests of at most 1M for cpu and 1P for other resources, got more; request less
 ---
+# CEL's cost limit allows device selectors that run for hours: with loops, counted repeats in regular expressions, or nested lists.
 apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
+kind: ValidatingAdmissionPolicy
 metadata:
-  name: {{ include "berth.name" . }}-limit-pods
+  name: {{ include "berth.name" . }}-limit-claims
   labels:
     {{- include "berth.labels" . | nindent 4 }}
 spec:
-  policyName: {{ include "berth.name" . }}-limit-pods
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [resource.k8s.io]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [resourceclaims, resourceclaimtemplates]
+  variables:
+  - name: spec
+    expression: dyn(object.spec).?spec.orValue(dyn(object.spec))
+  - name: selectors
+    expression: >-
+      variables.spec.?devices.requests.orValue([]).map(r, (has(r.exactly) ? [r.exactly] : r.firstAvailable).map(x,
+        x.?selectors.orValue([]).map(s, s.cel.expression)).flatten()).flatten()
+  - name: functions
+    expression: >-
+      ["compareTo", "contains", "endsWith", "has", "hasValue", "in", "includes", "isGreaterThan", "isLessThan", "lowerAscii",
+      "major", "matches", "minor", "orValue", "patch", "quantity", "semver", "size", "startsWith", "upperAscii"]
+  # Strings are skipped. That is exact only without escapes, comments and other quotes.
+  - name: otherCalls
+    expression: >-
+      variables.selectors.map(s, s.findAll(r"\x22[^\x22]*\x22|'[^']*'|\w+\s*[(]")).flatten().filter(c, c.endsWith("(")).map(c,
+        c.find(r"\w+")).filter(c, !(c in variables.functions))
+  validations:
+  {{- $most := int .Values.limitPods.deviceSelectors }}
+  - expression: size(variables.selectors) <= {{ $most }}
+    messageExpression: >-
+      "want at most {{ $most }} device selectors, got " + string(size(variables.selectors)) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: variables.selectors.all(s, size(s) <= 1024 && size(s.findAll(r"\[")) <= 24)
+    message: want device selectors with at most 1024 characters and 24 opening brackets, got more; ask an administrator for a DeviceClass
+  - expression: variables.selectors.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))
+    message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; ask an administrator for a DeviceClass
+  - expression: size(variables.otherCalls) == 0
+    messageExpression: >-
+      "want device selectors that call only " + variables.functions.join(", ") + ", got " + string(variables.otherCalls[0]) + "; ask an administrator for a DeviceClass"
+{{- range list "pods" "claims" }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ include "berth.name" $ }}-limit-{{ . }}
+  labels:
+    {{- include "berth.labels" $ | nindent 4 }}
+spec:
+  policyName: {{ include "berth.name" $ }}-limit-{{ . }}
   validationActions: [Deny]
   matchResources:
     namespaceSelector:
       matchLabels:
         berth.dev/limit-pods: "true"
+{{- end }}
 {{- end }}
