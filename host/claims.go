@@ -14,7 +14,7 @@ import (
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 )
 
-// claimPlugins are the parts of DynamicResources, where policies make a further call necessary.
+// claimPlugins are the parts of DynamicResources where policies make a further call necessary.
 // Each is nil if the profile doesn't need that.
 type claimPlugins struct {
 	devices      fwk.PostFilterPlugin

@@ -68,7 +68,8 @@ func (*devices) AddPod(context.Context, fwk.CycleState, *v1.Pod, fwk.PodInfo, fw
 	return nil
 }
 
-// RemovePod ends a preemption. That takes an error of Filter for a rejection, and would make victims of all remaining pods.
+// RemovePod ends a preemption when the time is used up. Preemption takes an error of Filter for a rejection,
+// and would make victims of all remaining pods.
 func (p *devices) RemovePod(_ context.Context, state fwk.CycleState, _ *v1.Pod, _ fwk.PodInfo, _ fwk.NodeInfo) *fwk.Status {
 	return p.searching(state, 0)
 }

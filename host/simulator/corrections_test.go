@@ -51,7 +51,7 @@ func correctedScores(t *testing.T, corrected string) {
 		features.GenericWorkload: true, features.TopologyAwareWorkloadScheduling: true,
 	})
 	wrapping := pod("evil", "1").Node("a").Req(map[v1.ResourceName]string{"memory": "18446742974197923840"}) // 2^64 - 1Ti
-	objects := []runtime.Object{node("a", "4").Obj(), node("b", "4").Obj(), wrapping.Obj()}
+	objects := []runtime.Object{node("a", "4").Obj(), node("b", "4").Capacity(map[v1.ResourceName]string{"cpu": "4", "memory": "256Gi", "pods": "1"}).Obj(), wrapping.Obj()}
 	wantDecision(t, of(t, stock, objects...), pod("small", "1"), "invalid score")
 	s := of(t, strings.Replace(corrected, `"enabled"`, `"disabled": [{"name": "PodGroupPodsCount"}], "enabled"`, 1), objects...) // it needs a real group
 	wantDecision(t, s, pod("small", "1"), fits)

@@ -121,12 +121,12 @@ spec:
     messageExpression: >-
       "want at most {{ $most }} device selectors, got " + string(size(variables.selectors)) + "; use fewer, or ask an administrator for a higher limit"
   - expression: variables.selectors.all(s, size(s) <= 1024 && size(s.findAll(r"\[")) <= 24)
-    message: want device selectors with at most 1024 characters and 24 opening brackets, got more; ask an administrator for a DeviceClass
+    message: want device selectors with at most 1024 characters and 24 opening brackets, got more; simplify them, or ask an administrator for a DeviceClass
   - expression: variables.selectors.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))
-    message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; ask an administrator for a DeviceClass
+    message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; simplify them, or ask an administrator for a DeviceClass
   - expression: size(variables.otherCalls) == 0
     messageExpression: >-
-      "want device selectors that call only " + variables.functions.join(", ") + ", got " + string(variables.otherCalls[0]) + "; ask an administrator for a DeviceClass"
+      "want device selectors that call only " + variables.functions.join(", ") + ", got " + string(variables.otherCalls[0]) + "; simplify them, or ask an administrator for a DeviceClass"
 {{- range list "pods" "claims" }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
