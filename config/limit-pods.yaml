@@ -118,11 +118,11 @@ spec:
       operations: [CREATE]
       resources: [resourceclaims, resourceclaimtemplates]
   variables:
-  - name: spec
-    expression: dyn(object.spec).?spec.orValue(dyn(object.spec))
+  - name: requests
+    expression: dyn(object.spec).?spec.orValue(dyn(object.spec)).?devices.requests.orValue(null)
   - name: selectors
     expression: >-
-      variables.spec.?devices.requests.orValue([]).map(r, (has(r.exactly) ? [r.exactly] : r.firstAvailable).map(x,
+      (variables.requests == null ? [] : variables.requests).map(r, (has(r.exactly) ? [r.exactly] : r.firstAvailable).map(x,
         x.?selectors.orValue([]).map(s, s.cel.expression)).flatten()).flatten()
   - name: functions
     expression: >-

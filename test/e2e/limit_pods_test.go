@@ -176,6 +176,8 @@ func (w *world) selecting(times int, expression string) []error {
 
 func (w *world) wantSelectorsLimited() {
 	w.until("the policy for claims", func() bool { return w.selecting(9, "true")[0] != nil })
+	_, err := cluster.Client.ResourceV1().ResourceClaims(w.name).Create(w.ctx, &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Name: "no-requests"}}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	w.check(err)
 	const odd = "in ASCII without"
 	for _, c := range []struct {
 		times            int
