@@ -5,25 +5,33 @@ package host
 import (
 	"reflect"
 
+	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/noderesources"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodevolumelimits"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/podtopologyspread"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumebinding"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumerestrictions"
-	"k8s.io/kubernetes/pkg/scheduler/profile"
+
+	"github.com/berth-scheduler/berth/host/view"
 )
 
-// Correct corrects the errors of Kubernetes 1.37's plugins with which one tenant can harm others, for as long as there
-// are policies. It is called before the first attempt. Wrap includes it.
-func Correct(h *Host, profiles profile.Map) {
+// Correct corrects the errors of Kubernetes 1.37 with which one tenant can harm others. Most corrections apply only while
+// there are policies: see docs/failures.md. It is called before the informers start. Wrap includes it.
+// A simulation says how many times slower it is than the scheduler.
+func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 	cycles, held := &h.cycles, newHeldVolumes()
-	for _, f := range profiles {
+	s.Cache = correctCache(s.Cache, cycles)
+	boundHints(s.SchedulingQueue, cycles)
+	for _, f := range s.Profiles {
+		_ = f.SharedInformerFactory().Core().V1().Pods().Informer().SetTransform(addable) // fails only after the start
 		for _, p := range valueOf[map[string]fwk.Plugin](fieldOf(reflect.ValueOf(f), "pluginsMap")) {
 			switch p := p.(type) {
 			case *dynamicresources.DynamicResources:
-				replacePlugin(f, correctDevices(p, cycles))
+				replacePlugin(f, correctDevices(p, cycles, slower))
 			case *volumebinding.VolumeBinding:
 				p.Binder = &volumeBinder{p.Binder, cycles, held}
 				replacePlugin(f, &quickClaims{p, cycles})
@@ -31,6 +39,8 @@ func Correct(h *Host, profiles profile.Map) {
 				replacePlugin(f, &ownNamespace{p, cycles})
 			case *nodevolumelimits.CSILimits:
 				replacePlugin(f, &tolerantLimits{p, cycles})
+			case *podtopologyspread.PodTopologySpread:
+				replacePlugin(f, quickSpread{p})
 			case *noderesources.Fit:
 				replacePlugin(f, &validFit{p, cycles})
 			case *noderesources.BalancedAllocation:
@@ -40,11 +50,25 @@ func Correct(h *Host, profiles profile.Map) {
 	}
 }
 
+// addable is for each pod that the scheduler hears of, also one that names its node. The scheduler adds up its requests
+// under the locks of the cache and the queue. The first pods come before the policies are known.
+func addable(object any) (any, error) {
+	pod, ok := object.(*v1.Pod)
+	if !ok {
+		return object, nil
+	}
+	if pod.ManagedFields != nil { // as kube-scheduler's own transform does
+		pod.ManagedFields = nil
+	}
+	return view.Addable(pod), nil
+}
+
 // replacePlugin has a plugin take the place of its namesake. It changes the framework's private lists, because
 // preemption calls plugins past wrapped. testDevices, testVolumes and TestCorrections fail if these are renamed.
 func replacePlugin(f framework.Framework, with fwk.Plugin) {
 	replaceIn[fwk.PreFilterPlugin](f, "preFilterPlugins", with)
 	replaceIn[fwk.FilterPlugin](f, "filterPlugins", with)
+	replaceIn[fwk.PreScorePlugin](f, "preScorePlugins", with)
 	replaceIn[fwk.ScorePlugin](f, "scorePlugins", with)
 	replaceIn[fwk.PlacementScorePlugin](f, "placementScorePlugins", with)
 	replaceIn[fwk.ReservePlugin](f, "reservePlugins", with)

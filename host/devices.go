@@ -25,17 +25,18 @@ type devices struct {
 	*dynamicresources.DynamicResources
 	cycles  *run.Cycles
 	claims  ownClaims
-	timeout time.Duration // filterTimeout; 0 is none
+	timeout time.Duration // for all nodes; 0 is none
 }
 
-func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles) fwk.Plugin {
+func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles, slower int) fwk.Plugin {
 	field := fieldOf(reflect.ValueOf(plugin), "draManager")
 	m := valueOf[fwk.SharedDRAManager](field)
 	if m == nil { // the feature is off
 		return plugin
 	}
 	guardSelectors(plugin, cycles)
-	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))}
+	timeout := valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))
+	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, timeout * time.Duration(slower)}
 	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
 	return p
 }

@@ -24,6 +24,7 @@ import (
 // Wrap gives a scheduler what no plugin can do: see wrapped, trying, boundedQueue and way. It is called before the
 // scheduler runs.
 func Wrap(h *Host, s *scheduler.Scheduler) {
+	Correct(h, s, 1)
 	q := boundQueue(h, s.SchedulingQueue)
 	s.SchedulingQueue, s.NextEntity = q, q.way.next
 	s.FailureHandler = q.way.writes.around(q.tidying(s.Cache, s.FailureHandler))
@@ -36,7 +37,6 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		now, err := s.Cache.GetPod(pod)
 		return assumed(pod) && err == nil && now.Spec.NodeName == pod.Spec.NodeName
 	}
-	Correct(h, s.Profiles)
 	for name, f := range s.Profiles {
 		plugins := f.ListPlugins()
 		filters, scores := enables(plugins.Filter, Name), enables(plugins.Score, Name)

@@ -43,6 +43,10 @@ func TestCorrections(t *testing.T) {
 	t.Run("scores", func(t *testing.T) { correctedScores(t, corrected) })
 	t.Run("volumes", func(t *testing.T) { correctedVolumes(t, corrected) })
 	t.Run("devices", func(t *testing.T) { correctedDevices(t, corrected) })
+	t.Run("requests", func(t *testing.T) { correctedRequests(t, corrected) })
+	t.Run("hints", func(t *testing.T) { correctedHints(t, corrected) })
+	t.Run("cache", func(t *testing.T) { correctedCache(t, corrected) })
+	t.Run("spread", correctedSpread)
 	t.Run("timeout", func(t *testing.T) { correctedTimeout(t, corrected) })
 }
 
@@ -129,13 +133,13 @@ func correctedDevices(t *testing.T, corrected string) {
 	}
 }
 
-// correctedTimeout has an allocated claim, so that the plugin's own timeout doesn't apply.
+// correctedTimeout has an allocated claim, so that the plugin's own timeout doesn't apply. The one worker has the time of 16.
 func correctedTimeout(t *testing.T, corrected string) {
 	objects := []runtime.Object{st.MakeResourceClaim().Namespace("default").Name("c").Allocation(&resourceapi.AllocationResult{}).Obj()}
 	for i := range 20 {
 		objects = append(objects, node(fmt.Sprint(i), "4").Obj())
 	}
-	for timeout, want := range map[string]string{"1ns": "want at most 1ns for all nodes", "0s": fits} {
+	for timeout, want := range map[string]string{"1ns": "want at most 16ns for all nodes", "0s": fits} {
 		const list = `"pluginConfig": [`
 		configuration := strings.Replace(corrected, list, list+`{"name": "DynamicResources", "args": {"filterTimeout": "`+timeout+`"}}, `, 1)
 		wantDecision(t, of(t, configuration, objects...), claiming("c"), want)

@@ -115,7 +115,7 @@ func New(ctx context.Context, o Options) (_ *Simulator, err error) {
 	if err != nil {
 		return nil, err
 	}
-	host.Correct(s.host, s.scheduler.Profiles)
+	host.Correct(s.host, s.scheduler, int(o.Config.Parallelism))
 	s.host.SetProfiles(o.Config.Profiles)
 	s.known.plugins = map[string]*config.Plugins{}
 	for name, f := range s.scheduler.Profiles {

@@ -42,6 +42,9 @@ func (e *EntriesError) Error() string {
 // Fits says why a pod can't be shown to a policy: nil if it can. For an ordinary pod it
 // takes less than a look-up in a map.
 func Fits(pod *v1.Pod) error {
+	if folded(pod) {
+		return fmt.Errorf("pod %q is too large for the policy: want at most %d for its init containers times the resource names of its sidecars, got more", pod.Name, MaxSidecarProduct)
+	}
 	if n := Entries(pod); n > MaxEntries {
 		return fmt.Errorf("pod %q is too large for the policy: %w", pod.Name, &EntriesError{n})
 	}
@@ -52,19 +55,43 @@ func Fits(pod *v1.Pod) error {
 func Entries(pod *v1.Pod) int {
 	spec := &pod.Spec
 	n := len(pod.Labels) + len(pod.Annotations) + len(pod.OwnerReferences) + len(spec.NodeSelector) + len(spec.Tolerations) +
-		len(spec.Volumes) + len(spec.SchedulingGates) + len(spec.TopologySpreadConstraints) + containerEntries(spec)
-	for i := range spec.TopologySpreadConstraints {
-		n += selectorEntries(spec.TopologySpreadConstraints[i].LabelSelector, math.MaxInt) + len(spec.TopologySpreadConstraints[i].MatchLabelKeys)
-	}
+		len(spec.Volumes) + len(spec.SchedulingGates) + containerEntries(spec, math.MaxInt) + podSelection(spec, math.MaxInt)
 	if a := spec.Affinity; a != nil {
-		n += nodeEntries(a.NodeAffinity) + termEntries(a, math.MaxInt)
+		n += nodeEntries(a.NodeAffinity, math.MaxInt)
 	}
 	return n
 }
 
-func containerEntries(spec *v1.PodSpec) (n int) {
+// What a pod may have for the hints of kube-scheduler's plugins. They parse its selectors in each call.
+const (
+	MaxHintSelection = 32
+	MaxHintEntries   = 256
+)
+
+// SlowInHints says whether a pod has more. That takes no longer for the largest pods.
+func SlowInHints(pod *v1.Pod) bool {
+	spec := &pod.Spec
+	n := len(pod.Labels) + len(spec.NodeSelector) + len(spec.Tolerations) + len(spec.Volumes) + len(spec.ResourceClaims) + containerEntries(spec, MaxHintEntries)
+	if a := spec.Affinity; a != nil {
+		n += nodeEntries(a.NodeAffinity, MaxHintEntries)
+	}
+	return n > MaxHintEntries || podSelection(spec, MaxHintSelection) > MaxHintSelection
+}
+
+// podSelection are the affinity terms and spread constraints, with what is in them. Here and
+// below, counting ends once there are more than most.
+func podSelection(spec *v1.PodSpec, most int) int {
+	n := termEntries(spec.Affinity, most)
+	for i := 0; i < len(spec.TopologySpreadConstraints) && n <= most; i++ {
+		c := &spec.TopologySpreadConstraints[i]
+		n += 1 + selectorEntries(c.LabelSelector, most) + len(c.MatchLabelKeys)
+	}
+	return n
+}
+
+func containerEntries(spec *v1.PodSpec, most int) (n int) {
 	for _, list := range [2][]v1.Container{spec.InitContainers, spec.Containers} {
-		for i := range list {
+		for i := 0; i < len(list) && n <= most; i++ {
 			n += 1 + len(list[i].Ports) + len(list[i].Resources.Requests) + len(list[i].Resources.Limits)
 		}
 	}
@@ -125,31 +152,30 @@ func nameBytes(r *v1.ResourceRequirements) (n int) {
 	return n
 }
 
-func nodeEntries(a *v1.NodeAffinity) (n int) {
+func nodeEntries(a *v1.NodeAffinity, most int) (n int) {
 	if a == nil {
 		return 0
 	}
 	add := func(t *v1.NodeSelectorTerm) {
 		n++
 		for _, list := range [2][]v1.NodeSelectorRequirement{t.MatchExpressions, t.MatchFields} {
-			for i := range list {
+			for i := 0; i < len(list) && n <= most; i++ {
 				n += 1 + len(list[i].Values)
 			}
 		}
 	}
 	if s := a.RequiredDuringSchedulingIgnoredDuringExecution; s != nil {
-		for i := range s.NodeSelectorTerms {
+		for i := 0; i < len(s.NodeSelectorTerms) && n <= most; i++ {
 			add(&s.NodeSelectorTerms[i])
 		}
 	}
-	for i := range a.PreferredDuringSchedulingIgnoredDuringExecution {
+	for i := 0; i < len(a.PreferredDuringSchedulingIgnoredDuringExecution) && n <= most; i++ {
 		add(&a.PreferredDuringSchedulingIgnoredDuringExecution[i].Preference)
 	}
 	return n
 }
 
-// termEntries are the terms of affinity and anti-affinity to pods, with what is in them. Counting ends
-// once they are more than most.
+// termEntries are the terms of affinity and anti-affinity to pods, with what is in them.
 func termEntries(a *v1.Affinity, most int) (n int) {
 	for t := range termsOf(a) {
 		if n += 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector, most) + selectorEntries(t.NamespaceSelector, most); n > most {

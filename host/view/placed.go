@@ -99,7 +99,7 @@ func small(pod *v1.Pod) bool {
 	const manyContainers, manyEntries = 4, 64
 	spec := &pod.Spec
 	return len(spec.Containers)+len(spec.InitContainers) < manyContainers &&
-		containerEntries(spec)+len(spec.Volumes)+len(pod.OwnerReferences) < manyEntries &&
+		containerEntries(spec, manyEntries)+len(spec.Volumes)+len(pod.OwnerReferences) < manyEntries &&
 		!slices.ContainsFunc(spec.Volumes, func(v v1.Volume) bool { return v.PersistentVolumeClaim.Size() > abi.MaxNamePartBytes })
 }
 

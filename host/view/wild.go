@@ -41,14 +41,7 @@ const digitsField = 1
 // Tamed is a pod whose requests and limits can be added up quickly: the pod itself, or a copy
 // that is good only for that.
 func Tamed(pod *v1.Pod) *v1.Pod {
-	tamed := pod
-	for range wildOf(pod) {
-		tamed = withOwnResources(pod)
-		for list, name := range wildOf(tamed) {
-			list[name] = *resource.NewScaledQuantity(1, 20)
-		}
-		break
-	}
+	tamed := capped(pod, wildFrom, 20)
 	if slowSidecars(pod) {
 		tamed = withOwnResources(tamed)
 		foldSidecars(tamed)
@@ -56,7 +49,21 @@ func Tamed(pod *v1.Pod) *v1.Pod {
 	return tamed
 }
 
-// withOwnResources is a pod with copies of the lists that wildOf finds. A deep copy would take
+// capped is a pod with a power of ten in place of each larger quantity than most. It is the pod itself if there is none.
+func capped(pod *v1.Pod, most float64, power resource.Scale) *v1.Pod {
+	for range largerThan(most, pod) {
+		pod = withOwnResources(pod)
+		for list, name := range largerThan(most, pod) {
+			q := resource.NewScaledQuantity(1, power)
+			q.Format = resource.DecimalExponent // the default has no suffix for it, and prints 1
+			list[name] = *q
+		}
+		break
+	}
+	return pod
+}
+
+// withOwnResources is a pod with copies of the lists that largerThan finds. A deep copy would take
 // as long as the pod's author likes: no limit counts arguments or variables.
 func withOwnResources(pod *v1.Pod) *v1.Pod {
 	own := func(r *v1.ResourceRequirements) *v1.ResourceRequirements {
@@ -107,14 +114,14 @@ func containerLists(pod *v1.Pod) (lists []v1.ResourceList) {
 	return lists
 }
 
-// wildOf finds the wild requests and limits of a pod.
-func wildOf(pod *v1.Pod) iter.Seq2[v1.ResourceList, v1.ResourceName] {
+// largerThan finds such requests and limits of a pod.
+func largerThan(most float64, pod *v1.Pod) iter.Seq2[v1.ResourceList, v1.ResourceName] {
 	lists := appendLists(containerLists(pod), pod.Spec.Resources)
 	lists = append(appendLists(lists, pod.Status.Resources), pod.Status.AllocatedResources)
 	return func(yield func(v1.ResourceList, v1.ResourceName) bool) {
 		for _, list := range lists {
 			for name, q := range list {
-				if Wild(&q) && !yield(list, name) {
+				if math.Abs(approximate(&q)) > most && !yield(list, name) {
 					return
 				}
 			}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
+)
+
+// The scheduler counts the same for a changed pod. An informer may transform it twice.
+func TestAddable(t *testing.T) {
+	with := func(resources, containers int, amount string) *v1.Pod {
+		first, others := map[v1.ResourceName]string{"memory": amount}, map[v1.ResourceName]string{"memory": "1", "x.io/r0": "2"}
+		for i := range resources {
+			first[v1.ResourceName(fmt.Sprint("x.io/r", i))] = amount
+		}
+		p := st.MakePod().Annotation("a", "").Req(others).SidecarReq(first)
+		for range containers - 1 {
+			p.SidecarReq(others)
+		}
+		return p.Obj()
+	}
+	for name, c := range map[string]struct {
+		pod           *v1.Pod
+		changed, fits bool
+	}{
+		"large":         {with(1, 2, "1e98"), false, true},
+		"huge":          {with(1, 2, "7e3000"), true, true},
+		"many sidecars": {with(1, 1000, "1"), false, true},
+		"at the limit":  {with(256, 64, "1"), false, true},
+		"beyond it":     {with(257, 64, "1"), true, false},
+	} {
+		before, got := c.pod.DeepCopy(), Addable(c.pod)
+		total := func(p *v1.Pod) any { return (&framework.PodInfo{Pod: p}).CalculateResource() }
+		if diff := cmp.Diff([]any{c.changed, c.fits, total(before), before, got}, []any{got != c.pod, Fits(got) == nil, total(got), c.pod, Addable(got)}); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+	if len(validation.IsQualifiedName(foldedKey)) == 0 {
+		t.Errorf("want a key that users can't set, got %q", foldedKey)
+	}
+}
+
+func TestSlowInHints(t *testing.T) {
+	for name, add := range map[string]func(p *st.PodWrapper, n int){
+		"labels":        func(p *st.PodWrapper, n int) { p.Labels(numberedKeys(n)) },
+		"node selector": func(p *st.PodWrapper, n int) { p.NodeSelector(numberedKeys(n)) },
+		"node affinity": func(p *st.PodWrapper, n int) { p.NodeAffinityNotIn("k", make([]string, n-2)) },
+		"tolerations":   func(p *st.PodWrapper, n int) { p.Tolerations(make([]v1.Toleration, n)) },
+		"volumes":       func(p *st.PodWrapper, n int) { p.Volumes(make([]v1.Volume, n)) },
+		"claims":        func(p *st.PodWrapper, n int) { p.PodResourceClaims(make([]v1.PodResourceClaim, n)...) },
+		"containers":    func(p *st.PodWrapper, n int) { p.Containers(make([]v1.Container, n)) },
+		"ports":         func(p *st.PodWrapper, n int) { p.ContainerPort(make([]v1.ContainerPort, n-1)) },
+	} {
+		for _, n := range []int{MaxHintEntries, MaxHintEntries + 1} {
+			p := st.MakePod()
+			if add(p, n); SlowInHints(p.Obj()) != (n > MaxHintEntries) {
+				t.Errorf("%d %s: want slow above %d, got the opposite", n, name, MaxHintEntries)
+			}
+		}
+	}
+}
+
+func numberedKeys(n int) map[string]string {
+	m := map[string]string{}
+	for i := range n {
+		m[fmt.Sprint(i)] = ""
+	}
+	return m
+}
