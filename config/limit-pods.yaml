@@ -36,7 +36,7 @@ spec:
   - name: ports
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
   - name: volumes
-    expression: size(variables.spec.?volumes.orValue([]))
+    expression: variables.spec.?volumes.orValue([]).map(v, 1 + size(v.?rbd.monitors.orValue([]))).sum()
   - name: claims
     expression: size(variables.spec.?resourceClaims.orValue([]))
   - name: affinities
@@ -93,7 +93,7 @@ spec:
       "want at most 128 tolerations, got " + string(variables.tolerations) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null || variables.volumes <= 128
     messageExpression: >-
-      "want at most 128 volumes, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
+      "want at most 128 volumes and RBD monitors, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
   # With larger amounts, a few pods overflow a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
   - expression: >-
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,
@@ -139,6 +139,9 @@ spec:
       "want at most 8 device selectors, got " + string(size(variables.selectors)) + "; use fewer, or ask an administrator for a higher limit"
   - expression: variables.selectors.all(s, size(s) <= 1024 && size(s.findAll(r"\[")) <= 24)
     message: want device selectors with at most 1024 characters and 24 opening brackets, got more; simplify them, or ask an administrator for a DeviceClass
+  # Each nested condition can double the time. After these three characters, a question mark is no condition.
+  - expression: variables.selectors.all(s, size(s.findAll(r"[^.(\[][?]")) <= 3)
+    message: want device selectors with at most 3 question marks as operators or in strings, got more; simplify them, or ask an administrator for a DeviceClass
   - expression: variables.selectors.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))
     message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; simplify them, or ask an administrator for a DeviceClass
   - expression: size(variables.otherCalls) == 0

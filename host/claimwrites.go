@@ -3,10 +3,8 @@
 package host
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"io"
 	"net/http"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -81,12 +79,11 @@ func (w *claimWriter) send(r *http.Request, to target, next func(*http.Request) 
 
 // measure fails if the claims have grown too much since Reserve. The pod would keep them while it waits for its volumes.
 func (w *claimWriter) measure(answer *http.Response) (*http.Response, error) {
-	claim, err := io.ReadAll(answer.Body)
-	w.last = len(claim)
-	if err = cmp.Or(err, answer.Body.Close(), w.admit(w.read+w.last)); err != nil {
+	size, err := buffer(answer)
+	w.last = size
+	if err = cmp.Or(err, w.admit(w.read+w.last)); err != nil {
 		return nil, err
 	}
-	answer.Body = io.NopCloser(bytes.NewReader(claim))
 	return answer, nil
 }
 

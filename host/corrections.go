@@ -6,10 +6,13 @@ import (
 	"reflect"
 
 	v1 "k8s.io/api/core/v1"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodeaffinity"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/noderesources"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodevolumelimits"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/podtopologyspread"
@@ -27,7 +30,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 	s.Cache = correctCache(s.Cache, cycles)
 	boundHints(s.SchedulingQueue, cycles)
 	for _, f := range s.Profiles {
-		_ = f.SharedInformerFactory().Core().V1().Pods().Informer().SetTransform(addable) // fails only after the start
+		utilruntime.HandleError(f.SharedInformerFactory().Core().V1().Pods().Informer().SetTransform(addable))
 		for _, p := range valueOf[map[string]fwk.Plugin](fieldOf(reflect.ValueOf(f), "pluginsMap")) {
 			switch p := p.(type) {
 			case *dynamicresources.DynamicResources:
@@ -38,9 +41,14 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 			case *volumerestrictions.VolumeRestrictions:
 				replacePlugin(f, &ownNamespace{p, cycles})
 			case *nodevolumelimits.CSILimits:
+				cutNames(p)
 				replacePlugin(f, &tolerantLimits{p, cycles})
+			case *defaultpreemption.DefaultPreemption:
+				hideStrays(p, cycles)
+			case *nodeaffinity.NodeAffinity:
+				replacePlugin(f, &briefAffinity{p, cycles})
 			case *podtopologyspread.PodTopologySpread:
-				replacePlugin(f, quickSpread{p})
+				replacePlugin(f, &quickSpread{p, cycles})
 			case *noderesources.Fit:
 				replacePlugin(f, &validFit{p, cycles})
 			case *noderesources.BalancedAllocation:

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"fmt"
 	"reflect"
 	"regexp"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/google/cel-go/common/types/ref"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/version"
 	apiservercel "k8s.io/apiserver/pkg/cel"
 	"k8s.io/apiserver/pkg/cel/environment"
@@ -24,16 +24,50 @@ import (
 // It takes hours to compare 1e999999999 with another quantity, and no timeout interrupts that. A claim can have one
 // as a requested capacity, or compute it in a selector. For other slow selectors see RATIONALE.md.
 
-// checkUnallocated fails for a claim that requests such a capacity.
+// maxDeviceRequests is how many requests, alternatives, capacities and pieces of selectors the unallocated claims of one pod may have together.
+// A claim counts each time that the pod names it. Before the plugin looks at its timeout, it lists the devices for each.
+const (
+	maxDeviceRequests = 512
+	selectorPiece     = 64 // bytes
+)
+
+// checkUnallocated fails for more, and for a claim that requests a huge capacity.
 func checkUnallocated(claims []*resourceapi.ResourceClaim) error {
-	seen := sets.New[string]() // a pod can name a claim thousands of times
+	n := 0
 	for _, claim := range claims {
-		if claim.Status.Allocation == nil && !seen.Has(claim.Name) && unprintable.In(claim.Spec.Devices.Requests) {
+		if claim.Status.Allocation != nil {
+			continue
+		}
+		if n += countRequests(claim); n > maxDeviceRequests {
+			return fmt.Errorf("unallocated claims: want at most %d requests, alternatives, capacities and %d-byte pieces of selectors, got at least %d; simplify the claims", maxDeviceRequests, selectorPiece, n)
+		}
+		if unprintable.In(claim.Spec.Devices.Requests) {
 			return wildClaim(claim.Name)
 		}
-		seen.Insert(claim.Name)
 	}
 	return nil
+}
+
+func countRequests(claim *resourceapi.ResourceClaim) (n int) {
+	add := func(c *resourceapi.CapacityRequirements, selectors []resourceapi.DeviceSelector) {
+		for _, s := range selectors {
+			if s.CEL != nil {
+				n += (len(s.CEL.Expression) + selectorPiece - 1) / selectorPiece
+			}
+		}
+		if n++; c != nil {
+			n += len(c.Requests)
+		}
+	}
+	for _, r := range claim.Spec.Devices.Requests {
+		if r.Exactly != nil {
+			add(r.Exactly.Capacity, r.Exactly.Selectors)
+		}
+		for _, alternative := range r.FirstAvailable {
+			add(alternative.Capacity, alternative.Selectors)
+		}
+	}
+	return n
 }
 
 // maxQuantityText is for a quantity in a selector.

@@ -54,7 +54,7 @@ func (p *devices) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.P
 	if err := checkUnallocated(claimsIn(state)); err != nil {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
 	}
-	state.Write(deviceSearchKey, &deviceSearch{})
+	state.Write(deviceSearchKey, searchOf(state, pod))
 	return result, status
 }
 

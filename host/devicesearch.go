@@ -12,6 +12,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // The filterTimeout of DynamicResources is meant to bound the search for a pod's devices. But it begins anew for each
@@ -31,6 +32,20 @@ type deviceTime struct {
 const deviceSearchKey fwk.StateKey = "berth-device-search"
 
 func (s *deviceSearch) Clone() fwk.StateData { return s }
+
+// searchOf goes on with the search of a group's pod, which gets a new state for each set of nodes.
+func searchOf(state fwk.CycleState, pod *v1.Pod) fwk.StateData {
+	if !state.IsPodGroupSchedulingCycle() {
+		return &deviceSearch{}
+	}
+	group, key := run.RootOf(state.GetPodGroupSchedulingCycle()), deviceSearchKey+fwk.StateKey(pod.UID)
+	search, err := group.Read(key)
+	if err != nil {
+		search = &deviceSearch{}
+		group.Write(key, search)
+	}
+	return search
+}
 
 // add notes that more or fewer nodes are searched, and returns the time so far.
 func (s *deviceSearch) add(nodes int) time.Duration {

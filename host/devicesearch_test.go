@@ -10,6 +10,8 @@ import (
 
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
+
+	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
 // Nodes that are searched at once count once, and the time between searches doesn't count.
@@ -24,6 +26,18 @@ func TestDeviceSearchTime(t *testing.T) {
 			t.Errorf("want 4s, got %s", got)
 		}
 	})
+}
+
+func TestDeviceSearchInGroup(t *testing.T) {
+	in := func(group *framework.CycleState, pod string) any {
+		state := framework.NewCycleState()
+		state.SetPodGroupSchedulingCycle(group)
+		return searchOf(state, hosttest.Pod(pod))
+	}
+	group := framework.NewCycleState()
+	if first := in(group, "a"); in(group, "a") != first || in(group, "b") == first || in(framework.NewCycleState(), "a") == first {
+		t.Error("want one search per pod and attempt, got another number")
+	}
 }
 
 // When the time has run out, no victim can be removed from a copy of the state, and a policy's search ends.

@@ -181,6 +181,10 @@ type filtering struct {
 
 func (f *filtering) EnqueueExtensions() []fwk.EnqueueExtensions { return nil }
 
+func (*filtering) SharedInformerFactory() informers.SharedInformerFactory {
+	return informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
+}
+
 func (*filtering) SetPodActivator(fwk.PodActivator) {}
 
 func (f *filtering) Extenders() []fwk.Extender { return f.extenders }

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -94,7 +95,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(),
 	}
 	w.rouses = func(pod *v1.Pod) bool { return h.rouse(h.cycles.Active.Load(), pod.Spec.SchedulerName, pod) != nil }
-	h.requests.wrote = w.wrote
+	h.requests.way = w
 	return w
 }
 
@@ -125,6 +126,8 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		})
 		switch {
 		case slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
+		case w.writes.full(entity.GetNamespace()):
+			w.tell(pods, "the API server is slow to update pods of this namespace")
 		case w.piledUp(pods):
 			w.tell(pods, "deleted pods of this namespace are still being cleaned up")
 		case !w.cycles.HasPolicies() || w.begin(pods):
@@ -454,7 +457,7 @@ func (w *way) tell(pods []*v1.Pod, why string) {
 			continue
 		}
 		w.world.Tell(pod, v1.EventTypeWarning, delayedReason, func() string {
-			return "other pods go first, because " + why + ". Policies involved: " + strings.Join(w.policies(pod), ", ")
+			return "other pods go first, because " + why + ". Policies involved: " + cmp.Or(strings.Join(w.policies(pod), ", "), "none")
 		})
 	}
 }

@@ -763,14 +763,6 @@ func TestFailuresCountInFull(t *testing.T) {
 	}
 }
 
-// slowServer takes its time for each request.
-type slowServer time.Duration
-
-func (s slowServer) RoundTrip(*http.Request) (*http.Response, error) {
-	time.Sleep(time.Duration(s))
-	return &http.Response{}, nil
-}
-
 // Pods fail for the first time.
 func TestSlowStatus(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -787,7 +779,7 @@ func TestSlowStatus(t *testing.T) {
 		inBubble(t, name, func(t *testing.T) {
 			l, before := newStreet(t, strings.Repeat("a", 300)+"b"), 0
 			q := &l.gates[Name].(*Berth).host.requests
-			q.next, q.lanes.Rate = slowServer(c.takes), flowcontrol.NewTokenBucketRateLimiter(c.qps, 1)
+			q.next, q.lanes.Rate = slowServer{takes: c.takes}, flowcontrol.NewTokenBucketRateLimiter(c.qps, 1)
 			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {
 				l.fail(p)
 				ctx := context.WithValue(t.Context(), failedPod{}, cmp.Or(c.of, p.Pod.UID))

@@ -26,6 +26,24 @@ type validFit struct {
 	cycles *run.Cycles
 }
 
+// maxFitReasons is in bytes. The plugin writes a reason for each resource that a node lacks, and the
+// scheduler keeps these for all nodes and all pods of a group. [measured] 24 pods took 3 GiB on 1,000 nodes.
+const maxFitReasons = 512
+
+func (p *validFit) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	status := p.Fit.Filter(ctx, state, pod, ni)
+	if !status.IsRejected() || !p.cycles.HasPolicies() {
+		return status
+	}
+	bytes := 0
+	for _, reason := range status.Reasons() {
+		if bytes += len(reason); bytes > maxFitReasons {
+			return fwk.NewStatus(status.Code(), "Insufficient resources (too many to list)")
+		}
+	}
+	return status
+}
+
 func (p *validFit) Score(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) (int64, *fwk.Status) {
 	score, status := p.Fit.Score(ctx, state, pod, ni)
 	return validScore(score, p.cycles), status

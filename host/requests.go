@@ -42,11 +42,11 @@ type requests struct {
 	pods    corelisters.PodLister
 	prefix  string // of all paths, behind a proxy
 
-	victims  *cache.Expiring                // their lanes by UID; see hurry
-	assumed  func(*v1.Pod) bool             // by the scheduler's cache
-	wrote    func(types.UID, time.Duration) // is told how long the API server took for the status of a failed pod
-	queued   *cache.Expiring                // see queuedCalls
-	clearing sync.Map                       // UIDs of pods that wait to lose their nominations
+	victims  *cache.Expiring    // their lanes by UID; see hurry
+	assumed  func(*v1.Pod) bool // by the scheduler's cache
+	way      *way               // times the write of a failed pod's status
+	queued   *cache.Expiring    // see queuedCalls
+	clearing sync.Map           // UIDs of pods that wait to lose their nominations
 	claims   claimLocks
 }
 
@@ -97,10 +97,23 @@ func (q *requests) inTurn(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if uid, ok := r.Context().Value(failedPod{}).(types.UID); ok && q.wrote != nil {
-		defer func(begun time.Time) { q.wrote(uid, time.Since(begun)) }(time.Now())
+	if uid, ok := r.Context().Value(failedPod{}).(types.UID); ok && q.way != nil {
+		defer func(begun time.Time) { q.way.wrote(uid, time.Since(begun)) }(time.Now())
+		if lane, _ := pace.LaneOf(r.Context()); lane == cycleLane && q.shared() {
+			if pod := q.targetOf(r).pod; pod != nil {
+				return q.way.writeInTime(pod, r, q.next)
+			}
+		}
 	}
 	return q.next.RoundTrip(r)
+}
+
+// buffer reads an answer's body into memory.
+func buffer(answer *http.Response) (size int, _ error) {
+	body, err := io.ReadAll(answer.Body)
+	err = cmp.Or(err, answer.Body.Close())
+	answer.Body = io.NopCloser(bytes.NewReader(body))
+	return len(body), err
 }
 
 // shared says whether requests take turns.

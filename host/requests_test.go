@@ -59,11 +59,16 @@ type jammed struct {
 	body string
 }
 
-func (l *street) jam() jammed {
-	j := jammed{&requests{
+// limited is the same limit before any request.
+func (l *street) limited() jammed {
+	return jammed{&requests{
 		next: echo{}, lanes: pace.Lanes{Rate: flowcontrol.NewTokenBucketRateLimiter(1, 1)}, cycles: l.way.cycles, recalls: l.way.recalls,
 		pods: l.handle.Factory.Core().V1().Pods().Lister(), prefix: proxied, victims: cache.NewExpiring(),
 	}, l.t.Context(), `{"status":{}}`}
+}
+
+func (l *street) jam() jammed {
+	j := l.limited()
 	for range 60 {
 		go func() { _, _, _ = j.send(http.MethodPatch, waitingPod) }()
 	}

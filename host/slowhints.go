@@ -3,10 +3,10 @@
 package host
 
 import (
+	"cmp"
 	"reflect"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
@@ -16,33 +16,56 @@ import (
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// listReaders have hints that read the lists of a pending pod, or of a pod that was changed or deleted. They do so under
-// the queue's lock, for each pending pod and event. No attempt is slow, so nobody gives way.
-var listReaders = sets.New(
-	pluginnames.DynamicResources, pluginnames.InterPodAffinity, pluginnames.NodeAffinity, pluginnames.NodeDeclaredFeatures,
-	pluginnames.NodePorts, pluginnames.NodeResourcesFit, pluginnames.NodeVolumeLimits, pluginnames.PodTopologySpread,
-	pluginnames.TaintToleration, pluginnames.VolumeBinding, pluginnames.VolumeRestrictions, pluginnames.VolumeZone,
-)
+// The hints of kube-scheduler's plugins run under the queue's lock, for each pending pod and event. No attempt is slow,
+// so nobody gives way. [measured] One deletion of a pod with a long selector took 19 seconds for 200 pending pods.
 
-// boundHints has the pending pod tried instead, if these lists are long. TestCorrections fails if the private field is renamed.
+// hintReads is what a plugin's hints read of the pending pod, and of a pod that was changed or deleted.
+type hintReads struct {
+	own, changed, deleted view.Parts
+	local                 bool // they return at once for a pod of another namespace
+}
+
+var readByHints = map[string]hintReads{
+	pluginnames.DynamicResources:   {own: view.Lists},
+	pluginnames.InterPodAffinity:   {own: view.RequiredTerms, deleted: view.RequiredTerms},
+	pluginnames.NodeAffinity:       {own: view.Lists},
+	pluginnames.NodePorts:          {own: view.Ports, deleted: view.Ports},
+	pluginnames.NodeResourcesFit:   {own: view.Containers, changed: view.Containers},
+	pluginnames.NodeVolumeLimits:   {own: view.Lists, deleted: view.Lists},
+	pluginnames.PodTopologySpread:  {own: view.RequiredSpread, changed: view.Lists, local: true},
+	pluginnames.TaintToleration:    {own: view.Lists},
+	pluginnames.VolumeBinding:      {own: view.Lists},
+	pluginnames.VolumeRestrictions: {own: view.Lists, deleted: view.Lists | view.Containers | view.AllTerms, local: true},
+	pluginnames.VolumeZone:         {own: view.Lists},
+}
+
+// boundHints has the pending pod tried instead, if these parts are long. TestCorrections fails if the private field is renamed.
 func boundHints(q upstream.SchedulingQueue, cycles *run.Cycles) {
 	for _, profile := range valueOf[upstream.QueueingHintMapPerProfile](fieldOf(reflect.ValueOf(q), "queueingHintMap")) {
 		for _, hints := range profile {
 			for _, h := range hints {
-				if listReaders.Has(h.PluginName) {
-					h.QueueingHintFn = unlessSlow(h.QueueingHintFn, cycles)
+				if reads, ok := readByHints[h.PluginName]; ok {
+					h.QueueingHintFn = reads.unlessSlow(h.QueueingHintFn, cycles)
 				}
 			}
 		}
 	}
 }
 
-func unlessSlow(hint fwk.QueueingHintFn, cycles *run.Cycles) fwk.QueueingHintFn {
+func (r hintReads) unlessSlow(hint fwk.QueueingHintFn, cycles *run.Cycles) fwk.QueueingHintFn {
 	return func(logger klog.Logger, pod *v1.Pod, before, after any) (fwk.QueueingHint, error) {
-		old, _ := before.(*v1.Pod)
-		if cycles.HasPolicies() && (view.SlowInHints(pod) || old != nil && view.SlowInHints(old)) {
+		if cycles.HasPolicies() && r.slow(pod, before, after) {
 			return fwk.Queue, nil
 		}
 		return hint(logger, pod, before, after)
 	}
+}
+
+func (r hintReads) slow(pod *v1.Pod, before, after any) bool {
+	old, _ := before.(*v1.Pod)
+	now, _ := after.(*v1.Pod)
+	if other := cmp.Or(old, now); r.local && other != nil && other.Namespace != pod.Namespace {
+		return false
+	}
+	return r.own.LongIn(pod) || now != nil && r.changed.LongIn(old) || now == nil && r.deleted.LongIn(old)
 }

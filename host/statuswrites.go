@@ -4,10 +4,15 @@ package host
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -16,10 +21,11 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// statusWrites are those for pods that have failed after Permit. Such a pod is back in the queue before its status is
+// statusWrites are those for pods that have failed after Permit, and slow ones. Such a pod is back in the queue before its status is
 // written. If it were tried meanwhile, a policy could pile up requests without end, and a newer one could overtake this one.
 type statusWrites struct {
 	pods sync.Map // by UID
+	slow sync.Map // namespaces by UID; at most one is added per writeInCycle
 }
 
 // expect is called before the scheduler's handler is.
@@ -41,6 +47,67 @@ func (s *statusWrites) around(handle scheduler.FailureHandlerFn) scheduler.Failu
 		handle(context.WithValue(ctx, failedPod{}, p.Pod.UID), f, p, status, nominating, start)
 	}
 }
+
+// writeInCycle is how long all pods wait for the status of one. [measured] The API server took 4 seconds for a pod with many variables.
+const writeInCycle = time.Second
+
+// longestWrite is above the API server's own default timeout.
+const longestWrite = 2 * time.Minute
+
+// maxSlowWrites keeps a namespace from taking the scheduler's share of the API server. Its pods then back off.
+const maxSlowWrites = 4
+
+func (s *statusWrites) full(namespace string) bool {
+	n := 0
+	for _, of := range s.slow.Range {
+		if of == namespace {
+			n++
+		}
+	}
+	return n >= maxSlowWrites
+}
+
+// writeInTime sends the status of a pod whose attempt has just failed. A slow request goes on beside the next attempts.
+func (w *way) writeInTime(pod *v1.Pod, r *http.Request, next http.RoundTripper) (*http.Response, error) {
+	var answer *http.Response
+	done := make(chan error, 1)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), longestWrite)
+	go func() {
+		defer cancel()
+		var err error
+		if answer, err = next.RoundTrip(r.WithContext(ctx)); err == nil {
+			_, err = buffer(answer) // before its context ends
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		if err != nil {
+			return nil, err
+		}
+		return answer, nil
+	case <-time.After(writeInCycle):
+	}
+	w.writes.expect(pod)
+	w.writes.slow.Store(pod.UID, pod.Namespace)
+	go func() {
+		defer w.writes.pods.Delete(pod.UID)
+		defer w.writes.slow.Delete(pod.UID)
+		err := <-done
+		if err == nil && answer.StatusCode != http.StatusOK {
+			if err = errors.New(answer.Status); slices.Contains(retried, answer.StatusCode) {
+				w.desk.WakeSpaced(againAfter, pod)
+			}
+		}
+		if err != nil {
+			klog.FromContext(ctx).Error(err, "A slow update of a pod's status failed", "pod", klog.KObj(pod))
+		}
+	}()
+	return nil, fmt.Errorf("want an answer within %s, got none; the request goes on while other pods are tried", writeInCycle)
+}
+
+// retried are the answers after which kube-scheduler sends a status again. A pod without one is hidden from autoscalers.
+var retried = []int{http.StatusConflict, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable}
 
 // cycleLane is for the requests of the scheduling cycle. All pods wait for them, so they don't line up behind those of a namespace.
 const cycleLane = "scheduling cycle"

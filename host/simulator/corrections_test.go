@@ -4,6 +4,7 @@ package simulator
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,7 +47,11 @@ func TestCorrections(t *testing.T) {
 	t.Run("requests", func(t *testing.T) { correctedRequests(t, corrected) })
 	t.Run("hints", func(t *testing.T) { correctedHints(t, corrected) })
 	t.Run("cache", func(t *testing.T) { correctedCache(t, corrected) })
-	t.Run("spread", correctedSpread)
+	t.Run("reasons", func(t *testing.T) { correctedReasons(t, corrected) })
+	t.Run("spread", func(t *testing.T) { correctedSpread(t, corrected) })
+	t.Run("spread without a policy", func(t *testing.T) { correctedSpread(t, stock) })
+	t.Run("affinity", func(t *testing.T) { correctedAffinity(t, corrected) })
+	t.Run("names", correctedNames)
 	t.Run("timeout", func(t *testing.T) { correctedTimeout(t, corrected) })
 }
 
@@ -130,6 +135,13 @@ func correctedDevices(t *testing.T, corrected string) {
 		wantDecision(t, s, claiming(name), c.want)
 		wantDecision(t, s, claiming(name+" first"), c.want)
 		wantDecision(t, s, claiming(name+" allocated"), fits)
+	}
+	repeating := func(claim string, times int) *st.PodWrapper {
+		return claiming(claim).PodResourceClaims(slices.Repeat(claiming(claim).Spec.ResourceClaims, times-1)...)
+	}
+	for claim, most := range map[string]int{"capacity": 256, "capacity first": 256, "quantity": 170, "quantity first": 170} {
+		wantDecision(t, s, repeating(claim, most+1), "at most 512 requests")
+		wantDecision(t, s, repeating(claim, most), none)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/record"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Decision is what the scheduler would decide about a pod now.
@@ -126,7 +127,7 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 	if err := s.scheduler.Cache.UpdateSnapshot(klog.FromContext(ctx), s.snapshot); err != nil {
 		return nil, err
 	}
-	pod = pod.DeepCopy()
+	pod = view.Addable(pod).DeepCopy()
 	pod.Spec.NodeName, pod.Status.ContainerStatuses, pod.Status.InitContainerStatuses = "", nil, nil
 	d := &Decision{Pod: pod.Namespace + "/" + pod.Name, Scheduler: pod.Spec.SchedulerName}
 	nodes, err := s.snapshot.NodeInfos().List()

@@ -6,21 +6,26 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 )
 
-// correctedRequests looks at pods as the informer has them.
+// correctedRequests looks at pods as the informer has them, and as a command passes them.
 func correctedRequests(t *testing.T, corrected string) {
 	wild := pod("wild", "1e9999").Node("a")
 	wild.ManagedFields = make([]metav1.ManagedFieldsEntry, 1)
@@ -28,18 +33,18 @@ func correctedRequests(t *testing.T, corrected string) {
 	for i := range 128 {
 		requests[v1.ResourceName(fmt.Sprint("example.com/r", i))] = "0"
 	}
-	withInit := func(name string, n int) *v1.Pod {
-		p := pod(name, "1").SidecarReq(requests).Obj()
+	withInit := func(name string, n int) *st.PodWrapper {
+		p := pod(name, "1").SidecarReq(requests)
 		p.Spec.InitContainers = append(p.Spec.InitContainers, make([]v1.Container, n-1)...)
 		return p
 	}
-	s := of(t, corrected, node("a", "4").Obj(), node("b", "4").Obj(), wild.Obj(), withInit("most", 128), withInit("more", 129))
-	heard := func(name string) *st.PodWrapper {
+	s := of(t, corrected, node("a", "4").Obj(), node("b", "4").Obj(), wild.Obj(), withInit("more", 129).Obj())
+	heard := func(name string) *v1.Pod {
 		p, err := s.objects.Core().V1().Pods().Lister().Pods("default").Get(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &st.PodWrapper{Pod: *p}
+		return p
 	}
 	if p := heard("wild"); p.Spec.Containers[0].Resources.Requests.Cpu().String() != "1e99" || p.ManagedFields != nil {
 		t.Errorf("want 1e99 CPUs and no managed fields, got %v", p)
@@ -47,8 +52,20 @@ func correctedRequests(t *testing.T, corrected string) {
 	if got := heard("more").Spec.InitContainers[0].Resources.Requests; len(got) > 0 {
 		t.Errorf("want the sidecar's resources added up, got %v", got)
 	}
-	wantDecision(t, s, heard("most"), fits)
-	wantDecision(t, s, heard("more"), "too large for the policy: want at most 16384")
+	wantDecision(t, s, withInit("most", 128), fits)
+	wantDecision(t, s, withInit("more", 129), "too large for the policy: want at most 16384")
+}
+
+// correctedReasons has pods whose reasons have 512 bytes, and one more.
+func correctedReasons(t *testing.T, corrected string) {
+	lacking := func(bytes int) *st.PodWrapper {
+		name := "kubernetes.io/" + strings.Repeat("x", bytes-len("Insufficient cpu"+"Insufficient kubernetes.io/"))
+		return pod("p", "8").Req(map[v1.ResourceName]string{v1.ResourceName(name): "1"})
+	}
+	s := of(t, corrected, node("a", "4").Obj())
+	wantDecision(t, s, lacking(512), "Insufficient cpu")
+	wantDecision(t, s, lacking(513), "too many to list")
+	wantDecision(t, of(t, stock, node("a", "4").Obj()), lacking(513), "Insufficient cpu")
 }
 
 // without selects the pods that lack so many labels.
@@ -60,32 +77,71 @@ func without(labels int) *metav1.LabelSelector {
 	return s.Obj()
 }
 
-// correctedHints has a deletion that doesn't help the pending pod.
+// correctedHints has events that don't help the pending pod.
 func correctedHints(t *testing.T, corrected string) {
-	withEntries := func(n int) *v1.Pod {
-		return pod("p", "1").PodAffinity("zone", without(n-1), st.PodAffinityWithRequiredReq).Obj()
+	term := func(entries int) *st.PodWrapper {
+		return pod("p", "1").PodAffinity("zone", without(entries-1), st.PodAffinityWithRequiredReq)
 	}
-	for name, c := range map[string]struct {
-		config, plugin   string
-		pending, deleted int
-		tried            bool
+	long := func() *st.PodWrapper { // in each part
+		return term(33).ContainerPort(make([]v1.ContainerPort, 33)).Tolerations(make([]v1.Toleration, 257)).SpreadConstraint(1, "zone", v1.DoNotSchedule, without(32), nil, nil, nil, nil)
+	}
+	type event struct {
+		fwk.ClusterEvent
+		before, after any
+	}
+	deleted := func(p *st.PodWrapper) event {
+		return event{framework.EventAssignedPodDelete, p.Node("a").UID("other").Obj(), nil}
+	}
+	changed := func(p *st.PodWrapper, how fwk.ActionType) event {
+		return event{fwk.ClusterEvent{Resource: fwk.AssignedPod, ActionType: how}, p.Node("a").UID("other").Obj(), p.Obj()}
+	}
+	added := func(r fwk.EventResource, object any) event {
+		return event{fwk.ClusterEvent{Resource: r, ActionType: fwk.Add}, nil, object}
+	}
+	useless := added(fwk.Node, node("a", "0").Taints([]v1.Taint{{Key: "k", Value: "v", Effect: v1.TaintEffectNoSchedule}}).Obj())
+	claim := added(fwk.PersistentVolumeClaim, &v1.PersistentVolumeClaim{})
+	plain, s := of(t, stock), of(t, corrected)
+	for i, c := range []struct {
+		plugin  string
+		pending *st.PodWrapper
+		event
+		tried bool
 	}{
-		"at most 32":     {corrected, names.InterPodAffinity, 32, 32, false},
-		"pending pod":    {corrected, names.InterPodAffinity, 33, 1, true},
-		"deleted pod":    {corrected, names.InterPodAffinity, 1, 33, true},
-		"another plugin": {corrected, names.NodePorts, 1, 33, true},
-		"another event":  {corrected, names.NodeAffinity, 33, 33, false},
-		"no policy":      {stock, names.InterPodAffinity, 33, 33, false},
+		{names.DynamicResources, long(), event{fwk.ClusterEvent{Resource: fwk.ResourceClaim, ActionType: fwk.Delete}, &resourceapi.ResourceClaim{}, nil}, true},
+		{names.InterPodAffinity, term(32), deleted(term(32)), false},
+		{names.InterPodAffinity, term(33), deleted(term(1)), true},
+		{names.InterPodAffinity, term(1), deleted(term(33).Namespace("other")), true},
+		{names.InterPodAffinity, term(1), changed(long(), fwk.UpdatePodLabel), false},
+		{names.NodeAffinity, long().NodeSelector(map[string]string{"k": "v"}), useless, true},
+		{names.NodePorts, term(33), deleted(term(33)), false},
+		{names.NodePorts, long(), deleted(term(1)), true},
+		{names.NodePorts, term(1), deleted(long()), true},
+		{names.NodeResourcesFit, long(), useless, true},
+		{names.NodeResourcesFit, term(1), changed(long(), fwk.UpdatePodScaleDown), true},
+		{names.NodeVolumeLimits, long(), claim, true},
+		{names.NodeVolumeLimits, term(1), deleted(long()), true},
+		{names.PodTopologySpread, long(), deleted(term(1).Label("k0", "")), true},
+		{names.PodTopologySpread, term(1), changed(long(), fwk.UpdatePodLabel), true},
+		{names.PodTopologySpread, long(), added(fwk.AssignedPod, term(1).UID("other").Namespace("other").Node("a").Obj()), false},
+		{names.TaintToleration, long(), useless, true},
+		{names.VolumeBinding, long(), claim, true},
+		{names.VolumeRestrictions, long(), claim, true},
+		{names.VolumeRestrictions, term(1), deleted(term(33)), true},
+		{names.VolumeRestrictions, long(), deleted(long().Namespace("other")), false},
+		{names.VolumeZone, long(), claim, true},
 	} {
-		q, deleted := of(t, c.config).scheduler.SchedulingQueue, withEntries(c.deleted)
-		q.Add(t.Context(), withEntries(c.pending))
-		next, _ := q.Pop(klog.Logger{})
-		info := next.(*framework.QueuedPodInfo)
-		info.UnschedulablePlugins, deleted.Spec.NodeName = sets.New(c.plugin), "a"
-		err := q.AddUnschedulablePodIfNotPresent(klog.Logger{}, info, q.SchedulingCycle())
-		q.MoveAllToActiveOrBackoffQueue(klog.Logger{}, framework.EventAssignedPodDelete, deleted, nil, nil)
-		if tried := len(q.UnschedulablePods()) == 0; tried != c.tried || err != nil {
-			t.Errorf("%s: want the pod tried again: %t, got %t, %v", name, c.tried, tried, err)
+		for s, want := range map[*Simulator]bool{plain: false, s: c.tried} {
+			q := s.scheduler.SchedulingQueue
+			q.Add(t.Context(), c.pending.Obj())
+			next, _ := q.Pop(klog.Logger{})
+			info := next.(*framework.QueuedPodInfo)
+			info.UnschedulablePlugins = sets.New(c.plugin)
+			err := q.AddUnschedulablePodIfNotPresent(klog.Logger{}, info, q.SchedulingCycle())
+			q.MoveAllToActiveOrBackoffQueue(klog.Logger{}, c.ClusterEvent, c.before, c.after, nil)
+			if tried := len(q.UnschedulablePods()) == 0; tried != want || err != nil {
+				t.Errorf("case %d, %s: want the pod tried again: %t, got %t, %v", i, c.plugin, want, tried, err)
+			}
+			q.Delete(klog.Logger{}, info.Pod)
 		}
 	}
 }
@@ -125,9 +181,9 @@ func correctedCache(t *testing.T, corrected string) {
 	}
 }
 
-// correctedSpread has a short selector, which is left to the plugin, and a long one that selects the same pods.
-func correctedSpread(t *testing.T) {
-	s := of(t, stock, node("a", "4").Label("zone", "a").Obj(), node("b", "4").Label("zone", "b").Obj(),
+// correctedSpread has pods that avoid a node only because of their matchLabelKeys. kube-scheduler chooses the same nodes.
+func correctedSpread(t *testing.T, config string) {
+	s := of(t, config, node("a", "4").Label("zone", "a").Obj(), node("b", "4").Label("zone", "b").Obj(),
 		pod("a", "1").Node("a").Label("avoid", "a").Obj(), pod("b", "1").Node("b").Label("avoid", "b").Obj())
 	for _, action := range []v1.UnsatisfiableConstraintAction{v1.DoNotSchedule, v1.ScheduleAnyway} {
 		allocations := func(selector *metav1.LabelSelector, avoid, want string, keys ...string) float64 {
@@ -138,13 +194,41 @@ func correctedSpread(t *testing.T) {
 				}
 			})
 		}
-		allocations(nil, "a", "a", slices.Repeat([]string{"avoid"}, 40)...)
+		allocations(nil, "a", "a", "avoid")
 		const long = 2000
 		for avoid, want := range map[string]string{"a": "b", "b": "a"} {
-			allocations(without(1), avoid, want, "avoid", "missing")
-			if more := allocations(without(long), avoid, want, "avoid", "missing") - allocations(without(long), avoid, "a"); more > long {
-				t.Errorf("%s: want no copy for each expression, got %v more allocations", action, more)
+			allocations(without(0), avoid, want, "avoid", "missing")
+			if more := allocations(without(long), avoid, want, "avoid", "missing") - allocations(without(long), avoid, "a"); more > long != (config == stock) {
+				t.Errorf("%s: want a copy for each expression only without a policy, got %v more allocations", action, more)
 			}
 		}
+	}
+}
+
+func correctedAffinity(t *testing.T, corrected string) {
+	s := of(t, corrected, node("a", "4").Obj(), node("b", "4").Obj())
+	for invalid, want := range map[int]string{0: fits, 8: "values[8]", 9: "and 8 more errors"} {
+		in := v1.NodeSelectorRequirement{Key: "k", Operator: v1.NodeSelectorOpIn, Values: append([]string{"valid"}, slices.Repeat([]string{"?"}, invalid)...)}
+		p := pod("p", "1")
+		p.Spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{PreferredDuringSchedulingIgnoredDuringExecution: []v1.PreferredSchedulingTerm{
+			{Weight: 1, Preference: v1.NodeSelectorTerm{MatchExpressions: []v1.NodeSelectorRequirement{in}}},
+		}}}
+		wantDecision(t, s, p, want)
+	}
+}
+
+// correctedNames has a placed pod that refers to a claim, a volume and a class by very long names.
+func correctedNames(t *testing.T) {
+	long := strings.Repeat("x", 8<<20)
+	limits := st.MakeCSINode().Name("a").Driver(storagev1.CSINodeDriver{Name: "d", Allocatable: &storagev1.VolumeNodeResources{Count: new(int32(1))}})
+	s := of(t, stock, node("a", "4").Obj(), limits.Obj(), pod("placed", "1").Node("a").PVC(long).PVC("odd").Obj(),
+		st.MakePersistentVolumeClaim().Namespace("default").Name("odd").VolumeName(long).StorageClassName(&long).Obj(),
+		st.MakePersistentVolumeClaim().Namespace("default").Name("own").StorageClassName(new("class")).Obj(),
+		st.MakeStorageClass().Name("class").Provisioner("d").VolumeBindingMode(storagev1.VolumeBindingWaitForFirstConsumer).Obj())
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	wantDecision(t, s, pod("p", "1").PVC("own"), fits)
+	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > uint64(len(long)) {
+		t.Errorf("want no name copied, got %d bytes allocated", after.TotalAlloc-before.TotalAlloc)
 	}
 }

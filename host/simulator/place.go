@@ -21,6 +21,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Place decides about a pod and puts it on its node, where later decisions see it. It returns
@@ -38,7 +39,7 @@ func (s *Simulator) Place(ctx context.Context, pod *v1.Pod) (*v1.Pod, error) {
 	if err := s.scheduler.Cache.UpdateSnapshot(klog.FromContext(ctx), s.snapshot); err != nil {
 		return nil, err
 	}
-	info, err := framework.NewPodInfo(pod.DeepCopy())
+	info, err := framework.NewPodInfo(view.Addable(pod).DeepCopy())
 	if err != nil {
 		return nil, err
 	}

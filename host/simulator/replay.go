@@ -16,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/berth-scheduler/berth/host/record"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // Outcome is what became of a pod in a replay.
@@ -178,7 +179,7 @@ func (p *replay) removeNode(n *v1.Node) error {
 }
 
 func (p *replay) place(pod *v1.Pod, node string) error {
-	pod = pod.DeepCopy()
+	pod = view.Addable(pod).DeepCopy()
 	pod.Spec.NodeName = node
 	p.placed[pod.UID] = pod
 	return p.scheduler.Cache.AddPod(klog.Logger{}, pod)

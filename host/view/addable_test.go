@@ -46,31 +46,3 @@ func TestAddable(t *testing.T) {
 		t.Errorf("want a key that users can't set, got %q", foldedKey)
 	}
 }
-
-func TestSlowInHints(t *testing.T) {
-	for name, add := range map[string]func(p *st.PodWrapper, n int){
-		"labels":        func(p *st.PodWrapper, n int) { p.Labels(numberedKeys(n)) },
-		"node selector": func(p *st.PodWrapper, n int) { p.NodeSelector(numberedKeys(n)) },
-		"node affinity": func(p *st.PodWrapper, n int) { p.NodeAffinityNotIn("k", make([]string, n-2)) },
-		"tolerations":   func(p *st.PodWrapper, n int) { p.Tolerations(make([]v1.Toleration, n)) },
-		"volumes":       func(p *st.PodWrapper, n int) { p.Volumes(make([]v1.Volume, n)) },
-		"claims":        func(p *st.PodWrapper, n int) { p.PodResourceClaims(make([]v1.PodResourceClaim, n)...) },
-		"containers":    func(p *st.PodWrapper, n int) { p.Containers(make([]v1.Container, n)) },
-		"ports":         func(p *st.PodWrapper, n int) { p.ContainerPort(make([]v1.ContainerPort, n-1)) },
-	} {
-		for _, n := range []int{MaxHintEntries, MaxHintEntries + 1} {
-			p := st.MakePod()
-			if add(p, n); SlowInHints(p.Obj()) != (n > MaxHintEntries) {
-				t.Errorf("%d %s: want slow above %d, got the opposite", n, name, MaxHintEntries)
-			}
-		}
-	}
-}
-
-func numberedKeys(n int) map[string]string {
-	m := map[string]string{}
-	for i := range n {
-		m[fmt.Sprint(i)] = ""
-	}
-	return m
-}

@@ -55,40 +55,21 @@ func Fits(pod *v1.Pod) error {
 func Entries(pod *v1.Pod) int {
 	spec := &pod.Spec
 	n := len(pod.Labels) + len(pod.Annotations) + len(pod.OwnerReferences) + len(spec.NodeSelector) + len(spec.Tolerations) +
-		len(spec.Volumes) + len(spec.SchedulingGates) + containerEntries(spec, math.MaxInt) + podSelection(spec, math.MaxInt)
+		len(spec.Volumes) + len(spec.SchedulingGates) + containerEntries(spec, math.MaxInt)
+	for i := range spec.TopologySpreadConstraints {
+		n += spreadEntries(&spec.TopologySpreadConstraints[i], math.MaxInt)
+	}
 	if a := spec.Affinity; a != nil {
-		n += nodeEntries(a.NodeAffinity, math.MaxInt)
+		n += nodeEntries(a.NodeAffinity, math.MaxInt) + termEntries(a, math.MaxInt)
 	}
 	return n
 }
 
-// What a pod may have for the hints of kube-scheduler's plugins. They parse its selectors in each call.
-const (
-	MaxHintSelection = 32
-	MaxHintEntries   = 256
-)
-
-// SlowInHints says whether a pod has more. That takes no longer for the largest pods.
-func SlowInHints(pod *v1.Pod) bool {
-	spec := &pod.Spec
-	n := len(pod.Labels) + len(spec.NodeSelector) + len(spec.Tolerations) + len(spec.Volumes) + len(spec.ResourceClaims) + containerEntries(spec, MaxHintEntries)
-	if a := spec.Affinity; a != nil {
-		n += nodeEntries(a.NodeAffinity, MaxHintEntries)
-	}
-	return n > MaxHintEntries || podSelection(spec, MaxHintSelection) > MaxHintSelection
+func spreadEntries(c *v1.TopologySpreadConstraint, most int) int {
+	return 1 + selectorEntries(c.LabelSelector, most) + len(c.MatchLabelKeys)
 }
 
-// podSelection are the affinity terms and spread constraints, with what is in them. Here and
-// below, counting ends once there are more than most.
-func podSelection(spec *v1.PodSpec, most int) int {
-	n := termEntries(spec.Affinity, most)
-	for i := 0; i < len(spec.TopologySpreadConstraints) && n <= most; i++ {
-		c := &spec.TopologySpreadConstraints[i]
-		n += 1 + selectorEntries(c.LabelSelector, most) + len(c.MatchLabelKeys)
-	}
-	return n
-}
-
+// containerEntries stops counting above most, as the functions below do.
 func containerEntries(spec *v1.PodSpec, most int) (n int) {
 	for _, list := range [2][]v1.Container{spec.InitContainers, spec.Containers} {
 		for i := 0; i < len(list) && n <= most; i++ {
@@ -178,11 +159,15 @@ func nodeEntries(a *v1.NodeAffinity, most int) (n int) {
 // termEntries are the terms of affinity and anti-affinity to pods, with what is in them.
 func termEntries(a *v1.Affinity, most int) (n int) {
 	for t := range termsOf(a) {
-		if n += 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector, most) + selectorEntries(t.NamespaceSelector, most); n > most {
+		if n += t.entries(most); n > most {
 			break
 		}
 	}
 	return n
+}
+
+func (t term) entries(most int) int {
+	return 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector, most) + selectorEntries(t.NamespaceSelector, most)
 }
 
 func selectorEntries(s *metav1.LabelSelector, most int) int {

@@ -42,6 +42,7 @@ var cases = []struct {
 	{"A preemptor that others disturb", testDisturbedPreemptor},
 	{"A filter that changes its answer", testUnsteadyFilter},
 	{"A group that reserves during its search", testReservedInSearch},
+	{"A member on a node that does not exist", testStrays},
 	{"A rejection by the host", testUnsettled},
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},

@@ -15,7 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-const nodeEntries = "entries in nodeSelector and node affinity"
+const (
+	nodeEntries   = "entries in nodeSelector and node affinity"
+	volumeEntries = "volumes and RBD monitors"
+)
 
 // podLimits are those of the chart. add gives a pod one more entry.
 var podLimits = map[string]struct {
@@ -33,7 +36,12 @@ var podLimits = map[string]struct {
 		c := &p.Spec.Containers[0]
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: int32(len(c.Ports) + 1)})
 	}},
-	"volumes": {most: 128, add: func(p *corev1.Pod, name string) { p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name}) }},
+	volumeEntries: {most: 128, first: 3, add: func(p *corev1.Pod, name string) {
+		if p.Spec.Volumes == nil {
+			p.Spec.Volumes = []corev1.Volume{{Name: "rbd", VolumeSource: corev1.VolumeSource{RBD: &corev1.RBDVolumeSource{RBDImage: "i", CephMonitors: []string{"a", "b"}}}}}
+		}
+		p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name})
+	}},
 	"resource claims": {most: 64, add: func(p *corev1.Pod, name string) {
 		p.Spec.ResourceClaims = append(p.Spec.ResourceClaims, corev1.PodResourceClaim{Name: name, ResourceClaimName: &name})
 	}},
@@ -101,7 +109,7 @@ func TestLimitPods(t *testing.T) {
 		w.until("the label to count", func() bool { return (create("new", "labels", 1, metav1.DryRunAll) != nil) == is })
 	}
 	w.check(create("labels", "labels", 1))
-	w.check(create("volumes", "volumes", 1))
+	w.check(create("volumes", volumeEntries, 1))
 	w.check(create("tolerations", "tolerations", 1))
 	w.check(create("nodes", nodeEntries, 1))
 	w.check(w.requesting("small", "memory", "1"))
@@ -191,6 +199,8 @@ func (w *world) wantSelectorsLimited() {
 		{1, fmt.Sprintf("%1025t", true), "at most 1024 characters"},
 		{1, strings.Repeat("1 in [1] && ", 24) + "true", ""},
 		{1, strings.Repeat("1 in [1] && ", 25) + "true", "24 opening brackets"},
+		{1, strings.Repeat("true ? true : ", 3) + `device.attributes[?"a"].?b.hasValue() && "a".matches("(?i)c")`, ""},
+		{1, strings.Repeat("1==1?true:", 4) + "true", "at most 3 question marks"},
 		{1, "cel.bind\n(a, true, a)", "got bind"},
 		{1, `"'".findAll("'") == []`, "got findAll"},
 		{1, `"a".matches("a{1000}")`, odd},

@@ -33,7 +33,7 @@ spec:
   - name: ports
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
   - name: volumes
-    expression: size(variables.spec.?volumes.orValue([]))
+    expression: variables.spec.?volumes.orValue([]).map(v, 1 + size(v.?rbd.monitors.orValue([]))).sum()
   - name: claims
     expression: size(variables.spec.?resourceClaims.orValue([]))
   - name: affinities
@@ -64,6 +64,7 @@ spec:
   {{- $words := dict
     "containers" "containers and init containers"
     "resources" "resource requests"
+    "volumes" "volumes and RBD monitors"
     "claims" "resource claims"
     "terms" "pod affinity terms and spread constraints"
     "podSelection" "entries in the selectors of pod affinity terms and spread constraints"
@@ -122,6 +123,9 @@ spec:
       "want at most {{ $most }} device selectors, got " + string(size(variables.selectors)) + "; use fewer, or ask an administrator for a higher limit"
   - expression: variables.selectors.all(s, size(s) <= 1024 && size(s.findAll(r"\[")) <= 24)
     message: want device selectors with at most 1024 characters and 24 opening brackets, got more; simplify them, or ask an administrator for a DeviceClass
+  # Each nested condition can double the time. After these three characters, a question mark is no condition.
+  - expression: variables.selectors.all(s, size(s.findAll(r"[^.(\[][?]")) <= 3)
+    message: want device selectors with at most 3 question marks as operators or in strings, got more; simplify them, or ask an administrator for a DeviceClass
   - expression: variables.selectors.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))
     message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; simplify them, or ask an administrator for a DeviceClass
   - expression: size(variables.otherCalls) == 0

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodeaffinity"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/podtopologyspread"
+
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// quickSpread is PodTopologySpread, which copies and sorts a selector for each of its expressions when it
+// adds matchLabelKeys. It decides the same.
+type quickSpread struct {
+	*podtopologyspread.PodTopologySpread
+	cycles *run.Cycles
+}
+
+func (p *quickSpread) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
+	return p.PodTopologySpread.PreFilter(ctx, state, p.withKeysInSelectors(pod), nodes)
+}
+
+func (p *quickSpread) PreScore(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) *fwk.Status {
+	return p.PodTopologySpread.PreScore(ctx, state, p.withKeysInSelectors(pod), nodes)
+}
+
+func (p *quickSpread) withKeysInSelectors(pod *v1.Pod) *v1.Pod {
+	hasKeys := func(c v1.TopologySpreadConstraint) bool { return len(c.MatchLabelKeys) > 0 }
+	if !slices.ContainsFunc(pod.Spec.TopologySpreadConstraints, hasKeys) || !p.cycles.HasPolicies() ||
+		!utilfeature.DefaultFeatureGate.Enabled(features.MatchLabelKeysInPodTopologySpread) {
+		return pod
+	}
+	merged := *pod
+	merged.Spec.TopologySpreadConstraints = slices.Clone(pod.Spec.TopologySpreadConstraints)
+	for i := range merged.Spec.TopologySpreadConstraints {
+		c := &merged.Spec.TopologySpreadConstraints[i]
+		s := c.LabelSelector.DeepCopy()
+		for _, key := range c.MatchLabelKeys {
+			if value, ok := pod.Labels[key]; ok && s != nil { // nil selects nothing
+				s.MatchExpressions = append(s.MatchExpressions, metav1.LabelSelectorRequirement{Key: key, Operator: metav1.LabelSelectorOpIn, Values: []string{value}})
+			}
+		}
+		c.LabelSelector, c.MatchLabelKeys = s, nil
+	}
+	return &merged
+}
+
+// briefAffinity is NodeAffinity, which reports each invalid value of the preferred terms. The API server doesn't check
+// them, and the time to print the errors grows with the square of their number.
+type briefAffinity struct {
+	*nodeaffinity.NodeAffinity
+	cycles *run.Cycles
+}
+
+const mostAffinityErrors = 8
+
+func (p *briefAffinity) PreScore(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) *fwk.Status {
+	status := p.NodeAffinity.PreScore(ctx, state, pod, nodes)
+	if nested, ok := errors.AsType[utilerrors.Aggregate](status.AsError()); ok && p.cycles.HasPolicies() {
+		if all := utilerrors.Flatten(nested).Errors(); len(all) > mostAffinityErrors {
+			return fwk.AsStatus(fmt.Errorf("%w, and %d more errors", all[0], len(all)-1))
+		}
+	}
+	return status
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// slowServer takes its time for each request. Its answer can be read only until the request ends.
+type slowServer struct {
+	takes time.Duration
+	code  int
+}
+
+func (s slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	select {
+	case <-time.After(s.takes):
+		return &http.Response{StatusCode: s.code, Body: io.NopCloser(endingBody{r})}, nil
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+}
+
+type endingBody struct{ *http.Request }
+
+func (b endingBody) Read(p []byte) (int, error) {
+	time.Sleep(time.Nanosecond)
+	n, err := b.Body.Read(p)
+	return n, cmp.Or(b.Context().Err(), err)
+}
+
+// failOn ends an attempt as the scheduler does.
+func (l *street) failOn(server slowServer, p *framework.QueuedPodInfo) (took time.Duration, err error) {
+	j := l.limited()
+	j.next, j.way = server, l.way
+	cycle, end := context.WithCancel(j.ctx)
+	defer end()
+	l.way.writes.around(func(ctx context.Context, _ framework.Framework, _ *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+		l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+		j.ctx = ctx
+		_, took, err = j.send(http.MethodPatch, "/api/v1/namespaces/"+p.Pod.Namespace+"/pods/"+p.Pod.Name+"/status")
+	})(cycle, nil, p, nil, nil, time.Now())
+	return took.Truncate(time.Millisecond), err
+}
+
+// The scheduler doesn't wait for a slow status, but the pod does.
+func TestStatusBesideCycle(t *testing.T) {
+	for name, c := range map[string]struct{ server, handler, pod time.Duration }{
+		"quick":        {writeInCycle / 2, writeInCycle / 2, 0},
+		"slow":         {time.Minute, writeInCycle, time.Minute},
+		"no answer":    {time.Hour, writeInCycle, longestWrite},
+		"no policy":    {time.Minute, time.Minute, time.Minute},
+		"after Permit": {time.Minute, time.Minute, time.Minute},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "a")
+			p, begun := l.next(), time.Now()
+			switch name {
+			case "no policy":
+				l.way.cycles.Swap(run.NewActiveSet(2, nil))
+			case "after Permit":
+				l.way.writes.expect(p.Pod)
+			}
+			if took, err := l.failOn(slowServer{c.server, http.StatusOK}, p); took != c.handler || (err == nil) != (took == c.server) {
+				t.Errorf("want a wait of %s, got %s and %v", c.handler, took, err)
+			}
+			if l.next(); time.Since(begun).Truncate(5*time.Second) != c.pod {
+				t.Errorf("want the pod's next attempt after %s, got %s", c.pod, time.Since(begun))
+			}
+		})
+	}
+}
+
+// A pod that waits for an event is tried again if the API server was too busy for its status.
+func TestSlowWriteFails(t *testing.T) {
+	for code, soon := range map[int]bool{http.StatusOK: false, http.StatusGatewayTimeout: false, http.StatusTooManyRequests: true} {
+		inBubble(t, http.StatusText(code), func(t *testing.T) {
+			l := newStreet(t, "a")
+			p, begun := l.next(), time.Now()
+			go l.desk.Waker.Run(t.Context())
+			p.UnschedulablePlugins = sets.New("NodeResourcesFit")
+			_, _ = l.failOn(slowServer{2 * writeInCycle, code}, p)
+			if l.next(); time.Since(begun) < time.Minute != soon {
+				t.Errorf("want the next attempt soon: %t, got it after %s", soon, time.Since(begun))
+			}
+		})
+	}
+}
+
+func TestManySlowWrites(t *testing.T) {
+	inBubble(t, "pods that no policy matches", func(t *testing.T) {
+		l, begun := newStreet(t, strings.Repeat("u", maxSlowWrites+1)+"b"), time.Now()
+		for range maxSlowWrites {
+			_, _ = l.failOn(slowServer{time.Minute, http.StatusOK}, l.next())
+		}
+		for _, want := range []string{"b 0s", "u 1m0s"} {
+			if got := fmt.Sprint(l.next().Pod.Namespace, " ", time.Since(begun).Truncate(20*time.Second)); got != want {
+				t.Errorf("want the attempt %s, got %s", want, got)
+			}
+		}
+		time.Sleep(time.Minute)
+	})
+}
