@@ -44,7 +44,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 				cutNames(p)
 				replacePlugin(f, &tolerantLimits{p, cycles})
 			case *defaultpreemption.DefaultPreemption:
-				hideStrays(p, cycles)
+				correctPreemption(p, cycles)
 			case *nodeaffinity.NodeAffinity:
 				replacePlugin(f, &briefAffinity{p, cycles})
 			case *podtopologyspread.PodTopologySpread:

@@ -36,7 +36,7 @@ func TestDeviceSearchInGroup(t *testing.T) {
 	}
 	group := framework.NewCycleState()
 	if first := in(group, "a"); in(group, "a") != first || in(group, "b") == first || in(framework.NewCycleState(), "a") == first {
-		t.Error("want one search per pod and attempt, got another number")
+		t.Error("want one search per pod and state of its group, got another number")
 	}
 }
 

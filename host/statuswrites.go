@@ -69,6 +69,9 @@ func (s *statusWrites) full(namespace string) bool {
 
 // writeInTime sends the status of a pod whose attempt has just failed. A slow request goes on beside the next attempts.
 func (w *way) writeInTime(pod *v1.Pod, r *http.Request, next http.RoundTripper) (*http.Response, error) {
+	if w.writes.full(pod.Namespace) { // in the attempt of a group, which returns by itself
+		return nil, fmt.Errorf("want fewer than %d slow requests in this namespace, got as many; the next attempt writes the status", maxSlowWrites)
+	}
 	var answer *http.Response
 	done := make(chan error, 1)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), longestWrite)

@@ -103,9 +103,13 @@ func TestSlowWriteFails(t *testing.T) {
 
 func TestManySlowWrites(t *testing.T) {
 	inBubble(t, "pods that no policy matches", func(t *testing.T) {
-		l, begun := newStreet(t, strings.Repeat("u", maxSlowWrites+1)+"b"), time.Now()
+		l, begun := newStreet(t, strings.Repeat("u", maxSlowWrites+2)+"b"), time.Now()
+		member := l.next() // as one of a group, whose attempt has begun
 		for range maxSlowWrites {
 			_, _ = l.failOn(slowServer{time.Minute, http.StatusOK}, l.next())
+		}
+		if took, err := l.failOn(slowServer{time.Minute, http.StatusOK}, member); took > 0 || err == nil {
+			t.Errorf("want no further request, got %v after %s", err, took)
 		}
 		for _, want := range []string{"b 0s", "u 1m0s"} {
 			if got := fmt.Sprint(l.next().Pod.Namespace, " ", time.Since(begun).Truncate(20*time.Second)); got != want {

@@ -14,15 +14,16 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// hideStrays hides the members of PodGroups whose node doesn't exist from kube-scheduler's preemption. Any pod can name
-// such a node. Preemption would fail on the nodes of the other members, and everywhere for groups.
-func hideStrays(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles) {
-	p.Evaluator.Handler = handleWithoutStrays{p.Evaluator.Handler, cycles}
+func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles) {
+	handle := handleWithoutStrays{p.Evaluator.Handler, cycles}
+	p.Evaluator.Handler = handle
 	if e := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator")); e != nil {
-		e.Handle = p.Evaluator.Handler
+		e.Handle = &groupSearch{handleWithoutStrays: handle}
 	}
 }
 
+// handleWithoutStrays hides the members of PodGroups whose node doesn't exist from kube-scheduler's preemption. Any pod can name
+// such a node. Preemption would fail on the nodes of the other members, and everywhere for groups.
 type handleWithoutStrays struct {
 	fwk.Handle
 	cycles *run.Cycles

@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"testing"
 
@@ -11,7 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/sets"
 	clienttesting "k8s.io/client-go/testing"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/host/run"
@@ -129,6 +132,39 @@ func testStrays(t *testing.T, e Engine) {
 		w.Eventually("the others are evicted for "+p.GetName(), func() bool { return w.evicted().HasAll("n1", "n2") })
 		w.stop()
 	}
+}
+
+// testBystanders has a group whose claim is deleted during its search. Three pods are on nodes that are too small for it.
+func testBystanders(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	s := Setting{Run: true, Gang: true, Fit: true, Claims: true, Objects: append(boundClaim("default", "data"),
+		st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(1).Priority(10).Obj())}
+	for name, size := range map[string]int{"a": 1, "b": 1, "c": 1, "large": 4} {
+		s.Objects = append(s.Objects, node(name, "a", size), pod(name).Node(name).Req(cpus(1)).Obj())
+	}
+	w := e.NewWorld(t, s)
+	w.Load(binding(t, "other", "{}", ""))
+	w.Scheduler.Profiles[profile] = afterSimulation{w.Scheduler.Profiles[profile], func() {
+		_ = w.Informers.Core().V1().PersistentVolumeClaims().Informer().GetStore().Delete(s.Objects[0])
+	}}
+	w.Create(pod("p").PodGroupName("g").Priority(10).Req(cpus(4)).PVC("data").Obj())
+	w.Eventually("the search has ended", func() bool { return len(w.evicted()) > 0 || w.Events.has("p: FailedScheduling: ", "stopped fitting") })
+	if len(w.evicted()) > 0 {
+		t.Errorf("want no victim, got %v", sets.List(w.evicted()))
+	}
+}
+
+// afterSimulation does something just before a group's search puts pods back.
+type afterSimulation struct {
+	framework.Framework
+	do func()
+}
+
+func (f afterSimulation) RunPodGroupPostFilterPlugins(ctx context.Context, state *framework.CycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
+	return f.Framework.RunPodGroupPostFilterPlugins(ctx, state, group, func(ctx context.Context) (*fwk.PodGroupAssignments, *fwk.Status) {
+		defer f.do()
+		return schedule(ctx)
+	})
 }
 
 // testUnsettled has the host refuse a policy's victim for a budget. No event tells anybody that the budget has recovered.

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+)
+
+// groupSearch is the handle of kube-scheduler's preemption for pod groups, in the scheduling goroutine. That puts back all pods
+// of a lower priority one by one, and evicts each after which a member doesn't fit. If the cause is another,
+// it evicts those of the whole cluster. run/reprieve.go prevents this for policies, and groupSearch for other plugins.
+type groupSearch struct {
+	handleWithoutStrays
+	last    types.UID    // the pod that was put back last. A group's pods are taken out in the same order.
+	refused types.UID    // the member that didn't fit then
+	node    fwk.NodeInfo // of that member
+}
+
+func (s *groupSearch) RunPreFilterExtensionAddPod(ctx context.Context, state fwk.CycleState, member *v1.Pod, other fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
+	s.last, s.refused = other.GetPod().UID, ""
+	return s.Handle.RunPreFilterExtensionAddPod(ctx, state, member, other, ni)
+}
+
+func (s *groupSearch) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, member *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	status := s.Handle.RunFilterPluginsWithNominatedPods(ctx, state, member, ni)
+	if refusedByOthers(status) && s.cycles.HasPolicies() {
+		s.refused, s.node = member.UID, ni
+	}
+	return status
+}
+
+// RunPreFilterExtensionRemovePod ends the search if the member doesn't fit without the victim either.
+func (s *groupSearch) RunPreFilterExtensionRemovePod(ctx context.Context, state fwk.CycleState, member *v1.Pod, other fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
+	status := s.Handle.RunPreFilterExtensionRemovePod(ctx, state, member, other, ni)
+	if !status.IsSuccess() || member.UID != s.refused || other.GetPod().UID != s.last {
+		return status
+	}
+	if now := s.Handle.RunFilterPluginsWithNominatedPods(ctx, state, member, s.node); refusedByOthers(now) {
+		return fwk.AsStatus(fmt.Errorf("pod %s stopped fitting during the search for pods to evict: %s", member.Name, now.Message()))
+	}
+	return nil
+}
+
+func refusedByOthers(status *fwk.Status) bool { return !status.IsSuccess() && status.Plugin() != Name }
