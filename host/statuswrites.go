@@ -28,7 +28,7 @@ type statusWrites struct {
 	slow sync.Map // namespaces by UID; at most one is added per writeInCycle
 }
 
-// expect is called before the scheduler's handler is.
+// expect is called before the scheduler's handler is, or when a write turns out to be slow.
 func (s *statusWrites) expect(pod *v1.Pod) { s.pods.Store(pod.UID, nil) }
 
 func (s *statusWrites) has(pod *v1.Pod) bool {

@@ -54,7 +54,8 @@ func longTerms(a *v1.Affinity, all bool) bool {
 		if !all && t.flags&abi.PodTermRequired == 0 { // these come last
 			break
 		}
-		if s.longWith(t.entries(MaxHintEntries), t.Size) {
+		// These keys are no entries, but Size would read them all.
+		if len(t.MatchLabelKeys)+len(t.MismatchLabelKeys) > MaxHintText || s.longWith(t.entries(MaxHintEntries), t.Size) {
 			return true
 		}
 	}

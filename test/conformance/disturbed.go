@@ -120,15 +120,14 @@ func testReservedInSearch(t *testing.T, e Engine) {
 // testStrays has a group of victims that go together. One of them names a node that doesn't exist.
 func testStrays(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload)
-	whole := map[v1.ResourceName]string{"cpu": "4"}
 	for _, p := range []*st.PodWrapper{pod("lone"), pod("member").PodGroupName("high")} {
-		victim := func(node string) *v1.Pod { return pod(node).Node(node).PodGroupName("low").Req(whole).Obj() }
+		victim := func(node string) *v1.Pod { return pod(node).Node(node).PodGroupName("low").Req(cpus(4)).Obj() }
 		w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(objects(node("n1", "a", 4), node("n2", "a", 4)),
 			victim("n1"), victim("n2"), victim("missing"),
 			st.MakePodGroup().Namespace("default").Name("low").UID("low").MinCount(1).DisruptionModeAll().Obj(),
 			st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(1).Priority(10).Obj())})
 		w.Load(binding(t, "default", "{}", ""))
-		w.Create(p.Priority(10).Req(whole).Obj())
+		w.Create(p.Priority(10).Req(cpus(4)).Obj())
 		w.Eventually("the others are evicted for "+p.GetName(), func() bool { return w.evicted().HasAll("n1", "n2") })
 		w.stop()
 	}
