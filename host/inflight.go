@@ -30,7 +30,7 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, evictor: h.evictor, way: newWay(h, q),
 		events: h.events(), flight: locked.New(flight{placed: sets.New[types.UID](), ended: sets.New[types.UID]()}),
 
-		crowds:      sync.Pool{New: func() any { return queue.NewCrowd() }},
+		shortcut:    locked.New(shortcutOf(q, &h.desk)),
 		nominations: locked.New(nominations{held: map[types.UID]*lease{}, ended: map[types.UID]ended{}}),
 		schedules:   func() bool { return h.gate.isOpen() && h.leads() },
 	}
@@ -46,7 +46,8 @@ type boundedQueue struct {
 	evictor *evictor.Evictor
 	events  []eventRow
 	flight  locked.Value[flight]
-	crowds  sync.Pool
+
+	shortcut locked.Value[shortcut] // is locked before the queue
 
 	members  sync.Mutex // is locked before nominations, while the member of a group returns or is updated
 	releases releases
@@ -114,27 +115,6 @@ func (q *boundedQueue) kept(events int) {
 	clear(f.placed)
 }
 
-// move has the queue pass over pods that wait for policies alone, if they are many: see queue/alone.go.
-func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
-	crowd := q.crowds.Get().(*queue.Crowd)
-	defer q.crowds.Put(crowd)
-	if framework.ClusterEventIsWildCard(event) || !q.desk.Rejections.Gather(crowd) {
-		q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
-		return
-	}
-	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, func(pod *v1.Pod) bool {
-		return !crowd.PassOver(pod) && (check == nil || check(pod))
-	})
-	if check != nil {
-		crowd.Keep(check)
-	}
-	for _, row := range q.events {
-		if framework.MatchClusterEvents(row.event(), event) {
-			q.desk.HearOfAll(crowd, row.name, before, after, row.interests)
-		}
-	}
-}
-
 // AddUnschedulablePodIfNotPresent has the queue look for no events that it hasn't kept: a pod that no plugin
 // rejected is tried again anyway. For the pods of a group it never looks.
 func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
@@ -161,9 +141,6 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
 	}
 	q.desk.Rejections.Updated(pod.Pod) // it may have changed during its attempt
-	if by := pod.UnschedulablePlugins; len(by) == 1 && by.Has(Name) && len(pod.PendingPlugins) == 0 && !queue.InGroup(pod.Pod) {
-		q.desk.Rejections.WaitsAlone(pod.Pod, pod)
-	}
 	return q.way.putBack(logger, pod, cycle)
 }
 
@@ -194,7 +171,6 @@ func (q *boundedQueue) Done(uid types.UID) {
 }
 
 func (q *boundedQueue) forget(uid types.UID) (ended bool) {
-	q.desk.Rejections.AttemptEnded(uid)
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
 	ended = f.ended.Has(uid)

@@ -4,7 +4,6 @@ package host
 
 import (
 	"context"
-	"fmt"
 	"runtime"
 	"strings"
 	"sync"
@@ -24,7 +23,6 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
-	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -99,75 +97,6 @@ func (c *claims) PreEnqueue(context.Context, *v1.Pod) *fwk.Status {
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable)
 	}
 	return nil
-}
-
-// The queue passes over many pods that wait for policies alone. They lose no event by that, nor do others.
-func TestPassedOver(t *testing.T) {
-	const many = queue.MaxMoved + 1
-	nodeAdded, logger := eventTable[0].event(), klog.Background()
-	for name, c := range map[string]struct {
-		pods          int
-		others        []string // plugins that rejected them, too
-		gated         bool     // by another plugin, since
-		small         int      // of the pods are in a namespace of their own
-		event         fwk.ClusterEvent
-		check         upstream.PreEnqueueCheck
-		atOnce, later int
-	}{
-		"few":                {pods: many - 1, event: nodeAdded, atOnce: many - 1, later: many - 1},
-		"many":               {pods: many, event: nodeAdded, later: many},
-		"a small namespace":  {pods: many, small: queue.MaxWalked / 2, event: nodeAdded, atOnce: queue.MaxWalked / 2, later: many},
-		"beyond its part":    {pods: many, small: queue.MaxWalked/2 + 1, event: nodeAdded, later: many},
-		"some are left out":  {pods: many, event: nodeAdded, check: func(p *v1.Pod) bool { return p.Name != "p0" }, later: many - 1},
-		"not read":           {pods: many, event: fwk.ClusterEvent{Resource: fwk.AssignedPod, ActionType: fwk.Add}},
-		"not registered":     {pods: many, event: claimAdded},
-		"a wildcard":         {pods: many, event: framework.EventUnschedulableTimeout, atOnce: many, later: many},
-		"rejected by others": {pods: many, others: []string{"Claims"}, event: claimAdded, atOnce: many, later: many},
-		"gated by others":    {pods: many, gated: true, event: claimAdded, atOnce: many, later: many},
-	} {
-		inBubble(t, name, func(t *testing.T) {
-			e, other := runtest.Entry(runtest.Version(t, "p", "", abi.Filter)), &claims{}
-			h, b, _ := testHost(e)
-			h.gate.release()
-			q := boundQueue(h, upstreamQueue(t.Context(), t, b, &QueueSort{host: h}, other))
-			pods := map[string]*v1.Pod{}
-			for i := range c.pods {
-				pod := hosttest.Pod(fmt.Sprint("p", i))
-				pod.Spec.SchedulerName, pods[pod.Name] = "berth", pod
-				if i < c.small {
-					pod.Namespace = "small"
-				}
-				q.Add(t.Context(), pod)
-			}
-			handle := lockingHandle{knowing(q.PodsInActiveQ()...), &sync.Mutex{}, q}
-			h.world.Handle = handle
-			go h.desk.Waker.Run(t.Context())
-			rejectQueued(t, q, func(pod *v1.Pod) { h.desk.Rejections.Add(pod, e) }, c.others...)
-			for _, pod := range pods { // as after the patch of its condition
-				q.Update(t.Context(), pod, pod.DeepCopy())
-			}
-			if other.gates = c.gated; c.gated {
-				q.Activate(logger, pods)
-				other.gates = false
-			}
-			handle.lock.Lock()
-			q.MoveAllToActiveOrBackoffQueue(logger, c.event, nil, nil, c.check)
-			if got := len(q.PodsInActiveQ()); got != c.atOnce {
-				t.Errorf("want %d pods moved at once, got %d", c.atOnce, got)
-			}
-			handle.lock.Unlock()
-			time.Sleep(time.Minute)
-			if got := len(q.PodsInActiveQ()); got != c.later {
-				t.Errorf("want %d pods moved in the end, got %d", c.later, got)
-			}
-			for _, pod := range pods {
-				q.Done(pod.UID)
-			}
-			if h.desk.Rejections.Gather(queue.NewCrowd()) {
-				t.Error("want no pod counted that has left the queue")
-			}
-		})
-	}
 }
 
 // A late answer brings a rejected pod back at once, but one with an error only after its back-off.

@@ -83,7 +83,7 @@ var callLimits = []limit{
 	{"characters of a quantity in a device selector. A longer text isn't a valid quantity.", maxQuantityText, "", "", "at most 64 characters", "host/simulator/corrections_test.go TestCorrections"},
 	{"time that the queue spends in a row on finding unloaded policies. For further pods, a policy starts just before the attempt.", rouseBurst, "", "", "rouseBurst", "host/rouse_test.go TestRousingBounded"},
 	{"pods that one event returns to the queue at once. Others follow.", queue.MaxMoved, "", "", "maxMoved", "host/hints_test.go TestMoves"},
-	{"pods that an event returns at once if over 256 pods wait only for policies. Each namespace has an equal part. If a namespace exceeds its part, all its pods return a moment later.", queue.MaxWalked, "", "", "maxWalked", "host/inflight_test.go TestPassedOver"},
+	{"pods that an event returns at once if over 256 pods wait only for policies. Each namespace has an equal part. If a namespace exceeds its part, all its pods return a moment later.", queue.MaxWalked, "", "", "maxWalked", "host/passover_test.go TestPassedOver"},
 	{"time for `queueing_hint` to answer these events, including waits. The remaining pods are tried again one by one.", queue.HearingMost, "", "", "hearingMost", "host/queue/tenant_test.go TestHearingGivesUp"},
 	{"pods that a policy returns to the queue early, at once. Large pods and groups never return early.", queue.EarlyBurst, "", "", "early.burst", "host/queue/hearing_test.go TestTryAgain"},
 	{"pods that a policy returns to the queue early, per second", queue.EarlySecond, "", "", "early.perSecond", "host/queue/hearing_test.go TestTryAgain"},

@@ -42,7 +42,7 @@ func (b *Berth) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 			return nil
 		default:
 			h.noteGate(set, g, pod)
-			h.desk.Rejections.WaitsAlone(pod, nil)
+			h.desk.Rejections.WaitsAlone(pod.UID)
 			return g.status
 		}
 	}

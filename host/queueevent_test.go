@@ -47,9 +47,9 @@ func BenchmarkQueueEvent(b *testing.B) {
 			rejectQueued(b, queues[0], func(pod *v1.Pod) { x.host.desk.Rejections.Add(pod, e) })
 			var took [len(queues)]time.Duration
 			for i, q := range queues {
-				began := time.Now()
-				q.MoveAllToActiveOrBackoffQueue(klog.Background(), framework.EventAssignedPodUpdate, nil, nil, nil) // it begins to end
-				q.MoveAllToActiveOrBackoffQueue(klog.Background(), framework.EventAssignedPodDelete, hosttest.Pod("gone"), nil, nil)
+				gone, began := hosttest.Pod("gone"), time.Now()
+				q.MoveAllToActiveOrBackoffQueue(klog.Background(), framework.EventAssignedPodUpdate, gone, gone, nil) // it begins to end
+				q.MoveAllToActiveOrBackoffQueue(klog.Background(), framework.EventAssignedPodDelete, gone, nil, nil)
 				took[i] = time.Since(began)
 			}
 			ratios = append(ratios, took[0].Seconds()/took[1].Seconds())

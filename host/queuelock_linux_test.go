@@ -23,6 +23,7 @@ import (
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/queuesort"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
@@ -273,11 +274,12 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	x.host.args.PodUpdateEvents = h.Updates
 	order, template := &QueueSort{host: x.host, profile: "berth"}, hosttest.ClusterPod("x", "p")
 	podFields[h.Field](template, h.Entries)
-	pods := make([]*v1.Pod, waitingPods)
+	pods, infos := make([]*v1.Pod, waitingPods), make([]*framework.QueuedPodInfo, waitingPods)
 	ctx, stop := context.WithCancel(b.Context())
 	defer stop()
 	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order)}, klog.Background()
-	bounded := boundQueue(x.host, timed)
+	bounded := boundQueue(x.host, timed.SchedulingQueue)
+	bounded.SchedulingQueue = timed
 	turnDown := func(pod *v1.Pod) {
 		x.host.desk.BeginAttempt(pod)
 		for _, e := range entries {
@@ -291,6 +293,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 			pods[i].Namespace = fmt.Sprint("small-", i%9)
 		}
 		pods[i].Labels, pods[i].Annotations, pods[i].Spec = template.Labels, template.Annotations, template.Spec
+		infos[i] = &framework.QueuedPodInfo{PodInfo: &framework.PodInfo{Pod: pods[i]}}
 		if pods[i].Spec.SchedulerName = "berth"; !h.Moves {
 			timed.Add(ctx, pods[i])
 		}
@@ -330,10 +333,11 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 			timed.around(func() { x.plugin.SignPod(b.Context(), pods[i]) })
 		}
 		if h.Moves {
-			for _, pod := range pods {
-				turnDown(pod)
+			for _, info := range infos {
+				turnDown(info.Pod)
+				x.host.desk.Rejections.Parked(info, false)
 			}
-			timed.around(func() { h.moveAll(b, x.plugin, order, row, pods, before, after) })
+			timed.around(func() { h.moveAll(b, x.plugin, order, row, infos, before, after) })
 		} else {
 			rejectQueued(b, bounded, turnDown)
 			bounded.MoveAllToActiveOrBackoffQueue(logger, row.event(), before, after, nil)
@@ -346,9 +350,10 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 }
 
 // moveAll is Berth's part if another plugin's hint moves all pods. The queue's own part is ten times as much.
-func (h holding) moveAll(b *testing.B, plugin *Berth, order *QueueSort, row eventRow, pods []*v1.Pod, before, after any) {
+func (h holding) moveAll(b *testing.B, plugin *Berth, order *QueueSort, row eventRow, infos []*framework.QueuedPodInfo, before, after any) {
 	hint, update := plugin.hint(row), plugin.hint(podUpdate)
-	for _, pod := range pods {
+	for _, info := range infos {
+		pod := info.Pod
 		said, err := hint(plugin.host.world.Logger, pod, before, after)
 		if h.Updates && err == nil && said != fwk.Queue {
 			_, err = update(plugin.host.world.Logger, pod, before, after)
@@ -356,8 +361,10 @@ func (h holding) moveAll(b *testing.B, plugin *Berth, order *QueueSort, row even
 		if err != nil {
 			b.Fatal(err)
 		}
-		if plugin.PreEnqueue(b.Context(), pod).IsSuccess() && h.Key {
-			order.PreEnqueue(b.Context(), pod)
+		plugin.host.desk.Rejections.Left(info)
+		if !plugin.PreEnqueue(b.Context(), pod).IsSuccess() || h.Key && !order.PreEnqueue(b.Context(), pod).IsSuccess() {
+			info.GatingPlugin = Name
+			plugin.host.desk.Rejections.Parked(info, true)
 		}
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// A crowd serves many events, and misses no change between them.
+// A crowd misses no change of its pods.
 func TestCrowdFollows(t *testing.T) {
-	var r rejections
-	crowd, many, one := NewCrowd(), &run.Entry{Name: "many"}, &run.Entry{Name: "one"}
+	h, _ := testHost()
+	r, many, one := &h.desk.Rejections, &run.Entry{Name: "many"}, &run.Entry{Name: "one", Version: &run.Version{}}
 	gate := func(pod *v1.Pod, by *run.Entry) {
 		r.Gate(pod, by)
-		r.WaitsAlone(pod, nil)
+		r.WaitsAlone(pod.UID)
 	}
 	for i := range MaxMoved + 1 {
 		gate(hosttest.Pod(fmt.Sprint("p", i)), many)
@@ -31,15 +31,14 @@ func TestCrowdFollows(t *testing.T) {
 	}{
 		{"unknown", func() {}, false},
 		{"gated", func() { gate(pod, one) }, true},
-		{"unchanged", func() {}, true},
+		{"gated again", func() { r.Gate(pod, one) }, true},
 		{"updated", func() { pod = pod.DeepCopy(); r.Updated(pod) }, true},
 		{"tried", func() { r.Clear(pod) }, false},
-		{"rejected late", func() { gate(pod, many); r.Gather(crowd); r.Add(pod, one) }, true},
+		{"rejected late", func() { gate(pod, many); r.Add(pod, one) }, true},
 	} {
-		if step.do(); !r.Gather(crowd) || len(crowd.passed) > 0 {
-			t.Fatalf("%s: want a crowd without the pods of the last event", step.name)
-		}
-		if passed, heard := crowd.PassOver(pod), crowd.by.Has(one); passed != step.in || heard != step.in {
+		step.do()
+		crowd := r.Crowd(nil)
+		if passed, heard := !crowd.Walks(pod), crowd.audiences(func(*run.Version) bool { return true })[one] != nil; passed != step.in || heard != step.in {
 			t.Errorf("%s: want the pod and its policy in the crowd: %t, got %t and %t", step.name, step.in, passed, heard)
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	resourceapi "k8s.io/api/resource/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
@@ -37,13 +36,13 @@ func TestHearingByPriority(t *testing.T) {
 		h, _ := testHost(e)
 		w := &woken{start: time.Now()}
 		h.world.Handle = wakingHandle{w: w}
-		var pods []*v1.Pod
 		for i := range lateBatch + 1 {
 			pod := hosttest.Pod(fmt.Sprint("p", i))
-			pod.Spec.Priority, pods = new(int32(i)), append(pods, pod)
+			pod.Spec.Priority = new(int32(i))
 			h.desk.Rejections.Gate(pod, e)
+			h.desk.Rejections.WaitsAlone(pod.UID)
 		}
-		h.desk.HearOfAll(&Crowd{by: sets.New(e), passed: pods}, "node/add", nil, &v1.Node{}, func(*run.Version) bool { return true })
+		h.desk.HearOfAll(&Crowd{of: &h.desk.Rejections}, "node/add", nil, &v1.Node{}, func(*run.Version) bool { return true })
 		time.Sleep(time.Minute)
 		if synctest.Wait(); len(w.calls) != 2 || w.calls[1] != "10ms [p0]" {
 			t.Errorf("want the lowest priority last, got %v", w.calls)
@@ -436,15 +435,17 @@ func TestAudiencesApart(t *testing.T) {
 				if h.desk.Rejections.Add(pod, by[i%2]); !crowd {
 					h.desk.Hear(h.desk.Rejections.By(pod.UID), pod, "node/add", nil, node, interests)
 				}
+				h.desk.Rejections.WaitsAlone(pod.UID)
 			}
 			if crowd {
-				h.desk.HearOfAll(&Crowd{by: sets.New(by...), passed: pods}, "node/add", nil, node, interests)
+				h.desk.HearOfAll(&Crowd{of: &h.desk.Rejections}, "node/add", nil, node, interests)
 			}
 			for i, e := range by {
 				var got audience
 				for _, a := range h.desk.Hearings.next(sender{policy: e.Name}).pods {
 					got.pods = append(got.pods, a.pods...)
 				}
+				slices.Sort(got.pods)
 				if want := audienceOf([]*v1.Pod{pods[i], pods[i+2]}); !slices.Equal(got.pods, want.pods) {
 					t.Errorf("crowd %t, policy %s: want pods %v, got %v", crowd, e.Name, want.pods, got.pods)
 				}

@@ -40,7 +40,7 @@ type records struct {
 	next int
 
 	groups map[fwk.EntityKey]int // how many pods of each are gated
-	alone  loners
+	pool   pool
 }
 
 // rejection is a pod's record.
@@ -52,8 +52,8 @@ type rejection struct {
 	group *fwk.EntityKey // in which it counts as gated
 	tries int            // attempts that are known of
 	tried time.Time
-	erred bool    // nobody rejected it, so nothing that happens ends its back-off
-	alone *v1.Pod // its key in records.alone, if it has one
+	erred bool  // nobody rejected it, so nothing that happens ends its back-off
+	wait  *wait // if it waits for policies alone
 }
 
 // A pod that was tried waits for backoffBase before it is tried again, then twice as
@@ -85,6 +85,14 @@ func (r *rejections) BacksOff(pod *v1.Pod) {
 	if rec := x.of(pod); rec != nil {
 		x.free(rec)
 		*rec = rejection{pod: pod, tries: 1, tried: time.Now(), erred: true}
+	}
+}
+
+// Updated notes that the queue has another version of a pod.
+func (r *rejections) Updated(pod *v1.Pod) {
+	defer r.records.Unlock()
+	if rec := r.records.Lock().pods[pod.UID]; rec != nil {
+		rec.pod = pod
 	}
 }
 
@@ -175,7 +183,7 @@ func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 		rec.by = []*run.Entry{e}
 	}
 	rec.pod, rec.at, rec.gated = pod, r.moment.Load(), true
-	if x.free(rec); group != nil {
+	if x.ungroup(rec); group != nil {
 		rec.group = group
 		x.groups[*group]++
 	}
@@ -183,13 +191,17 @@ func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 
 // free has a record count as gated in no group, and as not waiting for policies alone.
 func (x *records) free(rec *rejection) {
+	x.ungroup(rec)
+	x.pool.drop(rec)
+}
+
+func (x *records) ungroup(rec *rejection) {
 	if old := rec.group; old != nil {
 		if x.groups[*old]--; x.groups[*old] == 0 {
 			delete(x.groups, *old)
 		}
 	}
 	rec.group = nil
-	x.alone.drop(rec)
 }
 
 // GatesGroupOf says whether a policy gates any pod of the pod's group, and thereby all.
@@ -252,7 +264,6 @@ func (r *rejections) Add(pod *v1.Pod, e *run.Entry) bool {
 		return false
 	}
 	rec.by, rec.at = append(rec.by, e), r.moment.Load()
-	x.alone.renew(rec, rec.alone)
 	return true
 }
 
