@@ -155,19 +155,22 @@ func TestStacksCountAsMemory(t *testing.T) {
 	}
 }
 
-// An engine may copy all locals at each end, so these cost fuel though nothing stands between them.
+// An engine may copy all locals and load all registers at each end, so these cost fuel though nothing stands between them.
 func TestMergesCost(t *testing.T) {
 	const merges = 100
-	spent := func(ends int) int64 {
-		i, meter := instanceOf(t, recursion(vec(uleb(128)+"\x7c"), strings.Repeat("\x02\x40", ends)+strings.Repeat("\x0b", ends)+"\x20\x00"))
-		run, _ := i.Func("run")
-		if err := run.Call([]uint64{0}); err != nil {
-			t.Fatal(err)
+	for _, c := range []struct{ locals, operands, units int }{{0, 0, 2}, {128, 0, 18}, {0, 32, 6}, {0, 200, 10}} {
+		spent := func(ends int) int64 {
+			code := strings.Repeat("\x42\x00", c.operands) + strings.Repeat("\x02\x40", ends) + strings.Repeat("\x0b", ends) + "\x20\x00\x0f"
+			i, meter := instanceOf(t, recursion(vec(uleb(uint32(c.locals))+"\x7c"), code))
+			run, _ := i.Func("run")
+			if err := run.Call([]uint64{0}); err != nil {
+				t.Fatal(err)
+			}
+			return meter.Spent()
 		}
-		return meter.Spent()
-	}
-	if got, want := spent(2*merges)-spent(merges), int64(merges*128*8/mergeBytes); got != want {
-		t.Errorf("want %d units for %d more ends, got %d", want, merges, got)
+		if got := spent(2*merges) - spent(merges); got != int64(merges*c.units) {
+			t.Errorf("%+v: got %d units for %d more ends", c, got, merges)
+		}
 	}
 }
 

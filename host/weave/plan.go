@@ -90,8 +90,7 @@ type planner struct {
 	pending int64
 	ahead   []headPays // by level: the function's entry, the loops around
 	seg     charge
-	merge   int64 // bytes that an engine may copy where ways meet
-	copied  int64 // the same since the last segment with a price
+	copied  int64 // units for what an engine may copy where the current segment begins
 
 	operands operands
 
@@ -144,7 +143,12 @@ func (p *planner) declarations(t funcType) {
 	}
 	p.plan.locals = uint32(locals)
 	p.plan.code = r.off
-	p.merge = 8 + slotBytes(p.plan.types) + p.m.globalBytes()
+}
+
+// merge is the price of a place where ways meet. An engine may copy each local there, and load each register anew.
+func (p *planner) merge() int64 {
+	inRegisters := p.operands.stack[:min(len(p.operands.stack), mostRegisters)]
+	return mergeUnits + (slotBytes(p.plan.types)+p.m.globalBytes()+slotBytes(inRegisters))/mergeBytes
 }
 
 func (p *planner) instructions() {
@@ -196,7 +200,7 @@ func (p *planner) instruction(in *instruction) {
 		}
 		t := p.m.signature(in)
 		if in.op == opLoop {
-			p.copied += p.merge + int64(len(t.params))*mergeBytes
+			p.copied = p.merge() + int64(len(t.params))
 			p.loops = append(p.loops, len(p.frames))
 			p.plan.loops++
 			p.loopNesting = max(p.loopNesting, len(p.loops))
@@ -217,9 +221,6 @@ func (p *planner) instruction(in *instruction) {
 			p.r.fail("else without if")
 			return
 		}
-		if p.copied > 0 { // the next segment isn't on this way
-			p.copied = max(p.copied, mergeBytes)
-		}
 		p.cut(in.end, false)
 		f.op, f.label = opElse, max(f.label, p.pending)
 		p.pending = f.enter
@@ -237,10 +238,10 @@ func (p *planner) instruction(in *instruction) {
 			p.pending = max(p.pending, f.enter)
 			h.now = max(h.now, f.ahead.enter)
 		}
-		if p.copied += f.results * mergeBytes; f.op == opLoop {
+		if p.copied = f.results; f.op == opLoop {
 			p.endLoop(f)
 		} else {
-			p.copied += p.merge
+			p.copied += p.merge()
 		}
 	case opReturn:
 		p.targets = append(p.targets, 0)
@@ -345,9 +346,7 @@ func (p *planner) branch(label uint32) {
 // says whether that is a loop's.
 func (p *planner) cut(offset int, check bool) {
 	s := p.seg
-	if s.units = max(s.units, p.copied/mergeBytes); s.units > 0 {
-		p.copied = 0
-	}
+	s.units, p.copied = max(s.units, p.copied), 0
 	p.seg = charge{offset: offset, check: check}
 	h := &p.ahead[len(p.ahead)-1]
 	switch {
