@@ -158,6 +158,7 @@ var callLimits = []limit{
 	{"sums and counts of pods that a module declares", abi.MaxCounted, "", refusedLoad, "want at most 8 together", "abi/describe_test.go TestParseDescriptionErrors"},
 	{"events of all policies and of Berth itself about pods, except for preemption, as a multiple of one policy's limits. The parts of the namespaces add at most as much again.", world.AllEvents, "", "berth_policy_events_total", "AllEvents", "host/world/event_test.go TestEventsOfAll"},
 	{"events that the queue keeps for all pods that wait after `reserve`, if a policy matches them. If one is rejected after they were dropped, it is tried again as after an error.", keptEvents, "", "", "got in flight", "host/inflight_test.go TestKeptEvents"},
+	{"time for one background check of cached answers. The remaining answers aren't checked.", run.AuditTime, "", "", "auditSamples", "host/run/memo_test.go TestAuditGoesOn"},
 	{"metrics that a policy defines. Further names are dropped. The next policy update then deletes all these metrics.", abi.MaxMetrics, "", noFault + `{limit="metrics"}`, "want at most 32", "host/world/actions_test.go TestOwnMetrics"},
 	{"size of all stored values of a policy, bytes", abi.MaxStateBytes, "spec.limits.state", noFault + `{limit="state"}`, "want at most 1048576 bytes in all", "host/world/state_test.go TestStateFull"},
 	{"key of a stored value, bytes. A value with a longer key is logged and not stored.", abi.MaxStateKeyBytes, "", "", "want 1 to 512 bytes", "host/world/state_test.go TestKeepState"},

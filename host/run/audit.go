@@ -23,12 +23,13 @@ import (
 
 // One look-up of 2^SamplingBits is a sample. At most maxSamples are kept until the
 // next audit. One costs some 20 ms of one core, most of them to start a Go guest, so
-// each comes after twice the time of the one before, up to auditAtMost.
+// each comes after twice the time of the one before, up to auditAtMost. It begins no comparison after AuditTime.
 const (
 	SamplingBits = 10
 	maxSamples   = 16
 	auditAfter   = 30 * time.Second
 	auditAtMost  = 8 * time.Minute
+	AuditTime    = 5 * time.Second
 )
 
 // audit compares samples of what a memo answered with what a fresh instance says.
@@ -74,7 +75,7 @@ func (cp *CyclePolicy) sample(c *world.Scene, slot uint32, ni fwk.NodeInfo) {
 		c.World.Closing.Go(func() {
 			defer v.Release()
 			defer v.audit.done()
-			v.auditSamples(batch, strings)
+			v.auditSamples(batch, strings, time.Now().Add(AuditTime))
 		})
 	}
 }
@@ -127,7 +128,11 @@ func (a *audit) done() {
 // another order, and then once more in yet another: an answer that goes by what
 // was asked before differs in one of the rounds. The first that does ends the
 // memo.
-func (v *Version) auditSamples(batch []sample, strings *intern.Table) {
+func (v *Version) auditSamples(batch []sample, strings *intern.Table, until time.Time) {
+	over := func() bool { return v.ending() || v.memo.whyOff() != "" || time.Now().After(until) }
+	if over() {
+		return
+	}
 	in, err := v.startInstance(context.Background(), guest.Options{Strings: strings})
 	if err != nil {
 		v.World.Logger.Error(err, "Check the answer cache", "policy", v.Name)
@@ -142,7 +147,7 @@ func (v *Version) auditSamples(batch []sample, strings *intern.Table) {
 	shuffle(batch[:once])
 	shuffle(batch[once:])
 	for i := range batch {
-		if v.World.Closed.Load() || v.memo.whyOff() != "" {
+		if over() {
 			return
 		}
 		cycle := uint64(i + 1)
@@ -155,7 +160,7 @@ func (v *Version) auditSamples(batch []sample, strings *intern.Table) {
 			pod := batch[i].pod
 			if rest := slices.DeleteFunc(batch[:once], func(s sample) bool { return slices.Equal(s.pod, pod) }); len(rest) > 0 {
 				_ = in.Close()
-				v.auditSamples(rest, strings)
+				v.auditSamples(rest, strings, until)
 			}
 			return
 		}

@@ -358,7 +358,15 @@ func TestAuditGoesOn(t *testing.T) {
 		return sample{pod: podRecord, node: nodeRecord, verdict: &guest.Verdict{Code: said}}
 	}
 	batch := append(slices.Repeat([]sample{of(heavy, x.nodes[0], abi.Success)}, 100), of(light, x.nodes[1], abi.Unschedulable))
-	if v.auditSamples(batch, v.views.table()); !strings.Contains(v.memo.whyOff(), "filter said") {
+	if v.auditSamples(slices.Clone(batch), v.views.table(), time.Now().Add(-time.Second)); v.memo.whyOff() != "" {
+		t.Error("want nothing checked after the audit's time")
+	}
+	v.Suspended.Store(true)
+	if v.auditSamples(slices.Clone(batch), v.views.table(), time.Now().Add(time.Hour)); v.memo.whyOff() != "" {
+		t.Error("want nothing checked while the policy is off")
+	}
+	v.Suspended.Store(false)
+	if v.auditSamples(batch, v.views.table(), time.Now().Add(time.Hour)); !strings.Contains(v.memo.whyOff(), "filter said") {
 		t.Errorf("want the wrong answer found, got %q", v.memo.whyOff())
 	}
 }
