@@ -44,7 +44,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 				cutNames(p)
 				replacePlugin(f, &tolerantLimits{p, cycles})
 			case *defaultpreemption.DefaultPreemption:
-				correctPreemption(p, cycles)
+				replacePlugin(f, correctPreemption(p, cycles))
 			case *nodeaffinity.NodeAffinity:
 				replacePlugin(f, &briefAffinity{p, cycles})
 			case *podtopologyspread.PodTopologySpread:
@@ -76,6 +76,8 @@ func addable(object any) (any, error) {
 func replacePlugin(f framework.Framework, with fwk.Plugin) {
 	replaceIn[fwk.PreFilterPlugin](f, "preFilterPlugins", with)
 	replaceIn[fwk.FilterPlugin](f, "filterPlugins", with)
+	replaceIn[fwk.PostFilterPlugin](f, "postFilterPlugins", with)
+	replaceIn[fwk.PodGroupPostFilterPlugin](f, "podGroupPostFilterPlugins", with)
 	replaceIn[fwk.PreScorePlugin](f, "preScorePlugins", with)
 	replaceIn[fwk.ScorePlugin](f, "scorePlugins", with)
 	replaceIn[fwk.PlacementScorePlugin](f, "placementScorePlugins", with)

@@ -15,7 +15,7 @@ import (
 // of a lower priority one by one, and evicts each after which a member doesn't fit. If the cause is another,
 // it evicts those of the whole cluster. run/reprieve.go prevents this for policies, and groupSearch for other plugins.
 type groupSearch struct {
-	handleWithoutStrays
+	*searchHandle
 	last    types.UID    // the pod that was put back last. A group's pods are taken out in the same order.
 	refused types.UID    // the member that didn't fit then
 	node    fwk.NodeInfo // of that member

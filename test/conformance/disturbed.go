@@ -133,6 +133,38 @@ func testStrays(t *testing.T, e Engine) {
 	}
 }
 
+// testMemberTerms has a group of victims whose anti-affinity alone keeps a pod off both nodes. The search uses the terms as
+// the cache has parsed them: those of the pods themselves are spoilt before it.
+func testMemberTerms(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	for _, p := range []*st.PodWrapper{pod("lone"), pod("member").PodGroupName("high")} {
+		s := Setting{Run: true, Gang: true, Fit: true, Affinities: true}
+		for _, name := range []string{"n1", "n2"} {
+			n := node(name, "a", 4)
+			n.Labels["host"] = name
+			s.Objects = append(s.Objects, n, pod(name).Node(name).PodGroupName("low").PodAntiAffinityExists("shunned", "host", st.PodAntiAffinityWithRequiredReq).Obj())
+		}
+		s.Objects = append(s.Objects,
+			st.MakePodGroup().Namespace("default").Name("low").UID("low").MinCount(1).DisruptionModeAll().Obj(),
+			st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(1).Priority(10).Obj())
+		w := e.NewWorld(t, s)
+		w.Load(binding(t, "other", "{}", ""))
+		for _, name := range []string{"n1", "n2"} {
+			w.Eventually("the cache has "+name, func() bool {
+				cached, err := w.Scheduler.Cache.GetPod(pod(name).Obj())
+				if err == nil {
+					cached.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector = nil
+				}
+				return err == nil
+			})
+		}
+		p.PodAntiAffinityExists("unused", "host", st.PodAntiAffinityWithRequiredReq) // or a group's search skips the plugin
+		w.Create(p.Priority(10).Label("shunned", "").Obj())
+		w.Eventually("both are evicted for "+p.GetName(), func() bool { return w.evicted().HasAll("n1", "n2") })
+		w.stop()
+	}
+}
+
 // testBystanders has a group whose claim is deleted during its search. Three pods are on nodes that are too small for it.
 func testBystanders(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload)

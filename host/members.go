@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
+	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
+
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// kube-scheduler's preemption lists the placed members of each PodGroup whose pods are evicted together, whatever their priority.
+//
+//   - It fails if one names a node that doesn't exist, which any pod can. Such a member is left out.
+//   - It parses their affinity terms again, for a lone preemptor once for each of their nodes. So it gets stubs
+//     without terms. The snapshot's parsed pods take their places before any node or plugin sees them.
+
+// correctedPreemption is DefaultPreemption with such a snapshot, while there are policies.
+type correctedPreemption struct {
+	*defaultpreemption.DefaultPreemption
+	handle *searchHandle
+}
+
+func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles) fwk.Plugin {
+	groups := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator"))
+	if groups == nil { // the feature is off
+		return p
+	}
+	h := &searchHandle{Handle: p.Evaluator.Handler, cycles: cycles}
+	p.Evaluator.Handler, p.Evaluator.Interface = h, withoutStubs{p.Evaluator.Interface, h}
+	groups.Handle = &groupSearch{searchHandle: h}
+	return correctedPreemption{p, h}
+}
+
+func (p correctedPreemption) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
+	p.handle.begin()
+	defer p.handle.end()
+	return p.DefaultPreemption.PostFilter(ctx, state, pod, nodes)
+}
+
+func (p correctedPreemption) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
+	p.handle.begin()
+	defer p.handle.end()
+	return p.DefaultPreemption.PodGroupPostFilter(ctx, state, group, schedule)
+}
+
+// searchHandle is that of searches for victims, which begin and end in the scheduling goroutine.
+type searchHandle struct {
+	fwk.Handle
+	cycles   *run.Cycles
+	snapshot *searchSnapshot // nil without a search or policies
+}
+
+func (h *searchHandle) begin() {
+	if h.cycles.HasPolicies() {
+		s := h.Handle.MutableSnapshotSharedLister()
+		h.snapshot = &searchSnapshot{s, sync.OnceValue(func() map[types.UID]stub { return stubsIn(s.NodeInfos()) })}
+	}
+}
+
+func (h *searchHandle) end() { h.snapshot = nil }
+
+func (h *searchHandle) MutableSnapshotSharedLister() fwk.MutableSnapshotSharedLister {
+	if h.snapshot == nil {
+		return h.Handle.MutableSnapshotSharedLister()
+	}
+	return h.snapshot
+}
+
+type searchSnapshot struct {
+	fwk.MutableSnapshotSharedLister
+	stubs func() map[types.UID]stub
+}
+
+type stub struct {
+	pod    *v1.Pod
+	parsed *framework.PodInfo
+}
+
+// stubsIn has one for each placed member with affinity terms.
+func stubsIn(snapshot fwk.NodeInfoLister) map[types.UID]stub {
+	stubs := map[types.UID]stub{}
+	nodes, _ := snapshot.HavePodsWithAffinityList() // a snapshot has no errors
+	for _, node := range nodes {
+		for _, info := range node.GetPodsWithAffinity() {
+			if parsed, ok := info.(*framework.PodInfo); ok && parsed.Pod.Spec.SchedulingGroup != nil {
+				pod := *parsed.Pod
+				pod.Spec.Affinity = nil
+				stubs[pod.UID] = stub{&pod, parsed}
+			}
+		}
+	}
+	return stubs
+}
+
+// behind is nil unless a pod is a stub.
+func (s *searchSnapshot) behind(pod *v1.Pod) *framework.PodInfo {
+	if s != nil && pod.Spec.SchedulingGroup != nil {
+		if stub := s.stubs()[pod.UID]; stub.pod == pod {
+			return stub.parsed
+		}
+	}
+	return nil
+}
+
+// restore changes what preemption has made of a stub.
+func (s *searchSnapshot) restore(victim fwk.PodInfo) {
+	if parsed := s.behind(victim.GetPod()); parsed != nil {
+		*victim.(*framework.PodInfo) = *parsed
+	}
+}
+
+// RemovePod and then AddPod are the first that a group's search does with a victim.
+func (s *searchSnapshot) RemovePod(logger klog.Logger, pod *v1.Pod, node string) error {
+	if parsed := s.behind(pod); parsed != nil {
+		pod = parsed.Pod
+	}
+	return s.MutableSnapshotSharedLister.RemovePod(logger, pod, node)
+}
+
+func (s *searchSnapshot) AddPod(victim fwk.PodInfo, node string) error {
+	s.restore(victim)
+	return s.MutableSnapshotSharedLister.AddPod(victim, node)
+}
+
+// withoutStubs is the search of a lone pod.
+type withoutStubs struct {
+	preemption.Interface
+	handle *searchHandle
+}
+
+func (w withoutStubs) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) ([]*v1.Pod, int, *fwk.Status) {
+	for _, v := range victims {
+		for _, member := range v.Pods() {
+			w.handle.snapshot.restore(member)
+		}
+	}
+	return w.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
+}
+
+func (s *searchSnapshot) PodGroupStates() fwk.PodGroupStateLister { return s }
+
+func (s *searchSnapshot) Get(namespace, name string) (fwk.PodGroupState, error) {
+	group, err := s.MutableSnapshotSharedLister.PodGroupStates().Get(namespace, name)
+	if err != nil {
+		return nil, err
+	}
+	return searchedGroup{group, s}, nil
+}
+
+type searchedGroup struct {
+	fwk.PodGroupState
+	snapshot *searchSnapshot
+}
+
+func (g searchedGroup) ScheduledPods() []*v1.Pod {
+	pods := slices.DeleteFunc(g.PodGroupState.ScheduledPods(), func(pod *v1.Pod) bool {
+		_, err := g.snapshot.NodeInfos().Get(pod.Spec.NodeName)
+		return err != nil
+	})
+	for i, pod := range pods {
+		if stub, ok := g.snapshot.stubs()[pod.UID]; ok {
+			pods[i] = stub.pod
+		}
+	}
+	return pods
+}
