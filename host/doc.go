@@ -42,7 +42,7 @@
 //   - Time for attempts: run/grouptime.go bounds that of a pod group, and giveway.go lets others go first after slow ones.
 //     handback.go keeps the places of those that give way. run/bindings.go shares an instance with pods past Permit.
 //     rouse.go starts policies that rest beside the attempts.
-//   - What no plugin can do: framework.go wraps the profiles, inflight.go, released.go, wholegroup.go and nominations.go the queue,
+//   - What no plugin can do: framework.go wraps the profiles, inflight.go, passover.go, released.go, wholegroup.go and nominations.go the queue,
 //     and requests.go the client. recalls.go ends the wait of a pod whose requests or claims change.
 //     claims.go keeps pods from holding devices that they can't use, and allocations.go from taking those of others.
 //     searchdata.go frees what other plugins keep for a pod that waits, and largeclaims.go bounds the rest.

@@ -182,6 +182,7 @@ func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 	q.way.deleting.Lock()
 	defer q.way.deleting.Unlock()
 	q.SchedulingQueue.Delete(logger, pod)
+	q.desk.Dequeued(pod)
 }
 
 // sweep runs for as long as there are nominations.

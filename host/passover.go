@@ -5,8 +5,10 @@ package host
 import (
 	"reflect"
 
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
@@ -17,7 +19,7 @@ import (
 // move has the queue pass over pods that wait for policies alone, if they are many: see queue/alone.go.
 func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
 	short := q.shortcut.Lock()
-	defer q.shortcut.Unlock()
+	defer q.shortcut.Unlock() // another move would take pods out of the crowd for a moment
 	crowd := q.desk.Rejections.Crowd(check)
 	if crowd == nil || framework.ClusterEventIsWildCard(event) {
 		q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
@@ -38,6 +40,7 @@ func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, 
 type shortcut struct {
 	enabled *bool                    // the queue's copy of the gate
 	hints   upstream.QueueingHintMap // one for each event that any plugin has registered
+	theirs  []fwk.ClusterEvent       // for which other plugins name pods
 }
 
 // noProfile is the scheduler name of no pod.
@@ -54,13 +57,18 @@ func shortcutOf(q upstream.SchedulingQueue, desk *queue.Desk) shortcut {
 		recorder := field("unschedulableEntities", name)
 		recorder.Set(reflect.ValueOf(poolWatch{valueOf[schedulermetrics.MetricRecorder](recorder), desk, gated}))
 	}
-	s := shortcut{valueOf[*bool](field("isPreQueueingHintsEnabled").Addr()), upstream.QueueingHintMap{}}
+	if utilfeature.DefaultFeatureGate.Enabled(features.CompositePodGroup) { // the queue would ignore the names
+		return shortcut{}
+	}
+	s := shortcut{enabled: valueOf[*bool](field("isPreQueueingHintsEnabled").Addr()), hints: upstream.QueueingHintMap{}}
 	for _, profile := range profiles {
 		for event, hints := range profile {
 			s.hints[event] = []*upstream.QueueingHintFunction{{PluginName: Name}}
 			for _, h := range hints {
 				if !*s.enabled { // it stays so for other plugins
 					h.PreQueueingHintFn = nil
+				} else if h.PreQueueingHintFn != nil {
+					s.theirs = append(s.theirs, event)
 				}
 			}
 		}
@@ -72,7 +80,7 @@ func shortcutOf(q upstream.SchedulingQueue, desk *queue.Desk) shortcut {
 // past is for one move.
 func (s *shortcut) past(crowd *queue.Crowd, event fwk.ClusterEvent) (end func()) {
 	for registered, hints := range s.hints {
-		if framework.MatchClusterEvents(registered, event) {
+		if framework.MatchClusterEvents(registered, event) && !framework.MatchAnyClusterEvent(event, s.theirs) {
 			was := *s.enabled
 			*s.enabled, hints[0].PreQueueingHintFn = true, func(klog.Logger, any, any) (fwk.PreQueueingHintResult, error) { return crowd.Others(event), nil }
 			return func() { *s.enabled, hints[0].PreQueueingHintFn = was, nil }
@@ -90,8 +98,14 @@ type poolWatch struct {
 
 func (w poolWatch) Add(e schedulermetrics.Entity) {
 	w.MetricRecorder.Add(e)
+	entity := e.(framework.QueuedEntityInfo)
 	pod, lone := e.(*framework.QueuedPodInfo)
-	w.desk.Rejections.Parked(e.(framework.QueuedEntityInfo), lone && waitsForBerth(pod))
+	if w.desk.Rejections.Parked(entity, lone && !queue.InGroup(pod.Pod) && waitsForBerth(pod)) {
+		return // it needs events, which may outdate a policy's late answer
+	}
+	if entity.GetGatingPlugin() == Name && w.desk.LastInLine(entity) {
+		entity.SetGatingPlugin(Name, nil) // or each event would put thousands off again
+	}
 }
 
 func (w poolWatch) Remove(e schedulermetrics.Entity) {

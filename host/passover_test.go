@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -134,62 +135,169 @@ func entityName(pod *v1.Pod) string {
 	return pod.Name
 }
 
-// Beside a crowd, pods come, go and get gates at random. The queue looks at exactly those that don't wait for policies alone.
-func TestShortcut(t *testing.T) {
+// gatehouse is a queue with the gates of a policy and of the plugin Claims.
+type gatehouse struct {
+	*boundedQueue
+	inner  looking
+	host   *Host
+	policy *run.Entry
+	added  int
+}
+
+func newGatehouse(t *testing.T, policy, other func(*v1.Pod) bool, helps func() bool) *gatehouse {
 	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
 	schedulermetrics.Register()
 	h, _, _ := testHost()
-	r, e, logger, records := rand.New(rand.NewPCG(1, 2)), &run.Entry{Name: "p"}, klog.Background(), &h.desk.Rejections
-	h.world.Handle = knowing()
-	factory := h.world.Handle.SharedInformerFactory()
-	store := factory.Core().V1().Pods().Informer().GetStore()
+	g, handle, records := &gatehouse{host: h, policy: &run.Entry{Name: "p"}}, knowing(), &h.desk.Rejections
 	byPolicy := func(pod *v1.Pod) bool {
-		if pod.Name[0] != 'c' && r.IntN(3) > 0 {
+		if !policy(pod) {
 			records.Ungate(pod.UID)
 			return false
 		}
-		records.Gate(pod, e)
+		records.Gate(pod, g.policy)
 		records.WaitsAlone(pod.UID)
 		return true
 	}
-	hint := &upstream.QueueingHintFunction{
-		PluginName: "Claims",
-		QueueingHintFn: func(klog.Logger, *v1.Pod, any, any) (fwk.QueueingHint, error) {
-			return fwk.QueueingHint(r.IntN(5) / 4), nil
-		},
-		PreQueueingHintFn: func(klog.Logger, any, any) (fwk.PreQueueingHintResult, error) {
-			return fwk.PreQueueingHintResult{AllPods: true}, nil // its feature gate is off
-		},
+	hint := func(klog.Logger, *v1.Pod, any, any) (fwk.QueueingHint, error) {
+		if helps() {
+			return fwk.Queue, nil
+		}
+		return fwk.QueueSkip, nil
 	}
-	inner := looking{upstream.NewPriorityQueue((&QueueSort{host: h}).Less, factory,
-		upstream.WithPodLister(factory.Core().V1().Pods().Lister()),
+	named := func(klog.Logger, any, any) (fwk.PreQueueingHintResult, error) {
+		return fwk.PreQueueingHintResult{Pods: []types.NamespacedName{{Namespace: "default", Name: "c0"}}}, nil
+	}
+	g.inner = looking{upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
+		upstream.WithPodLister(handle.Factory.Core().V1().Pods().Lister()),
 		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())),
 		upstream.WithPodInitialBackoffDuration(0), upstream.WithPodMaxBackoffDuration(0),
-		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"": {claimAdded: {hint, {PluginName: Name, QueueingHintFn: hint.QueueingHintFn}}}}),
+		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"": {claimAdded: {
+			{PluginName: Name, QueueingHintFn: hint}, {PluginName: "Claims", QueueingHintFn: hint, PreQueueingHintFn: named},
+		}}}),
 		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {
-			Name: gateFunc{Name, byPolicy}, "Claims": gateFunc{"Claims", func(pod *v1.Pod) bool { return pod.Name[0] != 'c' && r.IntN(4) == 0 }},
+			Name: gateFunc{Name, byPolicy}, "Claims": gateFunc{"Claims", other},
 		}})), sets.New[string]()}
-	q := boundQueue(h, inner.SchedulingQueue)
-	q.SchedulingQueue = inner
-	for i := range queue.MaxMoved + 1 {
-		inner.Add(t.Context(), hosttest.Pod(fmt.Sprint("c", i)))
+	h.world.Handle = waking{handle, g.inner}
+	g.boundedQueue = boundQueue(h, g.inner.SchedulingQueue)
+	g.SchedulingQueue = g.inner
+	g.inner.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "group"}})
+	return g
+}
+
+func (g *gatehouse) add(name string, member bool) *v1.Pod {
+	pod := hosttest.Pod(name)
+	if pod.UID, g.added = types.UID(fmt.Sprint(g.added)), g.added+1; member {
+		pod.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("group")}
 	}
-	inner.AddPodGroup(logger, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "group"}})
+	_ = g.host.world.Handle.SharedInformerFactory().Core().V1().Pods().Informer().GetStore().Add(pod)
+	g.inner.Add(context.Background(), pod)
+	return pod
+}
+
+func ofCrowd(pod *v1.Pod) bool { return pod.Name[0] == 'c' }
+
+func (g *gatehouse) addCrowd() {
+	for i := range queue.MaxMoved + 1 {
+		g.add(fmt.Sprint("c", i), false)
+	}
+}
+
+func (g *gatehouse) event(check upstream.PreEnqueueCheck) (lookedAt sets.Set[string]) {
+	clear(g.inner.at)
+	g.move(klog.Background(), claimAdded, nil, &v1.Node{}, check)
+	return g.inner.at
+}
+
+// One gated member makes a crowd of a large group. The others are tried if somebody else binds it.
+func TestGroupAsCrowd(t *testing.T) {
+	inBubble(t, "bound", func(t *testing.T) {
+		g := newGatehouse(t, ofCrowd, func(*v1.Pod) bool { return false }, func() bool { return true })
+		go g.desk.Waker.Run(t.Context())
+		gated := g.add("c", true)
+		for i := range queue.MaxMoved + 1 {
+			g.add(fmt.Sprint("p", i), true)
+		}
+		if len(g.event(nil)) > 0 {
+			t.Error("want no look at the group")
+		}
+		g.Delete(klog.Background(), gated)
+		if time.Sleep(time.Minute); len(g.UnschedulablePods()) > 0 {
+			t.Error("want the others tried")
+		}
+	})
+}
+
+// Beside a crowd, an event reaches a group if it concerns any member. With their feature gate, other plugins name the pods themselves.
+func TestNamedMembers(t *testing.T) {
+	for enabled, want := range map[bool]int{false: 50, true: 0} {
+		t.Run(fmt.Sprint(enabled), func(t *testing.T) {
+			featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.SchedulerPreQueueingHints, enabled)
+			closed := true
+			g := newGatehouse(t, ofCrowd, func(pod *v1.Pod) bool { return closed && !ofCrowd(pod) }, func() bool { return true })
+			g.addCrowd()
+			for i := range 50 {
+				g.add(fmt.Sprint("p", i), true)
+			}
+			closed = false
+			if at := g.event(func(pod *v1.Pod) bool { return pod.Name == "p7" }); len(g.PodsInActiveQ()) != want || at.Has("group") == enabled {
+				t.Errorf("want %d pods moved, got %d after a look at %v", want, len(g.PodsInActiveQ()), sets.List(at))
+			}
+		})
+	}
+}
+
+// Pods that were put off wait for no event, unless a policy has gated them before. All come back.
+func TestPutOffNeedsNoEvent(t *testing.T) {
+	inBubble(t, "lone", func(t *testing.T) {
+		h, b, _ := testHost(runtest.Entry(runtest.Version(t, "p", "match: {namespaces: [other]}", abi.PreEnqueue)))
+		h.gate.release()
+		q := boundQueue(h, upstreamQueue(t.Context(), t, b, &QueueSort{host: h}))
+		h.world.Handle = waking{knowing(), q}
+		h.desk.Served(hosttest.Pod("p"), 2*queue.ServedAtOnce)
+		h.desk.LineUp(hosttest.Pod("first"))
+		synctest.Wait()     // the desk pauses
+		for i := range 20 { // either plugin may be the first
+			pod := hosttest.Pod(fmt.Sprint("p", i))
+			pod.Spec.SchedulerName = "berth"
+			q.Add(t.Context(), pod)
+			if info, _ := q.GetPod(pod.Name, pod.Namespace, nil); !info.Gated() || len(info.GatingPluginEvents) > 0 {
+				t.Fatalf("want a gate without events, got %q with %v", info.GatingPlugin, info.GatingPluginEvents)
+			}
+		}
+		gated, _ := q.GetPod("p0", "default", nil)
+		if h.desk.LastInLine(gated) {
+			t.Error("want only the last pod known to be in line")
+		}
+		h.desk.Rejections.Gate(gated.Pod, &run.Entry{})
+		gated.GatingPlugin = Name
+		if q.move(klog.Background(), framework.EventUnschedulableTimeout, nil, gated.Pod, nil); len(gated.GatingPluginEvents) == 0 {
+			t.Error("want events for a pod that a policy has gated")
+		}
+		if time.Sleep(time.Second); len(q.PodsInActiveQ()) != 20 {
+			t.Errorf("want all pods back, got %d", len(q.PodsInActiveQ()))
+		}
+	})
+}
+
+// Beside a crowd, pods come, go and get gates at random. The queue looks at exactly those that don't wait for policies alone.
+func TestShortcut(t *testing.T) {
+	r, logger := rand.New(rand.NewPCG(1, 2)), klog.Background()
+	q := newGatehouse(t,
+		func(pod *v1.Pod) bool { return ofCrowd(pod) || r.IntN(3) == 0 },
+		func(pod *v1.Pod) bool { return !ofCrowd(pod) && r.IntN(4) == 0 },
+		func() bool { return r.IntN(5) == 0 })
+	inner, records := q.inner, &q.desk.Rejections
+	q.addCrowd()
 	var pods [8]*v1.Pod
 	remove := func(pod *v1.Pod) {
-		if inner.Delete(logger, pod); queue.InGroup(pod) || r.IntN(2) == 0 { // the desk may hear of it after a namesake
+		if q.Delete(logger, pod); r.IntN(2) == 0 { // the desk may hear of it after a namesake
 			records.Drop(pod.UID)
 		}
 	}
 	for step := range 1000 {
 		switch i, what := r.IntN(len(pods)), r.IntN(8); {
 		case pods[i] == nil:
-			pods[i] = hosttest.Pod(fmt.Sprint("p", i))
-			if pods[i].UID = types.UID(fmt.Sprint(step)); i < 2 {
-				pods[i].Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("group")}
-			}
-			_ = store.Add(pods[i])
-			inner.Add(t.Context(), pods[i])
+			pods[i] = q.add(fmt.Sprint("p", i), i < 2)
 		case what == 0:
 			remove(pods[i])
 			pods[i] = nil
@@ -206,7 +314,7 @@ func TestShortcut(t *testing.T) {
 				}
 			}
 		}
-		rejectQueued(t, inner, func(pod *v1.Pod) { records.Clear(pod); records.Add(pod, e) }, []string{"Claims"}[:r.IntN(2)]...)
+		rejectQueued(t, inner, func(pod *v1.Pod) { records.Clear(pod); records.Add(pod, q.policy) }, []string{"Claims"}[:r.IntN(2)]...)
 		want, ours := sets.New[string](), sets.New[string]()
 		for _, pod := range q.UnschedulablePods() {
 			info, _ := q.GetPod(pod.Name, pod.Namespace, pod.Spec.SchedulingGroup)
@@ -214,9 +322,8 @@ func TestShortcut(t *testing.T) {
 				ours.Insert(entityName(pod))
 			}
 		}
-		clear(inner.at)
-		if q.move(logger, claimAdded, nil, &v1.Node{}, nil); !inner.at.Equal(want.Difference(ours)) {
-			t.Fatalf("step %d: want a look at %v, got %v", step, sets.List(want.Difference(ours)), sets.List(inner.at))
+		if got := q.event(nil); !got.Equal(want.Difference(ours)) {
+			t.Fatalf("step %d: want a look at %v, got %v", step, sets.List(want.Difference(ours)), sets.List(got))
 		}
 	}
 }

@@ -335,6 +335,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 		if h.Moves {
 			for _, info := range infos {
 				turnDown(info.Pod)
+				info.GatingPlugin = ""
 				x.host.desk.Rejections.Parked(info, false)
 			}
 			timed.around(func() { h.moveAll(b, x.plugin, order, row, infos, before, after) })
@@ -364,7 +365,7 @@ func (h holding) moveAll(b *testing.B, plugin *Berth, order *QueueSort, row even
 		plugin.host.desk.Rejections.Left(info)
 		if !plugin.PreEnqueue(b.Context(), pod).IsSuccess() || h.Key && !order.PreEnqueue(b.Context(), pod).IsSuccess() {
 			info.GatingPlugin = Name
-			plugin.host.desk.Rejections.Parked(info, true)
+			_ = plugin.host.desk.Rejections.Parked(info, true) || plugin.host.desk.LastInLine(info)
 		}
 	}
 }

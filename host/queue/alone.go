@@ -37,8 +37,8 @@ func (r *rejections) Crowd(concerned func(*v1.Pod) bool) *Crowd {
 		return nil
 	}
 	c := &Crowd{r, sets.New[string](), concerned}
-	for namespace, pods := range p.alone {
-		if len(pods)*len(p.alone) <= MaxWalked {
+	for namespace, pods := range p.counts {
+		if pods*len(p.counts) <= MaxWalked {
 			c.spared.Insert(namespace)
 		}
 	}
@@ -49,31 +49,41 @@ func (c *Crowd) concerns(pod *v1.Pod) bool { return c.concerned == nil || c.conc
 
 // Walks says whether the queue has to ask its hints about a pod.
 func (c *Crowd) Walks(pod *v1.Pod) bool {
-	alone := c.of.records.RLock().pool.alone[pod.Namespace][pod.UID] != nil
+	alone := c.of.records.RLock().pool.has(pod)
 	c.of.records.RUnlock()
 	return (!alone || c.spared.Has(pod.Namespace)) && c.concerns(pod)
 }
+
+// namedCosts is at how many pods the queue can look in the time that it needs to find one by name. [measured]
+const namedCosts = 4
 
 // Others names the pods outside the crowd, unless it is quicker to look at all. It needs the queue's lock.
 func (c *Crowd) Others(event fwk.ClusterEvent) (named fwk.PreQueueingHintResult) {
 	p := &c.of.records.RLock().pool
 	defer c.of.records.RUnlock()
-	add := func(pod *v1.Pod) bool {
-		named.Pods = append(named.Pods, types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name})
-		return len(named.Pods) < p.count
+	most := p.count / namedCosts
+	add := func(info *framework.QueuedPodInfo) bool {
+		if c.concerns(info.Pod) { // the queue checks only one of a group's named pods
+			named.Pods = append(named.Pods, types.NamespacedName{Namespace: info.Pod.Namespace, Name: info.Pod.Name})
+		}
+		return true
 	}
-	each := func(info *framework.QueuedPodInfo) bool { return add(info.Pod) }
 	for _, e := range p.others {
 		if e.Gated() && !framework.MatchAnyClusterEvent(event, e.GetGatingPluginEvents()) { // the queue would skip it
 			continue
 		}
-		if e.ForEachPodInfo(each); len(named.Pods) >= p.count {
+		if len(named.Pods)+e.Size() > most {
 			return fwk.PreQueueingHintResult{AllPods: true}
 		}
+		e.ForEachPodInfo(add)
 	}
 	for namespace := range c.spared {
+		seen := sets.New[*wait]()
 		for _, rec := range p.alone[namespace] {
-			add(rec.pod)
+			if w := rec.wait; w.entry != nil && !seen.Has(w) {
+				seen.Insert(w)
+				w.entry.ForEachPodInfo(add)
+			}
 		}
 	}
 	return named

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
@@ -17,6 +18,7 @@ func TestCrowdFollows(t *testing.T) {
 	h, _ := testHost()
 	r, many, one := &h.desk.Rejections, &run.Entry{Name: "many"}, &run.Entry{Name: "one", Version: &run.Version{}}
 	gate := func(pod *v1.Pod, by *run.Entry) {
+		r.Parked(&framework.QueuedPodInfo{PodInfo: &framework.PodInfo{Pod: pod}}, false)
 		r.Gate(pod, by)
 		r.WaitsAlone(pod.UID)
 	}

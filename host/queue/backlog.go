@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	corev1 "k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
@@ -77,6 +78,14 @@ func (d *Desk) LineUp(pod *v1.Pod) {
 	d.backlog.mu.Lock()
 	defer d.backlog.mu.Unlock()
 	d.lineUp(pod)
+}
+
+// LastInLine says whether a pod or group was the last to be lined up, and still waits there. It then comes back without any event.
+func (d *Desk) LastInLine(e framework.QueuedEntityInfo) bool {
+	b := &d.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.pods) > 0 && queuedAs(b.pods[len(b.pods)-1]) == keyOf(e)
 }
 
 func (d *Desk) lineUp(pod *v1.Pod) {

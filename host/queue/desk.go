@@ -11,6 +11,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/index"
@@ -58,10 +59,21 @@ func (d *Desk) Forget(policy string) {
 	d.Hearings.docket.Unlock()
 }
 
-// Gone forgets a deleted pod for good. If it was the last one to gate its group, the others are tried.
-func (d *Desk) Gone(pod *v1.Pod) {
+// Gone forgets a deleted pod for good.
+func (d *Desk) Gone(pod *v1.Pod) { d.leave(pod, d.Rejections.Drop) }
+
+// Dequeued forgets the gate of a member that has left the queue, perhaps because somebody else has bound it.
+// The desk may hear of that later, or have heard of it before the queue asked about the pod once more.
+func (d *Desk) Dequeued(pod *v1.Pod) {
+	if InGroup(pod) {
+		d.leave(pod, d.Rejections.Ungate)
+	}
+}
+
+// leave has the others tried if a pod was the last one to gate its group.
+func (d *Desk) leave(pod *v1.Pod, forget func(types.UID)) {
 	gated := InGroup(pod) && d.Rejections.gated(pod.UID)
-	if d.Rejections.Drop(pod.UID); gated && !d.Rejections.GatesGroupOf(pod) {
+	if forget(pod.UID); gated && !d.Rejections.GatesGroupOf(pod) {
 		d.Wake(pod)
 	}
 }

@@ -14,7 +14,8 @@
 // calls cost 4, loads 5 (they may miss every cache), instructions for which the
 // engine leaves compiled code 512, bulk memory one more for each 8 bytes, table
 // instructions one for each entry, memory.grow 16,384 for each page. Where ways meet,
-// the code behind costs at least 2, plus 1 for each 8 locals or operands, and 1 for each value that the block hands on.
+// the code behind costs at least 2, plus 1 for each 8 values that an engine may copy there, and
+// 1 for each value that the block hands on.
 // A call costs 1 more for each result after the first.
 //
 // The budget is in two exported globals. "berth:fuel" is what is left of the
