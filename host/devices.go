@@ -26,6 +26,8 @@ type devices struct {
 	cycles  *run.Cycles
 	claims  ownClaims
 	timeout time.Duration // for all nodes; 0 is none
+
+	selectors claimSelectors
 }
 
 func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles, slower int) fwk.Plugin {
@@ -34,9 +36,8 @@ func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycle
 	if m == nil { // the feature is off
 		return plugin
 	}
-	guardSelectors(plugin, cycles)
 	timeout := valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))
-	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, timeout * time.Duration(slower)}
+	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, timeout * time.Duration(slower), selectorsOf(plugin, m.DeviceClasses())}
 	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
 	return p
 }
@@ -51,9 +52,11 @@ func (p *devices) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.P
 	if !status.IsSuccess() {
 		return result, status
 	}
-	if err := checkUnallocated(claimsIn(state)); err != nil {
+	claims := claimsIn(state)
+	if err := checkUnallocated(claims); err != nil {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
 	}
+	p.selectors.setApart(state, pod.Namespace, claims)
 	state.Write(deviceSearchKey, searchOf(state, pod))
 	return result, status
 }

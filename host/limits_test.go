@@ -16,6 +16,7 @@ import (
 	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/engine/wasi"
+	"github.com/berth-scheduler/berth/host/deviceselector"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/fleet"
 	"github.com/berth-scheduler/berth/host/fuel"
@@ -80,7 +81,9 @@ var callLimits = []limit{
 	{"time that other pods wait for one request that writes the status of a rejected pod", writeInCycle, "", "", "writeInCycle", "host/statuswrites_test.go TestStatusBesideCycle"},
 	{"requests, alternatives and capacities in the unallocated ResourceClaims of one pod. A selector counts once per 64 bytes. With more, the pod stays pending.", maxDeviceRequests, "", "", "at most 512 requests", "host/simulator/corrections_test.go TestCorrections"},
 	{"bytes of reasons that list the resources that one node lacks for a pod. With more, one reason replaces the list.", maxFitReasons, "", "", "too many to list", "host/simulator/largepods_test.go correctedReasons"},
-	{"characters of a quantity in a device selector. A longer text isn't a valid quantity.", maxQuantityText, "", "", "at most 64 characters", "host/simulator/corrections_test.go TestCorrections"},
+	{"time for one device selector of a ResourceClaim and one device, including its compiling. With more, the attempt fails.", deviceselector.MaxTime, "", "", "needs at most 1s", "host/simulator/corrections_test.go TestCorrections"},
+	{"memory of the process that runs these selectors, bytes. With more, the attempt fails. This limit applies only on Linux.", deviceselector.MaxMemory, "", "", "MaxMemory", "host/deviceselector/runner_test.go TestMemoryLimited"},
+	{"cached answers of these selectors, each for one device. With more, those of the namespace that has the most are dropped.", deviceselector.MaxAnswers, "", "", "MaxAnswers", "host/deviceselector/runner_test.go TestAnswersShared"},
 	{"time that the queue spends in a row on finding unloaded policies. For further pods, a policy starts just before the attempt.", rouseBurst, "", "", "rouseBurst", "host/rouse_test.go TestRousingBounded"},
 	{"pods that one event returns to the queue at once. Others follow.", queue.MaxMoved, "", "", "maxMoved", "host/hints_test.go TestMoves"},
 	{"pods that an event returns at once if over 256 pods wait only for policies. Each namespace has an equal part. If a namespace exceeds its part, all its pods return a moment later.", queue.MaxWalked, "", "", "maxWalked", "host/passover_test.go TestPassedOver"},

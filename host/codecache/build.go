@@ -10,12 +10,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
 
+	"github.com/berth-scheduler/berth/host/child"
 	"github.com/berth-scheduler/berth/host/engine"
 )
 
@@ -134,18 +134,15 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 	if err != nil {
 		return 0, 0, err
 	}
-	self, err := executable()
-	if err != nil {
-		return 0, 0, fmt.Errorf("compile: %w", err)
-	}
 	wall := wallFactor * c.opts.Time
 	limited, cancel := context.WithTimeout(ctx, wall)
 	defer cancel()
+	cmd, err := child.Command(limited, childName)
+	if err != nil {
+		return 0, 0, fmt.Errorf("compile: %w", err)
+	}
 	stdout, stderr := &head{}, &head{}
-	cmd := exec.CommandContext(limited, self)
-	cmd.Args = []string{childName}
-	cmd.Dir = dir
-	cmd.Env = []string{"GOTRACEBACK=none", "TMPDIR=" + dir}
+	cmd.Dir, cmd.Env = dir, append(cmd.Env, "TMPDIR="+dir)
 	cmd.Stdin = io.MultiReader(bytes.NewReader(append(line, '\n')), bytes.NewReader(wasm))
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.WaitDelay = time.Second

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 
+	"github.com/berth-scheduler/berth/host/child"
 	"github.com/berth-scheduler/berth/host/engine"
 )
 
@@ -29,7 +31,7 @@ var children atomic.Bool
 // under another name. In a child it does the work and ends the process. It
 // belongs at the beginning of main or TestMain.
 func Child() {
-	if len(os.Args) == 0 || os.Args[0] != childName {
+	if !child.Is(childName) {
 		children.Store(true)
 		return
 	}
@@ -52,14 +54,12 @@ func compileOrder(r io.Reader) error {
 	if err := json.Unmarshal(line, &o); err != nil {
 		return fmt.Errorf("compile: read the order: %w", err)
 	}
-	if err := limitSelf(o); err != nil {
+	if err := errors.Join(child.LimitMemory(o.MemoryBytes), limitSelf(o)); err != nil {
 		return fmt.Errorf("compile: limit the process: %w", err)
 	}
-	// The collector works harder before the kernel says no.
 	const processors = 2
 	runtime.GOMAXPROCS(processors)
 	debug.SetGCPercent(200)
-	debug.SetMemoryLimit(int64(o.MemoryBytes / 4 * 3))
 	wasm, err := io.ReadAll(in)
 	if err != nil {
 		return fmt.Errorf("compile: read the module: %w", err)

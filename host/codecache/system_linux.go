@@ -3,18 +3,18 @@
 package codecache
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"os/signal"
 	"strconv"
 	"syscall"
+
+	"github.com/berth-scheduler/berth/host/child"
 )
 
 // niceness of a child: scheduling goes first.
 const niceness = 5
-
-// executable is the program that runs, also after its file was replaced.
-func executable() (string, error) { return "/proc/self/exe", nil }
 
 // isolate makes a child end with its parent, and keeps the terminal's signals
 // from it.
@@ -22,24 +22,11 @@ func isolate(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
 
-// limitSelf bounds this process. RLIMIT_DATA counts what is writable; RLIMIT_AS
-// would count the address space that Go only reserves.
+// limitSelf bounds the processor time and the files of this process.
 func limitSelf(o order) error {
 	signal.Ignore(syscall.SIGXFSZ) // a write that is too long is an error
-	for resource, limit := range map[int]uint64{
-		syscall.RLIMIT_CPU:   o.Seconds, // soft and hard: the kernel kills
-		syscall.RLIMIT_DATA:  o.MemoryBytes,
-		syscall.RLIMIT_FSIZE: o.FileBytes,
-		syscall.RLIMIT_CORE:  0,
-	} {
-		var now syscall.Rlimit
-		if err := syscall.Getrlimit(resource, &now); err != nil {
-			return os.NewSyscallError("getrlimit", err)
-		}
-		limit = min(limit, now.Max)
-		if err := syscall.Setrlimit(resource, &syscall.Rlimit{Cur: limit, Max: limit}); err != nil {
-			return os.NewSyscallError("setrlimit", err)
-		}
+	if err := errors.Join(child.Limit(syscall.RLIMIT_CPU, o.Seconds), child.Limit(syscall.RLIMIT_FSIZE, o.FileBytes)); err != nil {
+		return err
 	}
 	// Linux has a niceness for each thread; new ones take it from their makers.
 	tasks, err := os.ReadDir("/proc/self/task")
@@ -51,8 +38,6 @@ func limitSelf(o order) error {
 			_ = syscall.Setpriority(syscall.PRIO_PROCESS, id, niceness) // the thread may be gone
 		}
 	}
-	// Where memory runs out in spite of the limit, the child goes first.
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // not in every sandbox
 	return nil
 }
 

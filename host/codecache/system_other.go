@@ -9,8 +9,6 @@ import (
 	"os/exec"
 )
 
-func executable() (string, error) { return os.Executable() }
-
 func isolate(*exec.Cmd) {}
 
 // limitSelf does nothing: here only the deadline ends a child.

@@ -105,18 +105,18 @@ func correctedDevices(t *testing.T, corrected string) {
 	needing := func(amount string) request {
 		return request{Capacity: &resourceapi.CapacityRequirements{Requests: map[resourceapi.QualifiedName]resource.Quantity{"memory": resource.MustParse(amount)}}}
 	}
-	const none, badQuantity = "cannot allocate", "quantity: want at most 64 characters"
+	const none = "cannot allocate"
 	cases := map[string]struct {
 		request
-		stock, want string
+		stock, want string // stock is empty if it would take hours
 	}{
 		"capacity":         {needing("1e29"), none, none},
 		"huge capacity":    {needing("1e31"), none, "want a size of at most 1e30"},
 		"quantity":         {selecting(`isQuantity("1Gi") && !isQuantity("x") && quantity("1Gi").isLessThan(quantity("1e99"))`), fits, fits},
 		"invalid quantity": {selecting(`quantity("x").isInteger()`), "must match", "must match"},
-		"huge quantity":    {selecting(`!quantity("1e" + "100").isInteger()`), fits, badQuantity},
-		"long quantity":    {selecting(`!quantity("` + strings.Repeat("1", 65) + `").isInteger()`), fits, badQuantity},
-		"tiny quantity":    {selecting(`isQuantity("1E-100")`), fits, none},
+		"large quantity":   {selecting(`!quantity("1e" + "100").isInteger()`), fits, fits},
+		"slow selector":    {selecting(`quantity("1e999999999").isLessThan(quantity("1"))`), "", "selector that needs at most 1s"},
+		"other device":     {selecting(`device.driver == "other.io"`), none, none},
 	}
 	objects := []runtime.Object{node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}}}
 	for name, c := range cases {
@@ -131,7 +131,9 @@ func correctedDevices(t *testing.T, corrected string) {
 	}
 	plain, s := of(t, stock, objects...), of(t, corrected, objects...)
 	for name, c := range cases {
-		wantDecision(t, plain, claiming(name), c.stock)
+		if c.stock != "" {
+			wantDecision(t, plain, claiming(name), c.stock)
+		}
 		wantDecision(t, s, claiming(name), c.want)
 		wantDecision(t, s, claiming(name+" first"), c.want)
 		wantDecision(t, s, claiming(name+" allocated"), fits)

@@ -46,8 +46,12 @@ func TestWaitEndsWithPremises(t *testing.T) {
 }
 
 // claimDevice gives a pod a new claim of its name, for one device of a class.
-func (w *world) claimDevice(p *corev1.Pod, class string) {
+func (w *world) claimDevice(p *corev1.Pod, class string, expressions ...string) {
+	var selectors string
+	for _, e := range expressions {
+		selectors += fmt.Sprintf("{cel: {expression: %q}},", e)
+	}
 	w.apply(fmt.Sprintf(`{apiVersion: resource.k8s.io/v1, kind: ResourceClaim, metadata: {name: %s, namespace: %s},
-  spec: {devices: {requests: [{name: r, exactly: {deviceClassName: %s}}]}}}`, p.Name, w.name, class))
+  spec: {devices: {requests: [{name: r, exactly: {deviceClassName: %s, selectors: [%s]}}]}}}`, p.Name, w.name, class, selectors))
 	p.Spec.ResourceClaims = []corev1.PodResourceClaim{{Name: "c", ResourceClaimName: &p.Name}}
 }

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package child
+
+import (
+	"errors"
+	"os"
+	"runtime/debug"
+	"syscall"
+)
+
+// executable is the program that runs, also after its file was replaced.
+func executable() (string, error) { return "/proc/self/exe", nil }
+
+// LimitMemory has this process end if it needs more. RLIMIT_DATA counts what is writable; RLIMIT_AS
+// would count the address space that Go only reserves.
+func LimitMemory(bytes uint64) error {
+	debug.SetMemoryLimit(int64(bytes / 4 * 3)) // the collector works harder before the kernel says no
+	// Where memory runs out in spite of the limit, the child goes first.
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // not in every sandbox
+	return errors.Join(Limit(syscall.RLIMIT_DATA, bytes), Limit(syscall.RLIMIT_CORE, 0))
+}
+
+// Limit lowers the soft and the hard limit of a resource.
+func Limit(resource int, limit uint64) error {
+	var now syscall.Rlimit
+	if err := syscall.Getrlimit(resource, &now); err != nil {
+		return os.NewSyscallError("getrlimit", err)
+	}
+	limit = min(limit, now.Max)
+	return os.NewSyscallError("setrlimit", syscall.Setrlimit(resource, &syscall.Rlimit{Cur: limit, Max: limit}))
+}

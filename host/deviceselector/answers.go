@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deviceselector
+
+// MaxAnswers is how many are kept, each for one selector and one device.
+const MaxAnswers = 1 << 17
+
+// key has hashes with a secret seed.
+type key struct{ selector, device uint64 }
+
+// answers spare the way to the child. [measured: BenchmarkSelector]
+type answers struct {
+	of    map[string]map[key]bool // by namespace
+	count int
+}
+
+// add makes room at the cost of the namespace that has the most.
+func (a *answers) add(namespace string, k key, matches bool) {
+	if a.count >= MaxAnswers {
+		largest := namespace
+		for name, known := range a.of {
+			if len(known) > len(a.of[largest]) {
+				largest = name
+			}
+		}
+		a.count -= len(a.of[largest])
+		delete(a.of, largest)
+	}
+	if a.of == nil {
+		a.of = map[string]map[key]bool{}
+	}
+	if a.of[namespace] == nil {
+		a.of[namespace] = map[key]bool{}
+	}
+	a.of[namespace][k] = matches
+	a.count++
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deviceselector
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	resourceapi "k8s.io/api/resource/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	dracel "k8s.io/dynamic-resource-allocation/cel"
+
+	"github.com/berth-scheduler/berth/host/clip"
+)
+
+var features = dracel.Features{EnableConsumableCapacity: true, EnableListTypeAttributes: true}
+
+func gpu(index int64) dracel.Device {
+	return dracel.Device{
+		Driver: "example.com", AllowMultipleAllocations: new(index == 0),
+		Attributes: map[resourceapi.QualifiedName]resourceapi.DeviceAttribute{
+			"index": {IntValue: &index}, "fast": {BoolValue: new(index > 0)}, "other.io/model": {StringValue: new(fmt.Sprint("A10", index))},
+			"driver": {VersionValue: new(fmt.Sprintf("1.%d.0-rc.1+b", index))}, "links": {IntValues: []int64{index, 7}}, "up": {BoolValues: []bool{index > 0}},
+			"modes": {StringValues: []string{"", fmt.Sprint(index)}}, "apis": {VersionValues: []string{fmt.Sprintf("%d.0.0", index)}},
+		},
+		Capacity: map[resourceapi.QualifiedName]resourceapi.DeviceCapacity{"memory": {Value: resource.MustParse(fmt.Sprint(40<<index, "Gi"))}},
+	}
+}
+
+func newRunner(t testing.TB) *Runner {
+	r := NewRunner(features)
+	t.Cleanup(r.endProcess)
+	return r
+}
+
+func (r *Runner) running() *process {
+	defer r.state.Unlock()
+	return r.state.Lock().process
+}
+
+func wantMatch(t *testing.T, s *Search, index int64) {
+	t.Helper()
+	if matches, _, err := s.Compile(`device.driver == "example.com"`).DeviceMatches(t.Context(), gpu(index)); !matches || err != nil {
+		t.Fatalf("want a match, got %t, %v", matches, err)
+	}
+}
+
+func TestSameAnswers(t *testing.T) {
+	if device, attribute := reflect.TypeFor[dracel.Device](), reflect.TypeFor[resourceapi.DeviceAttribute](); device.NumField() != 4 || attribute.NumField() != 8 {
+		t.Error("want encodeDevice to know each field of a device")
+	}
+	const own = `device.attributes["example.com"]`
+	plain, apart, inside := dracel.NewCache(1, features), newRunner(t), newRunner(t)
+	inside.start = func(dracel.Features) (*process, error) { return nil, errForbidden }
+	for _, expression := range []string{
+		`device.driver == "example.com"`, `device.allowMultipleAllocations`, own + `.index == 0`, own + `.fast`,
+		`device.attributes["other.io"].model.lowerAscii().matches("^a.*1$")`, own + `.driver.isGreaterThan(semver("1.1.0-rc.0"))`,
+		own + `.links.includes(1)`, own + `.up.includes(true)`, own + `.modes.includes("0")`, own + `.apis.includes(semver("1.0.0"))`,
+		`device.capacity["example.com"].memory.compareTo(quantity("80Gi")) >= 0`, `cel.bind(a, ` + own + `, a.exists(k, k == "up") && a.fast)`,
+		`size(device.attributes["none.io"]) == 0`, own + `.missing`, own + `.index`, `1 / ` + own + `.index == 1`,
+	} {
+		for i := range int64(4) { // the second half is known
+			want, _, wantErr := plain.GetOrCompile(expression).DeviceMatches(t.Context(), gpu(i%2))
+			for _, r := range []*Runner{apart, inside} {
+				got, _, err := r.Search("a").Compile(expression).DeviceMatches(t.Context(), gpu(i%2))
+				if got != want || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+					t.Errorf("%s, device %d: want %t, %v; got %t, %v", expression, i%2, want, wantErr, got, err)
+				}
+			}
+		}
+	}
+	if apart.running() == nil || inside.running() != nil {
+		t.Error("want a process only where it is allowed")
+	}
+	for expression, want := range map[string]string{"(": "compilation failed", own + `["` + strings.Repeat("k", 5000) + `"]`: "no such key"} {
+		if _, _, err := apart.Search("a").Compile(expression).DeviceMatches(t.Context(), gpu(0)); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 2*errorBytes {
+			t.Errorf("want a short error with %q, got %v", want, err)
+		}
+	}
+}
+
+// doubled has a step done 40 times, each on the result of the last.
+func doubled(first, step, last string) string {
+	return "cel.bind(a, " + first + ", " + strings.Repeat("cel.bind(a, "+step+", ", 40) + last + strings.Repeat(")", 41)
+}
+
+func TestSlowSelectors(t *testing.T) {
+	for name, expression := range map[string]string{
+		"quantity":           `quantity("1e999999999").isLessThan(quantity("1"))`,
+		"regular expression": `size("` + strings.Repeat("a", 3000) + `".findAll("` + strings.Repeat("[a-z]{0,1000}", 8) + `b|a")) > 0`,
+		"nested lists":       doubled("dyn([1])", "dyn([a, a])", "a == a"),
+		"memory":             `cel.bind(a, "` + strings.Repeat("x", 700) + `", size(a.replace("", a).replace("", a)) > 0)`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRunner(t)
+			search := r.Search("evil")
+			if _, _, err := search.Compile(expression).DeviceMatches(t.Context(), gpu(0)); !errors.Is(err, ErrLimit) {
+				t.Fatalf("want the limit exceeded, got %.200v", err)
+			}
+			next := r.running()
+			if _, _, err := search.Compile("true").DeviceMatches(t.Context(), gpu(1)); !errors.Is(err, ErrLimit) || next.asked {
+				t.Errorf("want the search ended without a further question, got %v", err)
+			}
+			if wantMatch(t, r.Search("good"), 0); r.running() != next {
+				t.Error("want the next process ready for others")
+			}
+		})
+	}
+}
+
+func TestMemoryLimited(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has the limit")
+	}
+	r := newRunner(t)
+	wantMatch(t, r.Search("a"), 0)
+	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", r.running().cmd.Process.Pid))
+	if want := fmt.Sprint("Max data size ", MaxMemory, MaxMemory); err != nil || !strings.Contains(clip.OneLine(string(limits)), want) {
+		t.Errorf("want %q, got %s, %v", want, limits, err)
+	}
+}
+
+func TestProcessComesAndGoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRunner(t)
+		search := r.Search("a")
+		wantMatch(t, search, 0)
+		r.running().kill()
+		synctest.Wait()
+		wantMatch(t, search, 1) // it isn't blamed for that
+		time.Sleep(idleTime + time.Second)
+		if wantMatch(t, search, 1); r.running() != nil {
+			t.Error("want no process after a pause, also not for a known answer")
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, _, err := search.Compile("true").DeviceMatches(ctx, gpu(0)); !errors.Is(err, context.Canceled) || r.running() != nil {
+			t.Errorf("want no question after the end of a search, got %v", err)
+		}
+		wantMatch(t, search, 2)
+	})
+}
+
+func TestAnswersShared(t *testing.T) {
+	var a answers
+	a.add("small", key{}, true)
+	for i := range uint64(3 * MaxAnswers) {
+		a.add("large", key{device: i}, true)
+	}
+	if all := len(a.of["large"]) + len(a.of["small"]); !a.of["small"][key{}] || all != a.count || all > MaxAnswers {
+		t.Errorf("want the small namespace's answer among at most %d, got %d of %d, counted as %d", MaxAnswers, len(a.of["small"]), all, a.count)
+	}
+}
+
+// BenchmarkSelector compares a new and a known answer with kube-scheduler's, in turns.
+func BenchmarkSelector(b *testing.B) {
+	const expression = `device.capacity["example.com"].memory.compareTo(quantity("80Gi")) >= 0`
+	plain, apart := dracel.NewCache(1, features).GetOrCompile(expression), newRunner(b).Search("a").Compile(expression)
+	took, device := map[string][]time.Duration{}, gpu(0)
+	for b.Loop() {
+		*device.Attributes["index"].IntValue++
+		for i, name := range []string{"stock", "new", "known"} {
+			began := time.Now()
+			if _, _, err := []dracel.CompilationResult{plain, apart, apart}[i].DeviceMatches(b.Context(), device); err != nil {
+				b.Fatal(err)
+			}
+			took[name] = append(took[name], time.Since(began))
+		}
+	}
+	for name, all := range took {
+		slices.Sort(all)
+		b.ReportMetric(float64(all[len(all)/2].Nanoseconds()), name+"-ns")
+	}
+}
