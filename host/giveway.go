@@ -34,11 +34,13 @@ import (
 // The scheduler makes one attempt at a time. Limits bound each attempt, but not how many slow ones come in a row. So whole
 // attempts are timed, whatever makes them slow. After slowAttempts, the namespace's pods back off while others wait.
 // Within it, pods with other policies than the slow ones go first.
-// Pods that no policy matches count and back off only while policies have them tried again: see vacated.go.
+// Pods that no policy matches count and back off while policies have them tried again: see vacated.go. They also do after
+// a stalling attempt of such a pod in their namespace, because tenants can choose labels that no policy matches.
 const (
 	ordinaryAttempt = 20 * time.Millisecond  // doesn't count: by default 50 pods are bound in a second
 	ordinaryPlacing = 100 * time.Millisecond // nor does this, for each pod that is bound: a large gang shall get its nodes in one go
 	ordinaryWrite   = 50 * time.Millisecond  // nor this, for the status of each pod that fails
+	stallingAttempt = 250 * time.Millisecond // below this, pods that no policy matches keep kube-scheduler's order
 	slowAttempts    = 5 * time.Second
 	slowShare       = 0.1 // see pace.Slow
 )
@@ -72,6 +74,7 @@ type way struct {
 	delays    *cache.Expiring         // by class, until they reach slowPriority
 	efforts   *cache.Expiring         // by namespace; see effort
 	wasters   *cache.Expiring         // namespaces; see mostWasted
+	stallers  *cache.Expiring         // namespaces with a recent stalling attempt
 }
 
 type attemptTimes struct {
@@ -92,7 +95,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers, recalls: &h.recalls,
 		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
-		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(),
+		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(), stallers: cache.NewExpiring(),
 	}
 	w.rouses = func(pod *v1.Pod) bool { return h.rouse(h.cycles.Active.Load(), pod.Spec.SchedulerName, pod) != nil }
 	h.requests.way = w
@@ -166,7 +169,7 @@ func (w *way) yields(r *ranking, pods []*v1.Pod, prefix string, keyOf func(names
 			return true
 		}
 		names := w.policies(pod)
-		return len(names) > 0 && r.Behind(keyOf(pod.Namespace, names)) && !w.outranks(pod)
+		return (len(names) > 0 || w.stalled(pod.Namespace)) && r.Behind(keyOf(pod.Namespace, names)) && !w.outranks(pod)
 	}
 	if time.Since(r.since) >= lookEvery {
 		r.among = nil
@@ -185,6 +188,11 @@ func (w *way) yields(r *ranking, pods []*v1.Pod, prefix string, keyOf func(names
 	}
 	r.Level(prefix)
 	return false
+}
+
+func (w *way) stalled(namespace string) bool {
+	_, ok := w.stallers.Get(namespace)
+	return ok
 }
 
 // outranks says whether a pod has a higher priority than the recent slow attempts of its namespace. It needn't give way
@@ -422,7 +430,10 @@ func (w *way) end(t *attemptTimes) {
 func (w *way) charge(t *attemptTimes, note func(*pace.Slow, string, time.Duration) bool, delay time.Duration, pods ...*v1.Pod) {
 	namespace, names := pods[0].Namespace, w.policies(pods...)
 	if len(names) == 0 {
-		return
+		if delay <= stallingAttempt {
+			return
+		}
+		w.stallers.Set(namespace, nil, priorityKept+delay)
 	}
 	w.notePriorities(delay, pods)
 	if cohort := note(&t.cohorts.Slow, cohortOf(namespace, names), delay); note(&t.namespaces.Slow, namespace, delay) || cohort {

@@ -59,7 +59,7 @@ type waking struct {
 func (w waking) Activate(logger klog.Logger, pods map[string]*v1.Pod) { w.queue.Activate(logger, pods) }
 
 // newStreet queues a pod for each letter, which is its namespace. Those of "h" have a high priority.
-// "H" is such a pod in the namespace "a", with a second policy. With GenericWorkload, each pod is a group.
+// "H" is such a pod in the namespace "a", with a second policy. No policy matches "U", which is in "a", too. With GenericWorkload, each pod is a group.
 func newStreet(t *testing.T, letters string) *street {
 	schedulermetrics.Register()
 	h, b, handle := testHost(runtest.Entry(runtest.Version(t, "p", "match: {podSelector: {matchLabels: {matched: 'true'}}}", abi.Filter)),
@@ -80,8 +80,8 @@ func newStreet(t *testing.T, letters string) *street {
 	l := &street{boundedQueue: boundQueue(h, q), t: t, handle: handle, gates: gates, store: handle.Factory.Core().V1().Pods().Informer().GetStore()}
 	for i, letter := range letters {
 		pod := hosttest.Pod(fmt.Sprint("p", i))
-		pod.Labels = map[string]string{"matched": fmt.Sprint(letter != 'u'), "letter": string(letter)}
-		if pod.Namespace = strings.ReplaceAll(string(letter), "H", "a"); letter == 'h' || letter == 'H' {
+		pod.Labels = map[string]string{"matched": fmt.Sprint(letter != 'u' && letter != 'U'), "letter": string(letter)}
+		if pod.Namespace = strings.NewReplacer("H", "a", "U", "a").Replace(string(letter)); letter == 'h' || letter == 'H' {
 			pod.Spec.Priority = new(int32(1))
 		}
 		if utilfeature.DefaultFeatureGate.Enabled(features.GenericWorkload) {
@@ -125,7 +125,9 @@ func TestGiveWay(t *testing.T) {
 		"whatever the policies":    {"Haaab", "Ha", slow, "Habaa"},
 		"one turn for all cohorts": {"hhhhHaaa", "hHa", slow, "hhHahhaa"},
 		"to nobody":                {"aaaaaa", "a", slow, "aaaaaa"},
-		"not without a policy":     {"uuuub", "u", slow, "uuuub"},
+		"unmatched pods stall":     {"uuuub", "u", slow, "uubuu"},
+		"but not for less":         {strings.Repeat("u", 100) + "b", "u", stallingAttempt, strings.Repeat("u", 100) + "b"},
+		"not for others' policies": {"aaaaUU", "a", slow, "aaUUaa"},
 		"not for ordinary times":   {strings.Repeat("a", 1000) + "b", "a", ordinaryAttempt, strings.Repeat("a", 1000) + "b"},
 		"both are slow":            {"hhhhhhaaaa", "ha", slow, "hhaahhaahh"},
 		"others don't repay":       {"hhhhaabbccd", "habc", slow, "hhaabbccdhh"},
@@ -147,7 +149,7 @@ func TestGiveWay(t *testing.T) {
 			if got != c.want {
 				t.Errorf("want the order %s, got %s", c.want, got)
 			}
-			if after, _ := testutil.GetCounterMetricValue(limited); c.want != c.queued && after == before {
+			if after, _ := testutil.GetCounterMetricValue(limited); c.want != c.queued && c.slow != "u" && after == before {
 				t.Error("want it counted that others go first")
 			}
 			if events := strings.Join(l.handle.Events(), "\n"); strings.Contains(events, "other pods go first") != (c.want != c.queued) {
@@ -170,14 +172,14 @@ func TestGiveWayKeepsPlace(t *testing.T) {
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, c.grouped)
-			l, got := newStreet(t, "aaa"+strings.Repeat("u", 30)), ""
+			l, got := newStreet(t, "aaa"+strings.Repeat("u", 120)), ""
 			if c.ungated {
 				clear(l.gates)
 			}
 			for len(got) < len(c.want) {
 				entity, err := l.way.next(klog.Background())
 				l.must(err)
-				if time.Sleep(time.Second); entity.GetNamespace() == "a" {
+				if time.Sleep(stallingAttempt); entity.GetNamespace() == "a" {
 					got += strings.TrimPrefix(entity.GetName(), "p")
 					time.Sleep(slowAttempts)
 				}

@@ -14,9 +14,9 @@ import (
 	"github.com/berth-scheduler/berth/host/args"
 	"github.com/berth-scheduler/berth/host/codecache"
 	"github.com/berth-scheduler/berth/host/data"
+	"github.com/berth-scheduler/berth/host/deviceselector"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/engine/wasi"
-	"github.com/berth-scheduler/berth/host/deviceselector"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/fleet"
 	"github.com/berth-scheduler/berth/host/fuel"
@@ -129,6 +129,7 @@ var callLimits = []limit{
 	{"topology domains in the `pod.counts` that all simulated pods of a group keep. Further pods see the current counts after their simulation.", run.MaxGroupDomains, "", "", "MaxGroupDomains", "host/run/groupmemory_test.go TestCountsOfGroup"},
 	{"pods that get a node in all sets that a policy proposes for a group. In a set that fits, a rejected pod also counts, and again for every 64 nodes. The remaining sets are rejected.", run.MaxPlaced, "", "", "too long to try", "host/run/grouptime_test.go TestProposedSets"},
 	{"time of an attempt that doesn't count as slow, with [exceptions](failures.md#slow-attempts)", ordinaryAttempt, "", "", "ordinaryAttempt", "host/giveway_test.go TestGiveWay"},
+	{"further time of an attempt that doesn't count as slow if no policy matches the pod. A longer attempt counts in full.", stallingAttempt, "", "", "stallingAttempt", "host/giveway_test.go TestGiveWay"},
 	{"additional time that doesn't count as slow, for each pod that gets a node and keeps it", ordinaryPlacing, "", "", "ordinaryPlacing", "host/giveway_test.go TestAttemptTime"},
 	{"time that doesn't count as slow, for all waiting pods of a namespace that then lose their nodes. Six seconds come back per minute. All namespaces together have three times as much, which comes back twice as fast.", mostWasted, "", "", "in each round", "host/giveway_test.go TestRejectedTogether"},
 	{"time after a waiting pod has lost its node, in which the time wasted by all namespaces can make waiting pods of its namespace count as slow", wasterKept, "", "", "wasterKept", "host/giveway_test.go TestWastedByOthers"},
