@@ -287,7 +287,7 @@ func (h *Host) podChanged(before, after any) {
 	case old.Spec.NodeName == "" && pod.Spec.NodeName != "":
 		h.keys.forget(pod.UID)
 		h.desk.ForgetRetries(pod.UID)
-		h.desk.Rejections.Forget(pod.UID) // somebody else may have bound it
+		h.desk.Bound(pod)
 	case old.Generation != pod.Generation:
 		h.recalls.specChanged(pod)
 	}

@@ -62,6 +62,9 @@ func (d *Desk) Forget(policy string) {
 // Gone forgets a deleted pod for good.
 func (d *Desk) Gone(pod *v1.Pod) { d.leave(pod, d.Rejections.Drop) }
 
+// Bound forgets a pod that has a node. Somebody else may have bound it while it gated its group.
+func (d *Desk) Bound(pod *v1.Pod) { d.leave(pod, d.Rejections.Forget) }
+
 // Dequeued forgets the gate of a member that has left the queue, perhaps because somebody else has bound it.
 // The desk may hear of that later, or have heard of it before the queue asked about the pod once more.
 func (d *Desk) Dequeued(pod *v1.Pod) {
