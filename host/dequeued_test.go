@@ -33,9 +33,10 @@ func TestGatingMemberLeaves(t *testing.T) {
 		hears func(*Host, *v1.Pod)
 		lag   time.Duration // of the queue
 	}{
-		"bound":               {bound, 0},
-		"bound, a slow queue": {bound, 5 * time.Second},
-		"deleted":             {func(h *Host, pod *v1.Pod) { h.podGone(pod) }, 0},
+		"bound":                 {bound, 0},
+		"bound, a slow queue":   {bound, 5 * time.Second},
+		"deleted":               {func(h *Host, pod *v1.Pod) { h.podGone(pod) }, 0},
+		"deleted, a slow queue": {func(h *Host, pod *v1.Pod) { h.podGone(pod) }, 5 * time.Second},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			v := runtest.Version(t, "p", "failurePolicy: Fail\nmatch: {podSelector: {matchLabels: {gated: 'true'}}}", abi.PreEnqueue)

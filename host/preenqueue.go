@@ -119,6 +119,7 @@ func (h *Host) gateForFault(r *queue.Retries, v *run.Version, pod *v1.Pod, why s
 // one was recorded.
 func (h *Host) noteGate(set *run.ActiveSet, g gating, pod *v1.Pod) {
 	h.desk.Rejections.Gate(pod, g.by)
+	h.desk.WakeIfGone(pod)
 	current := h.cycles.Active.Load()
 	if current != set && !current.Has(g.by) || g.quarantined && !g.by.Version.OutFor(pod, h.world.Clock()) {
 		h.desk.Wake(pod)

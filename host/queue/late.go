@@ -107,9 +107,16 @@ func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool
 func (d *Desk) askDeleted(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool) {
 	a, _, ok := d.AtOnce(v, p, pod)
 	if !ok {
-		d.Waker.wakePods(time.Until(time.Now().Truncate(time.Second).Add(time.Second)), pod)
+		d.WakeIfGone(pod)
 	}
 	return a, ok
+}
+
+// WakeIfGone has the group of a deleted pod return at the next full second. No gate of such a pod is recorded, so Dequeued finds none.
+func (d *Desk) WakeIfGone(pod *v1.Pod) {
+	if InGroup(pod) && d.Rejections.Gone(pod.UID) {
+		d.Waker.wakePods(time.Until(time.Now().Truncate(time.Second).Add(time.Second)), pod)
+	}
 }
 
 // LockWait is how long the queue waits for one answer. Fuel doesn't bound that well enough: a call
