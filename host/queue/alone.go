@@ -31,8 +31,8 @@ type Crowd struct {
 
 // Crowd is nil unless over MaxMoved pods wait for policies alone.
 func (r *rejections) Crowd(concerned func(*v1.Pod) bool) *Crowd {
-	p := &r.records.RLock().pool
-	defer r.records.RUnlock()
+	p := r.pool.RLock()
+	defer r.pool.RUnlock()
 	if p.count <= MaxMoved {
 		return nil
 	}
@@ -49,8 +49,8 @@ func (c *Crowd) concerns(pod *v1.Pod) bool { return c.concerned == nil || c.conc
 
 // Walks says whether the queue has to ask its hints about a pod.
 func (c *Crowd) Walks(pod *v1.Pod) bool {
-	alone := c.of.records.RLock().pool.has(pod)
-	c.of.records.RUnlock()
+	alone := c.of.pool.RLock().has(pod)
+	c.of.pool.RUnlock()
 	return (!alone || c.spared.Has(pod.Namespace)) && c.concerns(pod)
 }
 
@@ -59,8 +59,8 @@ const namedCosts = 4
 
 // Others names the pods outside the crowd, unless it is quicker to look at all. It needs the queue's lock.
 func (c *Crowd) Others(event fwk.ClusterEvent) (named fwk.PreQueueingHintResult) {
-	p := &c.of.records.RLock().pool
-	defer c.of.records.RUnlock()
+	p := c.of.pool.RLock()
+	defer c.of.pool.RUnlock()
 	most := p.count / namedCosts
 	add := func(info *framework.QueuedPodInfo) bool {
 		if c.concerns(info.Pod) { // the queue checks only one of a group's named pods
@@ -103,8 +103,10 @@ func (d *Desk) HearOfAll(c *Crowd, name string, before, after any, interests fun
 // audiences are the pods that each interested policy has turned down.
 // New pods of all namespaces reach the queue behind each event, so this time counts, too. [measured: queue_event_vs_gates]
 func (c *Crowd) audiences(interests func(*run.Version) bool) map[*run.Entry]*audience {
-	p := &c.of.records.RLock().pool
+	c.of.records.RLock() // for the pods and their policies
 	defer c.of.records.RUnlock()
+	p := c.of.pool.RLock()
+	defer c.of.pool.RUnlock()
 	all := map[*run.Entry]*audience{}
 	var by []*run.Entry // of the last pod, and mostly of the next
 	var theirs []*audience

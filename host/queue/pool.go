@@ -12,6 +12,7 @@ import (
 )
 
 // pool follows the queue's unschedulable pods and groups. Each is in ours or in others.
+// With the lock of the records, each pod that moves would wait for the readers of a hearing. [measured: queue_lock_ms]
 type pool struct {
 	alone  index.Map[string, types.UID, *rejection] // the pods that wait for policies alone, by namespace
 	ours   map[fwk.EntityKey]*wait
@@ -66,7 +67,7 @@ func (p *pool) put(rec *rejection) {
 		w.lone = rec
 	}
 	w.pods++
-	p.alone.Put(rec.pod.Namespace, rec.pod.UID, rec)
+	p.alone.Put(key.Namespace, rec.uid, rec)
 }
 
 // drop notes that it doesn't, or that this isn't known.
@@ -76,7 +77,7 @@ func (p *pool) drop(rec *rejection) {
 		return
 	}
 	rec.wait = nil
-	p.alone.Delete(rec.pod.Namespace, rec.pod.UID)
+	p.alone.Delete(w.key.Namespace, rec.uid)
 	if w.pods--; w.pods > 0 {
 		return
 	}
@@ -116,35 +117,37 @@ func (p *pool) end(key fwk.EntityKey) (group *wait) {
 // Parked notes that a pod or group has become unschedulable, or has got a gate. forBerth says that it is a lone pod
 // that waits for no other plugin. It needs the queue's lock, and says whether only policies keep it waiting.
 func (r *rejections) Parked(e framework.QueuedEntityInfo, forBerth bool) (alone bool) {
-	x, key := r.records.Lock(), keyOf(e)
-	defer r.records.Unlock()
-	if group := x.pool.end(key); group != nil {
-		x.pool.hold(group, e)
+	x, p, key := r.records.RLock(), r.pool.Lock(), keyOf(e)
+	defer r.records.RUnlock()
+	defer r.pool.Unlock()
+	if group := p.end(key); group != nil {
+		p.hold(group, e)
 		return true
 	}
-	if x.pool.others[key] = e; !forBerth {
+	if p.others[key] = e; !forBerth {
 		return false
 	}
 	rec := x.pods[e.(*framework.QueuedPodInfo).Pod.UID]
 	if alone = rec != nil && len(rec.by) > 0 && rec.gated == e.Gated(); alone {
-		x.pool.put(rec)
+		p.put(rec)
 	}
 	return alone
 }
 
 // Left notes that it isn't unschedulable any more. It needs the queue's lock.
 func (r *rejections) Left(e framework.QueuedEntityInfo) {
-	x, key := r.records.Lock(), keyOf(e)
-	defer r.records.Unlock()
-	if group := x.pool.end(key); group != nil {
-		x.pool.hold(group, nil)
+	p, key := r.pool.Lock(), keyOf(e)
+	defer r.pool.Unlock()
+	if group := p.end(key); group != nil {
+		p.hold(group, nil)
 	}
-	delete(x.pool.others, key)
+	delete(p.others, key)
 }
 
 // WaitsAlone follows Gate. The queue tells neither of a gate that replaces another, nor of the pods of a group.
 func (r *rejections) WaitsAlone(uid types.UID) {
-	x := r.records.Lock()
-	defer r.records.Unlock()
-	x.pool.put(x.pods[uid])
+	x, p := r.records.RLock(), r.pool.Lock()
+	defer r.records.RUnlock()
+	defer r.pool.Unlock()
+	p.put(x.pods[uid])
 }

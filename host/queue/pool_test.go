@@ -37,7 +37,7 @@ func TestPoolForgets(t *testing.T) {
 			hear := []func(){func() { r.Left(entity) }, func() { r.Drop(pod.UID) }}
 			hear[first]()
 			hear[1-first]()
-			if p := r.records.RLock().pool; p.count != 0 || len(p.counts)+len(p.alone)+len(p.ours)+len(p.others) > 0 {
+			if p := r.pool.RLock(); p.count != 0 || len(p.counts)+len(p.alone)+len(p.ours)+len(p.others) > 0 {
 				t.Errorf("%s, order %d: want nothing kept, got %+v", pod.Name, first, p)
 			}
 		}

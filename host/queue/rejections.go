@@ -28,7 +28,8 @@ const maxGone = 1024
 type rejections struct {
 	moment  atomic.Uint64 // moves on with each event that a policy hears of later
 	entity  func(*v1.Pod) fwk.EntityKey
-	records locked.Value[records]
+	records locked.Value[records] // is locked before pool
+	pool    locked.Value[pool]
 }
 
 // records are those of all pods.
@@ -40,11 +41,12 @@ type records struct {
 	next int
 
 	groups map[fwk.EntityKey]int // how many pods of each are gated
-	pool   pool
+	pool   *locked.Value[pool]
 }
 
 // rejection is a pod's record.
 type rejection struct {
+	uid   types.UID
 	pod   *v1.Pod
 	by    []*run.Entry   // of the active set of that attempt; only ever appended to
 	at    uint64         // the moment in which a policy last turned it down
@@ -53,7 +55,7 @@ type rejection struct {
 	tries int            // attempts that are known of
 	tried time.Time
 	erred bool  // nobody rejected it, so nothing that happens ends its back-off
-	wait  *wait // if it waits for policies alone
+	wait  *wait // if it waits for policies alone; under the lock of the pool
 }
 
 // A pod that was tried waits for backoffBase before it is tried again, then twice as
@@ -135,7 +137,7 @@ func (x *records) of(pod *v1.Pod) *rejection {
 	if x.pods == nil {
 		x.pods, x.groups = map[types.UID]*rejection{}, map[fwk.EntityKey]int{}
 	}
-	rec := &rejection{pod: pod, tries: 1, tried: time.Now()}
+	rec := &rejection{uid: pod.UID, pod: pod, tries: 1, tried: time.Now()}
 	x.pods[pod.UID] = rec
 	x.in.Put(pod.Namespace, pod.UID, rec)
 	return rec
@@ -192,7 +194,8 @@ func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 // free has a record count as gated in no group, and as not waiting for policies alone.
 func (x *records) free(rec *rejection) {
 	x.ungroup(rec)
-	x.pool.drop(rec)
+	x.pool.Lock().drop(rec)
+	x.pool.Unlock()
 }
 
 func (x *records) ungroup(rec *rejection) {
