@@ -3,6 +3,7 @@
 package run
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,8 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // A group's attempt has a cycle for each of its pods on each set of nodes, and nobody else is scheduled
@@ -46,10 +49,42 @@ type groupTime struct {
 type policyTime struct {
 	all  atomic.Int64
 	ends atomic.Int64 // in cycle_end
+	late atomic.Int64 // at the points of isLate, beyond ordinaryView
 	most atomic.Int64 // of each, for the pods that were tried so far
 
+	stopped   atomic.Bool  // by overran
 	said      atomic.Int64 // bytes of reasons
 	disturbed atomic.Bool  // by a fault that another namespace caused
+}
+
+// isLate says whether calls may come for all pods in a row, without a new cycle: when a simulation is undone or carried out.
+// Their fuel grows with the group.
+func isLate(p abi.Point) bool { return p == abi.Reserve || p == abi.Permit || p == abi.Unreserve }
+
+func (g *policyTime) took(p abi.Point, d time.Duration) {
+	if g.all.Add(int64(d)); isLate(p) {
+		g.late.Add(int64(max(d-ordinaryView, 0)))
+	}
+}
+
+// overran is the fault of such a call after twice the policy's time, of which simulations may have used one half.
+// The first ends the instance, whose reservations no unreserve would take back.
+func (t *Talk) overran() *guest.Fault {
+	g := t.Cp.inGroup
+	if t.counted.IsZero() || !isLate(t.point) || g.late.Load() <= 2*g.most.Load() {
+		return nil
+	}
+	f := &guest.Fault{
+		Cause: guest.Fuel, Point: t.point, Strict: t.preempts,
+		Err: fmt.Errorf("want all calls of reserve, permit and unreserve for this pod group within %s, got more", time.Duration(2*g.most.Load())),
+	}
+	if g.stopped.Swap(true) {
+		return t.Cp.giveUp(f)
+	}
+	if t.restarts.served = world.NamespaceOf(t.scene.About()); t.inst != nil {
+		_ = t.inst.Close()
+	}
+	return t.fail(f)
 }
 
 // proposal is sets of nodes for a group. All time since then counts for the policy.

@@ -128,6 +128,35 @@ func TestSlowEnds(t *testing.T) {
 	}
 }
 
+// No cycle begins while a simulation is undone or carried out, so these calls need a limit of their own.
+func TestLateCalls(t *testing.T) {
+	for _, p := range []abi.Point{abi.Reserve, abi.Permit, abi.Unreserve} {
+		x, group := neighbourhood(t, "Fail"), framework.NewCycleState()
+		x.versions[0].Points[p] = true
+		var cycles []*CycleState
+		for range 4 {
+			state := groupState(group)
+			x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "evil", "member", nil), x.nodes)
+			cycles = append(cycles, StateOf(state))
+		}
+		calls, faults := 0, 0
+		for i, cs := range cycles {
+			status := cs.Ask(0, p, func(t *Talk) (*fwk.Status, error) {
+				calls, t.counted = calls+1, t.counted.Add(-timeFor(1)-time.Second)
+				return nil, nil
+			})
+			if faults += cs.Policies[0].inSession.faults; p != abi.Unreserve && strings.Contains(status.Message(), "for this pod group within") != (i >= 2) {
+				t.Errorf("%s, call %d: want the limit named from the third call on, got %v", p, i+1, status)
+			}
+		}
+		if dead := x.versions[0].own.inst.Dead(); calls != 2 || faults != 1 || !dead {
+			t.Errorf("%s: want 2 calls and a fault that ends the instance, got %d, %d and ended %t", p, calls, faults, dead)
+		}
+		x.host.cycles.EndAttempt()
+		x.mustSchedule(hosttest.PodOn("", "other", "next", nil), 20, 1)
+	}
+}
+
 // In mode Shadow each policy has its own time, which is that of Judge.
 func TestJudgeFreesStates(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest})

@@ -148,10 +148,13 @@ func (t *Talk) inTime(free time.Duration, work func() error) error {
 		}
 		return t.outOfTime(f)
 	}
-	begun := time.Now()
-	err := work()
+	defer account.spent(t.scene.Pod.Namespace, time.Now(), free)
+	return work()
+}
+
+// spent counts work that has just ended.
+func (l *largePods) spent(namespace string, begun time.Time, free time.Duration) {
 	took := max(time.Since(begun)-free, 0)
-	account.took += took
-	account.Took(t.scene.Pod.Namespace, begun, took)
-	return err
+	l.took += took
+	l.Took(namespace, begun, took)
 }

@@ -248,6 +248,22 @@ func TestSlowSearchKeepsRule(t *testing.T) {
 	}
 }
 
+// kube-scheduler unreserves a group's pods for each pod that it might evict.
+func TestUnreserveInPreemption(t *testing.T) {
+	for _, preempts := range []bool{false, true} {
+		x := neighbourhood(t, "Fail")
+		state, pod := groupState(framework.NewCycleState()), hosttest.PodOn("", "evil", "member", nil)
+		x.place(0, "evil", "unreserve")
+		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+		StateOf(state).Reserve(pod, func() (fwk.NodeInfo, error) { return x.nodes[0], nil })
+		StateOf(state).preempts = preempts
+		x.plugin.Unreserve(t.Context(), state, pod, "n0") // a crash takes longer than ordinaryView
+		if took := x.versions[0].own.large.took; (took > 0) != preempts {
+			t.Errorf("want the time counted for preemption: %t, got %s", preempts, took)
+		}
+	}
+}
+
 // A group's preemption asks a policy that doesn't filter only to reserve, again and again.
 func TestReservedAgain(t *testing.T) {
 	x := neighbourhood(t, "Fail")

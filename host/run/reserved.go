@@ -5,6 +5,7 @@ package run
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -42,9 +43,14 @@ func (c *Cycle) give(ni fwk.NodeInfo) {
 }
 
 // tell tells a policy what has happened to the pod, which can't fail: a fault is counted
-// and reported.
+// and reported. Time in a group's preemption counts, so that its next reserve fails.
 func (cs *CycleState) tell(i int, p abi.Point) {
-	_ = cs.Ask(i, p, func(t *Talk) (*fwk.Status, error) { return t.About(nil) })
+	_ = cs.Ask(i, p, func(t *Talk) (*fwk.Status, error) {
+		if t.preempts && !t.counted.IsZero() {
+			defer t.account(t.scene).spent(t.scene.Pod.Namespace, time.Now(), ordinaryView)
+		}
+		return t.About(nil)
+	})
 }
 
 // passReserve notes which policies without reserve are to hear of an Unreserve, and

@@ -62,7 +62,7 @@ func (t *Talk) end() {
 		t.inst.EndTurn()
 	}
 	if !t.counted.IsZero() {
-		t.Cp.inGroup.all.Add(int64(time.Since(t.counted)))
+		t.Cp.inGroup.took(t.point, time.Since(t.counted))
 	}
 	if t.former != nil {
 		t.former.swap(t.session)
@@ -93,7 +93,10 @@ func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Stat
 		t.Log(x.scene.Pod.Namespace, abi.LogWarning, p.String()+" is left out: the policy is off, and its last calls took too long")
 		return nil
 	}
-	f := t.enter()
+	f := t.overran()
+	if f == nil {
+		f = t.enter()
+	}
 	if f == nil {
 		status, err := say(t)
 		if err == nil {

@@ -108,7 +108,10 @@ func (brittle) Reserve(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth.St
 	return crashIf(again || has(node, "reserve"))
 }
 
-func (brittle) Unreserve(*berth.Cycle, berth.Pod, berth.Node) { reserved = false }
+func (brittle) Unreserve(_ *berth.Cycle, _ berth.Pod, node berth.Node) {
+	reserved = false
+	crashIf(has(node, "unreserve"))
+}
 
 func (brittle) Permit(_ *berth.Cycle, _ berth.Pod, node berth.Node) (*berth.Status, berth.Duration) {
 	return crashIf(!reserved || has(node, "permit")), 0
