@@ -30,7 +30,7 @@ func selectorsOf(plugin fwk.Plugin, classes fwk.DeviceClassLister) claimSelector
 }
 
 // setApart follows PreFilter. It gives the pod's allocator a cache that already has each selector, and forgets none.
-func (s claimSelectors) setApart(state fwk.CycleState, namespace string, claims []*resourceapi.ResourceClaim) {
+func (s *claimSelectors) setApart(state fwk.CycleState, namespace string, claims []*resourceapi.ResourceClaim) {
 	ofClaims, ofClasses := s.named(claims)
 	if len(ofClaims) == 0 {
 		return
@@ -51,7 +51,7 @@ func (s claimSelectors) setApart(state fwk.CycleState, namespace string, claims 
 }
 
 // named are the selectors of the unallocated claims, and of their classes.
-func (s claimSelectors) named(claims []*resourceapi.ResourceClaim) (ofClaims, ofClasses []resourceapi.DeviceSelector) {
+func (s *claimSelectors) named(claims []*resourceapi.ResourceClaim) (ofClaims, ofClasses []resourceapi.DeviceSelector) {
 	classes := map[string]bool{}
 	for _, claim := range claims {
 		if claim.Status.Allocation != nil {

@@ -26,7 +26,7 @@ import (
 // there are policies: see docs/failures.md. It is called before the informers start. Wrap includes it.
 // A simulation says how many times slower it is than the scheduler.
 func Correct(h *Host, s *scheduler.Scheduler, slower int) {
-	cycles, held := &h.cycles, newHeldVolumes()
+	cycles, held, selectors := &h.cycles, newHeldVolumes(), &claimSelectors{}
 	s.Cache = correctCache(s.Cache, cycles)
 	boundHints(s.SchedulingQueue, cycles)
 	for _, f := range s.Profiles {
@@ -34,7 +34,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 		for _, p := range valueOf[map[string]fwk.Plugin](fieldOf(reflect.ValueOf(f), "pluginsMap")) {
 			switch p := p.(type) {
 			case *dynamicresources.DynamicResources:
-				replacePlugin(f, correctDevices(p, cycles, slower))
+				replacePlugin(f, correctDevices(p, cycles, selectors, slower))
 			case *volumebinding.VolumeBinding:
 				p.Binder = &volumeBinder{p.Binder, cycles, held}
 				replacePlugin(f, &quickClaims{p, cycles})

@@ -27,17 +27,18 @@ type devices struct {
 	claims  ownClaims
 	timeout time.Duration // for all nodes; 0 is none
 
-	selectors claimSelectors
+	selectors *claimSelectors
 }
 
-func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles, slower int) fwk.Plugin {
+func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles, selectors *claimSelectors, slower int) fwk.Plugin {
 	field := fieldOf(reflect.ValueOf(plugin), "draManager")
 	m := valueOf[fwk.SharedDRAManager](field)
 	if m == nil { // the feature is off
 		return plugin
 	}
+	*selectors = selectorsOf(plugin, m.DeviceClasses()) // that of the last profile serves all
 	timeout := valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))
-	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, timeout * time.Duration(slower), selectorsOf(plugin, m.DeviceClasses())}
+	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, timeout * time.Duration(slower), selectors}
 	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
 	return p
 }

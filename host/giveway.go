@@ -81,12 +81,13 @@ type attemptTimes struct {
 	namespaces, cohorts ranking
 	wasted              pace.Shares // see mostWasted
 
-	pods   []*v1.Pod     // of the attempt that is under way
-	delay  time.Duration // that it has caused until since
-	since  time.Time
-	free   time.Duration // that was taken off delay in advance
-	paused bool          // the scheduler writes statuses, which take turns with other requests
-	erred  bool          // in preemption, so a policy may give the status a new text each time
+	pods     []*v1.Pod     // of the attempt that is under way
+	involved func() bool   // whether any policy is. Else a slow API server would change the order of pods.
+	delay    time.Duration // that it has caused until since
+	since    time.Time
+	free     time.Duration // that was taken off delay in advance
+	paused   bool          // the scheduler writes statuses, which take turns with other requests
+	erred    bool          // in preemption, so a policy may give the status a new text each time
 }
 
 func newWay(h *Host, q upstream.SchedulingQueue) *way {
@@ -242,6 +243,7 @@ func (w *way) begin(pods []*v1.Pod) bool {
 		return false
 	}
 	t.pods, t.delay, t.free, t.since, t.paused, t.erred = pods, -ordinaryAttempt, ordinaryAttempt, time.Now(), false, false
+	t.involved = sync.OnceValue(func() bool { return len(w.policies(pods...)) > 0 })
 	return true
 }
 
@@ -252,7 +254,7 @@ func (w *way) failed(uid types.UID, recurs bool) {
 	if !t.has(uid) {
 		return
 	}
-	if t.pause(); recurs || t.erred {
+	if t.pause(); (recurs || t.erred) && t.involved() {
 		t.countAll()
 		t.resume()
 	}
@@ -283,7 +285,7 @@ func (w *way) mayWake(pod *v1.Pod) bool {
 // wrote counts a slow write of a status, without the wait for its turn. The API server takes long for a large pod.
 func (w *way) wrote(uid types.UID, took time.Duration) {
 	defer w.times.Unlock()
-	if t := w.times.Lock(); t.paused && took > ordinaryWrite && t.has(uid) {
+	if t := w.times.Lock(); t.paused && took > ordinaryWrite && t.has(uid) && t.involved() {
 		t.delay += took - ordinaryWrite
 	}
 }
@@ -419,7 +421,7 @@ func (w *way) end(t *attemptTimes) {
 		w.charge(t, (*pace.Slow).Took, d.Took, d.Pod)
 	}
 	pods := t.pods
-	if t.pods = nil; len(pods) == 0 {
+	if t.pods, t.involved = nil, nil; len(pods) == 0 {
 		return
 	}
 	if t.pause(); t.delay > 0 {

@@ -772,14 +772,16 @@ func TestSlowStatus(t *testing.T) {
 		of     types.UID
 		qps    float32
 		behind bool
+		letter string
 	}{
 		"large pods":            {takes: time.Second, qps: 50, behind: true},
 		"ordinary pods":         {takes: ordinaryWrite, qps: 50},
 		"a long wait for turns": {qps: 1},
+		"unmatched pods":        {takes: time.Second, qps: 50, letter: "U"},
 		"an earlier attempt's":  {takes: time.Second, qps: 50, of: "other"},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l, before := newStreet(t, strings.Repeat("a", 300)+"b"), 0
+			l, before := newStreet(t, strings.Repeat(cmp.Or(c.letter, "a"), 300)+"b"), 0
 			q := &l.gates[Name].(*Berth).host.requests
 			q.next, q.lanes.Rate = slowServer{takes: c.takes}, flowcontrol.NewTokenBucketRateLimiter(c.qps, 1)
 			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {

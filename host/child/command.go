@@ -4,9 +4,13 @@ package child
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 )
+
+// Processors is how many a child uses. With cgo, each thread takes 8 MiB of its memory.
+const Processors = 2
 
 // Command is this program under a name, without its arguments and environment.
 func Command(ctx context.Context, name string) (*exec.Cmd, error) {
@@ -15,7 +19,8 @@ func Command(ctx context.Context, name string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, self)
-	cmd.Args, cmd.Env = []string{name}, []string{"GOTRACEBACK=none"}
+	cmd.Args = []string{name}
+	cmd.Env = []string{"GOTRACEBACK=none", fmt.Sprint("GOMAXPROCS=", Processors), "MALLOC_ARENA_MAX=1"} // glibc reserves 64 MiB per arena
 	return cmd, nil
 }
 

@@ -4,6 +4,7 @@ package child
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"runtime/debug"
 	"syscall"
@@ -12,13 +13,21 @@ import (
 // executable is the program that runs, also after its file was replaced.
 func executable() (string, error) { return "/proc/self/exe", nil }
 
-// LimitMemory has this process end if it needs more. RLIMIT_DATA counts what is writable; RLIMIT_AS
-// would count the address space that Go only reserves.
+// LimitMemory has this process end if it needs more. RLIMIT_DATA counts what is writable, but lets one allocation of any size
+// pass, because Go maps it over address space that it has reserved. So that space can't grow by more, either.
 func LimitMemory(bytes uint64) error {
 	debug.SetMemoryLimit(int64(bytes / 4 * 3)) // the collector works harder before the kernel says no
 	// Where memory runs out in spite of the limit, the child goes first.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // not in every sandbox
-	return errors.Join(Limit(syscall.RLIMIT_DATA, bytes), Limit(syscall.RLIMIT_CORE, 0))
+	statm, err := os.ReadFile("/proc/self/statm")
+	var pages uint64
+	if err == nil {
+		_, err = fmt.Sscan(string(statm), &pages)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(Limit(syscall.RLIMIT_AS, pages*uint64(os.Getpagesize())+bytes), Limit(syscall.RLIMIT_DATA, bytes), Limit(syscall.RLIMIT_CORE, 0))
 }
 
 // Limit lowers the soft and the hard limit of a resource.

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"runtime/debug"
 	"sync/atomic"
 
@@ -57,8 +56,6 @@ func compileOrder(r io.Reader) error {
 	if err := errors.Join(child.LimitMemory(o.MemoryBytes), limitSelf(o)); err != nil {
 		return fmt.Errorf("compile: limit the process: %w", err)
 	}
-	const processors = 2
-	runtime.GOMAXPROCS(processors)
 	debug.SetGCPercent(200)
 	wasm, err := io.ReadAll(in)
 	if err != nil {
@@ -68,5 +65,5 @@ func compileOrder(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	return e.Store(context.Background(), wasm, engine.CompileOptions{MemoryPages: o.MemoryPages, Workers: processors}, o.Dir)
+	return e.Store(context.Background(), wasm, engine.CompileOptions{MemoryPages: o.MemoryPages, Workers: child.Processors}, o.Dir)
 }

@@ -11,17 +11,26 @@ import (
 	dracel "k8s.io/dynamic-resource-allocation/cel"
 )
 
-// encodeDevice undoes what DeviceMatches makes of a device, which is all that a program gets. Equal devices have equal bytes.
-// The driver takes the place of the name, which no selector can read. TestSameAnswers fails if a selector can read more.
-func encodeDevice(variables any) ([]byte, error) {
-	fields := variables.(map[string]any)["device"].(map[string]any)
+// partsOf takes apart what DeviceMatches makes of a device, which is all that a program gets. Both maps are by domain.
+func partsOf(variables any) (fields, attributes, capacity map[string]any) {
+	fields = variables.(map[string]any)["device"].(map[string]any)
 	domains := func(field string) map[string]any { return fields[field].(ref.Val).Value().(map[string]any) }
+	return fields, domains("attributes"), domains("capacity")
+}
+
+// encodeDevice gives equal devices equal bytes. Masked values are zero. The driver takes the place of the name,
+// which no selector can read. TestSameAnswers fails if a selector can read more.
+func encodeDevice(variables any, masked func(id string) bool) ([]byte, error) {
+	fields, attributes, capacity := partsOf(variables)
 	d := resourceapi.Device{
 		Name: fields["driver"].(string), AllowMultipleAllocations: new(fields["allowMultipleAllocations"].(bool)),
 		Attributes: map[resourceapi.QualifiedName]resourceapi.DeviceAttribute{}, Capacity: map[resourceapi.QualifiedName]resourceapi.DeviceCapacity{},
 	}
-	for domain, values := range domains("attributes") {
+	for domain, values := range attributes {
 		for id, value := range values.(map[string]any) {
+			if masked(id) {
+				value = false
+			}
 			a, err := attributeOf(value)
 			if err != nil {
 				return nil, err
@@ -29,9 +38,13 @@ func encodeDevice(variables any) ([]byte, error) {
 			d.Attributes[resourceapi.QualifiedName(domain+"/"+id)] = a
 		}
 	}
-	for domain, values := range domains("capacity") {
+	for domain, values := range capacity {
 		for id, value := range values.(map[string]apiservercel.Quantity) {
-			d.Capacity[resourceapi.QualifiedName(domain+"/"+id)] = resourceapi.DeviceCapacity{Value: *value.Quantity}
+			var c resourceapi.DeviceCapacity
+			if !masked(id) {
+				c.Value = *value.Quantity
+			}
+			d.Capacity[resourceapi.QualifiedName(domain+"/"+id)] = c
 		}
 	}
 	return d.Marshal()

@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"runtime"
 	"time"
 
 	dracel "k8s.io/dynamic-resource-allocation/cel"
@@ -24,10 +23,12 @@ type (
 	question struct {
 		Expression string
 		Device     []byte
+		Masked     bool
 	}
 	answer struct {
 		Matches bool
 		Error   string
+		Unmask  bool // nothing else counts
 	}
 )
 
@@ -50,7 +51,6 @@ func init() {
 
 // serve keeps the time itself, so that it also ends if its parent is killed.
 func serve(from io.Reader, to io.Writer) {
-	runtime.GOMAXPROCS(2) // one is for the timer
 	in, out := gob.NewDecoder(from), gob.NewEncoder(to)
 	var features dracel.Features
 	if in.Decode(&features) != nil {
@@ -75,12 +75,19 @@ func serve(from io.Reader, to io.Writer) {
 
 func evaluate(ctx context.Context, compiled *dracel.Cache, q question) (a answer) {
 	selector := compiled.GetOrCompile(q.Expression)
+	if selector.Error != nil {
+		return answer{Error: clip.Dotted(selector.Error.Error(), errorBytes)}
+	}
+	w := &watched{Program: selector.Program, adapter: selector.Environment.CELTypeAdapter(), expression: q.Expression}
+	if q.Masked {
+		selector.Program = w
+	}
 	device, err := decodeDevice(q.Device)
-	switch {
-	case selector.Error != nil:
-		err = selector.Error
-	case err == nil:
+	if err == nil {
 		a.Matches, _, err = selector.DeviceMatches(ctx, device)
+	}
+	if w.read {
+		return answer{Unmask: true}
 	}
 	if err != nil {
 		a.Error = clip.Dotted(err.Error(), errorBytes)

@@ -3,6 +3,7 @@
 package deviceselector
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,37 +84,37 @@ func (p *program) Eval(variables any) (ref.Val, *cel.EvalDetails, error) {
 }
 
 func (p *program) ContextEval(ctx context.Context, variables any) (ref.Val, *cel.EvalDetails, error) {
-	device, err := encodeDevice(variables)
-	if err != nil {
-		return nil, nil, err
+	a, err := p.answer(ctx, variables, true)
+	if a.Unmask {
+		a, err = p.answer(ctx, variables, false)
 	}
-	matches, err := p.matches(ctx, device)
-	return types.Bool(matches), nil, err
+	return types.Bool(a.Matches), nil, err
 }
 
-func (p *program) matches(ctx context.Context, device []byte) (bool, error) {
+func (p *program) answer(ctx context.Context, variables any, masked bool) (answer, error) {
+	device, err := encodeDevice(variables, func(id string) bool { return masked && masks(p.expression, id) })
+	if err != nil {
+		return answer{}, err
+	}
 	r := p.runner
-	k := key{p.hash, maphash.Bytes(r.seed, device)}
+	k := key{p.hash, maphash.Bytes(r.seed, device), masked}
 	x := r.state.Lock()
 	defer r.state.Unlock()
-	if matches, ok := x.answers.of[p.namespace][k]; ok {
-		return matches, nil
+	if a, ok := x.answers.of[p.namespace][k]; ok {
+		return a, nil
 	}
-	if p.ended != nil {
-		return false, p.ended
+	if err := cmp.Or(p.ended, ctx.Err()); err != nil { // it may have waited for the selectors of other nodes
+		return answer{}, err
 	}
-	if ctx.Err() != nil { // it may have waited for the selectors of other nodes
-		return false, ctx.Err()
-	}
-	a, err := r.ask(ctx, x, question{p.expression, device})
+	a, err := r.ask(ctx, x, question{p.expression, device, masked})
 	if p.ended = err; err != nil {
-		return false, err
+		return answer{}, err
 	}
 	if a.Error != "" {
-		return false, errors.New(a.Error)
+		return answer{}, errors.New(a.Error)
 	}
-	x.answers.add(p.namespace, k, a.Matches)
-	return a.Matches, nil
+	x.answers.add(p.namespace, k, a)
+	return a, nil
 }
 
 // ask blames a selector only in a new process, because an earlier one can have left its memory full.

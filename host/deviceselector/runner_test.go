@@ -49,7 +49,7 @@ func (r *Runner) running() *process {
 
 func wantMatch(t *testing.T, s *Search, index int64) {
 	t.Helper()
-	if matches, _, err := s.Compile(`device.driver == "example.com"`).DeviceMatches(t.Context(), gpu(index)); !matches || err != nil {
+	if matches, _, err := s.Compile(`device.attributes["example.com"].index >= 0`).DeviceMatches(t.Context(), gpu(index)); !matches || err != nil {
 		t.Fatalf("want a match, got %t, %v", matches, err)
 	}
 }
@@ -67,7 +67,16 @@ func TestSameAnswers(t *testing.T) {
 		own + `.links.includes(1)`, own + `.up.includes(true)`, own + `.modes.includes("0")`, own + `.apis.includes(semver("1.0.0"))`,
 		`device.capacity["example.com"].memory.compareTo(quantity("80Gi")) >= 0`, `cel.bind(a, ` + own + `, a.exists(k, k == "up") && a.fast)`,
 		`size(device.attributes["none.io"]) == 0`, own + `.missing`, own + `.index`, `1 / ` + own + `.index == 1`,
+		// These read values without naming them.
+		own + `["ind" + "ex"] == 0`, own + `[?"fa" + "st"].orValue(false)`, own + `.exists(k, ` + own + `[k] == true)`, own + `.exists(k, v, v == true)`,
+		`device.capacity["example.com"].all(k, v, v.isGreaterThan(quantity("50Gi")))`, `size(` + own + `) == 7 && "fa" + "st" in ` + own,
+		`device.attributes["other.io"] == {"mod" + "el": dyn("A101")}`, `{"mod" + "el": dyn("A101")} == device.attributes["other.io"]`,
+		`device.attributes["other.io"] in [{"mod" + "el": dyn("A101")}]`, `"%s".format([dyn(device.attributes["other.io"])]).contains("A101")`,
 	} {
+		if err := plain.GetOrCompile(expression).Error; err != nil {
+			t.Errorf("%s: %v", expression, err)
+			continue
+		}
 		for i := range int64(4) { // the second half is known
 			want, _, wantErr := plain.GetOrCompile(expression).DeviceMatches(t.Context(), gpu(i%2))
 			for _, r := range []*Runner{apart, inside} {
@@ -85,6 +94,20 @@ func TestSameAnswers(t *testing.T) {
 		if _, _, err := apart.Search("a").Compile(expression).DeviceMatches(t.Context(), gpu(0)); err == nil || !strings.Contains(err.Error(), want) || len(err.Error()) > 2*errorBytes {
 			t.Errorf("want a short error with %q, got %v", want, err)
 		}
+	}
+}
+
+func TestOneQuestionPerModel(t *testing.T) {
+	r := newRunner(t)
+	selector := r.Search("a").Compile(`device.attributes["example.com"].fast`)
+	for i := range int64(10) {
+		if matches, _, err := selector.DeviceMatches(t.Context(), gpu(i)); matches != (i > 0) || err != nil {
+			t.Errorf("device %d: want a match %t, got %t, %v", i, i > 0, matches, err)
+		}
+	}
+	defer r.state.Unlock()
+	if got := r.state.Lock().answers.count; got != 2 {
+		t.Errorf("want two questions, got %d", got)
 	}
 }
 
@@ -127,6 +150,9 @@ func TestMemoryLimited(t *testing.T) {
 	if want := fmt.Sprint("Max data size ", MaxMemory, MaxMemory); err != nil || !strings.Contains(clip.OneLine(string(limits)), want) {
 		t.Errorf("want %q, got %s, %v", want, limits, err)
 	}
+	if strings.Contains(clip.OneLine(string(limits)), "Max address space unlimited") {
+		t.Error("want a limit for one large allocation, too")
+	}
 }
 
 func TestProcessComesAndGoes(t *testing.T) {
@@ -152,18 +178,18 @@ func TestProcessComesAndGoes(t *testing.T) {
 
 func TestAnswersShared(t *testing.T) {
 	var a answers
-	a.add("small", key{}, true)
+	a.add("small", key{}, answer{Matches: true})
 	for i := range uint64(3 * MaxAnswers) {
-		a.add("large", key{device: i}, true)
+		a.add("large", key{device: i}, answer{})
 	}
-	if all := len(a.of["large"]) + len(a.of["small"]); !a.of["small"][key{}] || all != a.count || all > MaxAnswers {
+	if all := len(a.of["large"]) + len(a.of["small"]); !a.of["small"][key{}].Matches || all != a.count || all > MaxAnswers {
 		t.Errorf("want the small namespace's answer among at most %d, got %d of %d, counted as %d", MaxAnswers, len(a.of["small"]), all, a.count)
 	}
 }
 
 // BenchmarkSelector compares a new and a known answer with kube-scheduler's, in turns.
 func BenchmarkSelector(b *testing.B) {
-	const expression = `device.capacity["example.com"].memory.compareTo(quantity("80Gi")) >= 0`
+	const expression = `device.capacity["example.com"].memory.compareTo(quantity("40Gi")) >= 0 && device.attributes["example.com"].index > 0`
 	plain, apart := dracel.NewCache(1, features).GetOrCompile(expression), newRunner(b).Search("a").Compile(expression)
 	took, device := map[string][]time.Duration{}, gpu(0)
 	for b.Loop() {

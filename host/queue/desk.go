@@ -48,7 +48,6 @@ func (d *Desk) Open(w *world.World, c *run.Cycles) {
 	d.Hearings.ask, d.Hearings.docket = d.helps, locked.New(docket{event: &event{}, other: &event{}, missed: map[sender]*hearing{}, changed: map[string]time.Time{}})
 	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[fwk.EntityKey]int{}
 	d.Rejections.entity, d.Rejections.pool = d.entity, locked.New(newPool())
-	d.Rejections.records = locked.New(records{pool: &d.Rejections.pool})
 	d.Waker = newWaker(d)
 }
 

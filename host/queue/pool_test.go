@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"fmt"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -41,5 +42,20 @@ func TestPoolForgets(t *testing.T) {
 				t.Errorf("%s, order %d: want nothing kept, got %+v", pod.Name, first, p)
 			}
 		}
+	}
+}
+
+func TestHandedBackPodsHear(t *testing.T) {
+	h, _ := testHost()
+	r, e := &h.desk.Rejections, &run.Entry{Version: &run.Version{}}
+	for i := range MaxMoved + 1 {
+		pod := hosttest.Pod(fmt.Sprint("p", i))
+		r.BacksOff(pod)
+		r.Clear(pod)
+		r.Add(pod, e)
+		r.Parked(&framework.QueuedPodInfo{PodInfo: &framework.PodInfo{Pod: pod}}, true)
+	}
+	if got := len(r.Crowd(nil).audiences(func(*run.Version) bool { return true })[e].pods); got != MaxMoved+1 {
+		t.Errorf("want all pods in the audience, got %d", got)
 	}
 }

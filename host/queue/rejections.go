@@ -41,7 +41,6 @@ type records struct {
 	next int
 
 	groups map[fwk.EntityKey]int // how many pods of each are gated
-	pool   *locked.Value[pool]
 }
 
 // rejection is a pod's record.
@@ -75,7 +74,7 @@ func (r *rejections) Clear(pod *v1.Pod) {
 		if now.Sub(rec.tried) >= backoffBase { // an early attempt doesn't count
 			rec.tries++
 		}
-		x.free(rec)
+		r.free(x, rec)
 		rec.pod, rec.by, rec.gated, rec.erred, rec.tried = pod, nil, false, false, now
 	}
 }
@@ -85,8 +84,8 @@ func (r *rejections) BacksOff(pod *v1.Pod) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
 	if rec := x.of(pod); rec != nil {
-		x.free(rec)
-		*rec = rejection{pod: pod, tries: 1, tried: time.Now(), erred: true}
+		r.free(x, rec)
+		rec.pod, rec.by, rec.gated, rec.erred, rec.tries, rec.tried = pod, nil, false, true, 1, time.Now()
 	}
 }
 
@@ -143,9 +142,9 @@ func (x *records) of(pod *v1.Pod) *rejection {
 	return rec
 }
 
-func (x *records) remove(uid types.UID) {
+func (r *rejections) remove(x *records, uid types.UID) {
 	if rec := x.pods[uid]; rec != nil {
-		x.free(rec)
+		r.free(x, rec)
 		delete(x.pods, uid)
 		x.in.Delete(rec.pod.Namespace, uid)
 	}
@@ -192,10 +191,10 @@ func (r *rejections) Gate(pod *v1.Pod, e *run.Entry) {
 }
 
 // free has a record count as gated in no group, and as not waiting for policies alone.
-func (x *records) free(rec *rejection) {
+func (r *rejections) free(x *records, rec *rejection) {
 	x.ungroup(rec)
-	x.pool.Lock().drop(rec)
-	x.pool.Unlock()
+	r.pool.Lock().drop(rec)
+	r.pool.Unlock()
 }
 
 func (x *records) ungroup(rec *rejection) {
@@ -245,9 +244,9 @@ func (r *rejections) Ungate(uid types.UID) {
 	if rec == nil || !rec.gated {
 		return
 	}
-	x.free(rec)
+	r.free(x, rec)
 	if rec.by, rec.gated = nil, false; rec.tries == 0 {
-		x.remove(uid)
+		r.remove(x, uid)
 	}
 }
 
@@ -280,14 +279,14 @@ func (rec *rejection) has(e *run.Entry) bool { return slices.Contains(rec.by, e)
 func (r *rejections) Forget(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
-	x.remove(uid)
+	r.remove(x, uid)
 }
 
 // Drop forgets a pod that is deleted, for good.
 func (r *rejections) Drop(uid types.UID) {
 	x := r.records.Lock()
 	defer r.records.Unlock()
-	x.remove(uid)
+	r.remove(x, uid)
 	if _, known := x.gone[uid]; known {
 		return
 	}

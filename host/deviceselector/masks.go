@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deviceselector
+
+import (
+	"context"
+	"reflect"
+	"strings"
+
+	"github.com/google/cel-go/cel"
+	"github.com/google/cel-go/common/types"
+	"github.com/google/cel-go/common/types/ref"
+	"github.com/google/cel-go/common/types/traits"
+)
+
+// Devices of one model differ in values such as a UUID, and each would need a question of its own. So the first question
+// masks the attributes and capacities that a selector doesn't name. If the selector reads one, the second has the whole device.
+
+func masks(expression, id string) bool { return !strings.Contains(expression, id) }
+
+// watched is a program that notices when it reads a masked value.
+type watched struct {
+	cel.Program
+	adapter    types.Adapter
+	expression string
+	read       bool
+}
+
+func (w *watched) ContextEval(ctx context.Context, variables any) (ref.Val, *cel.EvalDetails, error) {
+	_, attributes, capacity := partsOf(variables)
+	for _, domains := range []map[string]any{attributes, capacity} {
+		for name, values := range domains {
+			domains[name] = watchedDomain{w.adapter.NativeToValue(values).(traits.Mapper), w}
+		}
+	}
+	return w.Program.ContextEval(ctx, variables)
+}
+
+// watchedDomain has each method of a map that depends on its values.
+type watchedDomain struct {
+	traits.Mapper
+	by *watched
+}
+
+func (d watchedDomain) Find(key ref.Val) (ref.Val, bool) {
+	if id, ok := key.(types.String); ok && masks(d.by.expression, string(id)) {
+		d.by.read = true
+	}
+	return d.Mapper.Find(key)
+}
+
+func (d watchedDomain) Get(key ref.Val) ref.Val {
+	d.Find(key)
+	return d.Mapper.Get(key)
+}
+
+func (d watchedDomain) whole() traits.Mapper {
+	d.by.read = true
+	return d.Mapper
+}
+
+func (d watchedDomain) Equal(other ref.Val) ref.Val      { return d.whole().Equal(other) }
+func (d watchedDomain) Value() any                       { return d.whole().Value() }
+func (d watchedDomain) ConvertToType(t ref.Type) ref.Val { return d.whole().ConvertToType(t) }
+func (d watchedDomain) ConvertToNative(t reflect.Type) (any, error) {
+	return d.whole().ConvertToNative(t)
+}
