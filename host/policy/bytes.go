@@ -5,6 +5,7 @@ package policy
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 )
@@ -24,9 +25,15 @@ func (b Bytes) MarshalJSON() ([]byte, error) { return json.Marshal(b.String()) }
 // keeps any number of digits.
 const maxQuantity = 32
 
+// longExponent is refused, too. The parser takes hours for 1e-999999999, and the changes of all other policies would wait.
+var longExponent = regexp.MustCompile(`[eE][-+]?[0-9]{3}`)
+
 func parseBytes(text string) (Bytes, error) {
 	if len(text) > maxQuantity {
 		return 0, fmt.Errorf("want a quantity like 64Mi, got %d characters", len(text))
+	}
+	if longExponent.MatchString(text) {
+		return 0, fmt.Errorf("want a quantity like 64Mi, got %q", text)
 	}
 	q, err := resource.ParseQuantity(text)
 	if err != nil {
