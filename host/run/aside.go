@@ -326,7 +326,7 @@ const HeavyText = 64 << 10
 
 // Heavy says whether a pod has so much in it that to show it takes long.
 func Heavy(pod *v1.Pod) bool {
-	return view.Entries(pod)+view.ImageEntries(pod) > HeavyEntries || view.TextBytes(pod) > HeavyText
+	return view.Entries(pod) > HeavyEntries || view.TextBytes(pod) > HeavyText
 }
 
 // GiveBack releases a version where the queue's lock is held: what it costs to

@@ -60,18 +60,6 @@ func TestSlowAnswer(t *testing.T) {
 	}
 }
 
-// The name of an image takes up to 0.1 ms to complete, so long ones count as many entries.
-func TestHeavyImages(t *testing.T) {
-	for length, want := range map[int]bool{100: false, 1000: true} {
-		pod := hosttest.Pod("p")
-		pod.Spec.InitContainers = slices.Repeat([]v1.Container{{Image: strings.Repeat("a.", length/2)}}, 25)
-		pod.Spec.Containers = pod.Spec.InitContainers
-		if got := Heavy(pod); got != want {
-			t.Errorf("%d bytes: want heavy %t, got %t", length, want, got)
-		}
-	}
-}
-
 // Nobody waits under the queue's lock for an instance that is busy, or isn't there,
 // nor for a pod with very much in it. It is no fault.
 func TestNotAtOnce(t *testing.T) {

@@ -2,35 +2,40 @@
 
 package view
 
-import (
-	"github.com/distribution/reference"
-	v1 "k8s.io/api/core/v1"
-)
+import "strings"
 
 // maxImageName is the longest name that is looked at: a longer one names no image.
 const maxImageName = 1 << 10
 
-// fullImageName is an image's name as container runtimes list it on nodes: with
-// registry, and tag or digest. What is no image's name is returned as it is.
+// fullImageName is an image's name as container runtimes list it on nodes: with registry, and tag or
+// digest. It isn't checked, since a pod with a wrong name never starts. [measured: the regular
+// expressions of reference.ParseDockerRef take 0.8 µs per byte, so a second for one pod]
 func fullImageName(name string) string {
-	if len(name) > maxImageName {
+	if name == "" || len(name) > maxImageName {
 		return name
 	}
-	full, err := reference.ParseDockerRef(name)
-	if err != nil {
-		return name
+	const hub = "docker.io"
+	path, digest, digested := strings.Cut(name, "@")
+	registry := hub
+	if first, rest, ok := strings.Cut(path, "/"); ok && isRegistry(first) {
+		registry, path = first, rest
 	}
-	return full.String()
+	if registry == "index."+hub {
+		registry = hub
+	}
+	if registry == hub && !strings.Contains(path, "/") {
+		path = "library/" + path
+	}
+	switch repository, _, tagged := strings.Cut(path, ":"); {
+	case digested:
+		path = repository + "@" + digest
+	case !tagged:
+		path += ":latest"
+	}
+	return registry + "/" + path
 }
 
-// ImageEntries is how many entries take as long to write as the full names of a pod's images.
-// [measured: up to 0.12 µs per byte of a name]
-func ImageEntries(pod *v1.Pod) (n int) {
-	const entryBytes = 8
-	for _, list := range [2][]v1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
-		for i := range list {
-			n += len(list[i].Image) / entryBytes
-		}
-	}
-	return n
+// isRegistry says whether a name's first part is a host. A repository has no capital letters.
+func isRegistry(first string) bool {
+	return first == "localhost" || strings.ContainsAny(first, ".:ABCDEFGHIJKLMNOPQRSTUVWXYZ")
 }

@@ -5,6 +5,9 @@ package view
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/distribution/reference"
 )
 
 func TestFullImageName(t *testing.T) {
@@ -20,12 +23,42 @@ func TestFullImageName(t *testing.T) {
 		"localhost:5000/a":            "localhost:5000/a:latest",
 		"nginx" + digest:              "docker.io/library/nginx" + digest,
 		"nginx:1.27" + digest:         "docker.io/library/nginx" + digest,
-		"No Image":                    "No Image",
 		"":                            "",
 		long:                          long,
 	} {
 		if got := fullImageName(name); got != want {
 			t.Errorf("%.40q: want %.40q, got %.40q", name, want, got)
 		}
+	}
+}
+
+// FullImageName is for the oracle.
+var FullImageName = fullImageName
+
+// Each valid name is completed as container runtimes do it.
+func FuzzFullImageName(f *testing.F) {
+	for _, registry := range []string{"", "localhost/", "Host/", "a_b.c/", "a:5000/", "[::1]:5000/", "docker.io/", "index.docker.io/"} {
+		for _, rest := range []string{"a", "a/b", "a:V1", "a/b@sha256:" + strings.Repeat("0", 64), "a:1@sha256:" + strings.Repeat("0", 64)} {
+			f.Add(registry + rest)
+		}
+	}
+	f.Fuzz(func(t *testing.T, name string) {
+		got := fullImageName(name)
+		if want, err := reference.ParseDockerRef(name); err == nil && len(name) <= maxImageName && got != want.String() {
+			t.Errorf("%q: want %q, got %q", name, want, got)
+		}
+	})
+}
+
+// A nominated or placed pod is shown in the attempts of other tenants, and can have over a thousand such names.
+func TestLongImageNames(t *testing.T) {
+	name, least := strings.Repeat("a", maxImageName-1)+"!", time.Hour
+	for range 1000 {
+		begun := time.Now()
+		fullImageName(name)
+		least = min(least, time.Since(begun))
+	}
+	if most := 50 * time.Microsecond; least > most {
+		t.Errorf("want at most %s, got %s", most, least)
 	}
 }

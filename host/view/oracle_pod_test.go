@@ -15,6 +15,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // limitsOf is a pod's limits with the feature gates at their defaults.
@@ -102,7 +103,7 @@ func (o oracle) pod(p *v1.Pod) record {
 				"name": clean(c.Name), "kind": kind, "image": clean(c.Image),
 				"requests": o.quantities(c.Resources.Requests), "limits": o.quantities(c.Resources.Limits), "ports": ports,
 			})
-			full := c.Image
+			full := view.FullImageName(c.Image) // of a wrong name, any will do
 			if ref, err := reference.ParseDockerRef(c.Image); err == nil {
 				full = ref.String()
 			}
