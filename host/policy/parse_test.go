@@ -205,6 +205,7 @@ func TestParseRefuses(t *testing.T) {
 		{"memory as text", head + "spec:\n  limits: {memory: much}\n", `spec.limits.memory: want a quantity like 64Mi, got "much"`},
 		{"memory as bool", head + "spec:\n  limits: {memory: true}\n", `spec.limits.memory: want a quantity like 64Mi, got bool true`},
 		{"memory with a long exponent", head + "spec:\n  limits: {memory: '1e-9999999'}\n", `spec.limits.memory: want a quantity like 64Mi, got "1e-9999999"`},
+		{"long path in config", head + "spec:\n  config: {" + strings.Repeat("k", 300) + ": {" + strings.Repeat("k", 300) + ": {a: yes}}}\n", `k...: yes may mean a boolean`},
 		{"memory in milli", head + "spec:\n  limits: {memory: 1500m}\n", `spec.limits.memory: want a quantity in whole bytes, got "1500m"`},
 		{"fuel", head + "spec:\n  limits: {fuel: {base: 0}}\n", `spec.limits.fuel.base: want 1 to 500000000, got 0`},
 		{"fuel per node", head + "spec:\n  limits: {fuel: {perNode: -1}}\n", `spec.limits.fuel.perNode: want 0 to 5000000, got -1`},

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/clip"
 )
 
 // ambiguous are plain words that are booleans for readers of YAML 1.1, which
@@ -22,6 +23,9 @@ var ambiguous = regexp.MustCompile(`^(?i:y|n|yes|no|on|off)$`)
 // whole is a number without fraction or exponent.
 var whole = regexp.MustCompile(`^[-+]?[0-9_]+$`)
 
+// maxPath is in bytes. Each value gets a copy of its path, and the changes of other policies wait meanwhile.
+const maxPath = 512
+
 // tree reads any content: map[string]any, []any, string, int64, float64, bool
 // and nil. Integers and floats stay apart (1 and 1.0), as in a value record.
 func (d *decoder) tree(n *yaml.Node, field string, depth int) any {
@@ -29,6 +33,7 @@ func (d *decoder) tree(n *yaml.Node, field string, depth int) any {
 		d.fail(n.Line, "spec.config", "nested deeper than %d", abi.MaxValueDepth)
 		return nil
 	}
+	field = clip.Dotted(field, maxPath)
 	if !d.plain(n, field) {
 		return nil
 	}

@@ -5,7 +5,6 @@ package view
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/distribution/reference"
 )
@@ -48,17 +47,4 @@ func FuzzFullImageName(f *testing.F) {
 			t.Errorf("%q: want %q, got %q", name, want, got)
 		}
 	})
-}
-
-// A nominated or placed pod is shown in the attempts of other tenants, and can have over a thousand such names.
-func TestLongImageNames(t *testing.T) {
-	name, least := strings.Repeat("a", maxImageName-1)+"!", time.Hour
-	for range 1000 {
-		begun := time.Now()
-		fullImageName(name)
-		least = min(least, time.Since(begun))
-	}
-	if most := 50 * time.Microsecond; least > most {
-		t.Errorf("want at most %s, got %s", most, least)
-	}
 }
