@@ -8,13 +8,14 @@ import (
 	"os"
 	"runtime/debug"
 	"syscall"
+	"time"
 )
 
 // executable is the program that runs, also after its file was replaced.
 func executable() (string, error) { return "/proc/self/exe", nil }
 
-// LimitMemory has this process end if it needs more. RLIMIT_DATA counts what is writable, but lets one allocation of any size
-// pass, because Go maps it over address space that it has reserved. So that space can't grow by more, either.
+// LimitMemory has this process end if its address space grows by more. RLIMIT_DATA would let one allocation
+// of any size pass, because Go maps it over address space that it has reserved.
 func LimitMemory(bytes uint64) error {
 	debug.SetMemoryLimit(int64(bytes / 4 * 3)) // the collector works harder before the kernel says no
 	// Where memory runs out in spite of the limit, the child goes first.
@@ -27,7 +28,7 @@ func LimitMemory(bytes uint64) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(Limit(syscall.RLIMIT_AS, pages*uint64(os.Getpagesize())+bytes), Limit(syscall.RLIMIT_DATA, bytes), Limit(syscall.RLIMIT_CORE, 0))
+	return errors.Join(Limit(syscall.RLIMIT_AS, pages*uint64(os.Getpagesize())+bytes), Limit(syscall.RLIMIT_CORE, 0))
 }
 
 // Limit lowers the soft and the hard limit of a resource.
@@ -38,4 +39,11 @@ func Limit(resource int, limit uint64) error {
 	}
 	limit = min(limit, now.Max)
 	return os.NewSyscallError("setrlimit", syscall.Setrlimit(resource, &syscall.Rlimit{Cur: limit, Max: limit}))
+}
+
+// Used is the processor time of this process so far.
+func Used() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for wrong arguments
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -7,6 +7,7 @@ package child
 import (
 	"os"
 	"runtime/debug"
+	"time"
 )
 
 func executable() (string, error) { return os.Executable() }
@@ -16,3 +17,8 @@ func LimitMemory(bytes uint64) error {
 	debug.SetMemoryLimit(int64(bytes / 4 * 3))
 	return nil
 }
+
+var began = time.Now()
+
+// Used goes by the clock here.
+func Used() time.Duration { return time.Since(began) }

@@ -22,10 +22,10 @@ func isolate(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
 
-// limitSelf bounds the processor time and the files of this process.
+// limitSelf bounds the processor time, the files and all writable memory of this process.
 func limitSelf(o order) error {
 	signal.Ignore(syscall.SIGXFSZ) // a write that is too long is an error
-	if err := errors.Join(child.Limit(syscall.RLIMIT_CPU, o.Seconds), child.Limit(syscall.RLIMIT_FSIZE, o.FileBytes)); err != nil {
+	if err := errors.Join(child.Limit(syscall.RLIMIT_CPU, o.Seconds), child.Limit(syscall.RLIMIT_FSIZE, o.FileBytes), child.Limit(syscall.RLIMIT_DATA, o.MemoryBytes)); err != nil {
 		return err
 	}
 	// Linux has a niceness for each thread; new ones take it from their makers.

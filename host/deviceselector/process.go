@@ -37,7 +37,7 @@ const (
 	keptCompiled = 32
 	errorBytes   = 1024
 
-	// silence is how long the parent waits for a child that starts, or that fails to end itself.
+	// silence is how long the parent waits for a child by the clock.
 	silence = 10 * time.Second
 )
 
@@ -67,10 +67,23 @@ func serve(from io.Reader, to io.Writer) {
 		if in.Decode(&q) != nil {
 			return
 		}
-		limit := time.AfterFunc(MaxTime, func() { os.Exit(1) }) //revive:disable-line:deep-exit nothing else ends a selector
+		done := make(chan struct{})
+		go endAt(child.Used()+MaxTime, done)
 		a = evaluate(context.Background(), compiled, q)
-		limit.Stop()
+		close(done)
 	}
+}
+
+// endAt goes by processor time, or a busy machine would fail honest selectors.
+func endAt(used time.Duration, done <-chan struct{}) {
+	for child.Used() < used {
+		select {
+		case <-done:
+			return
+		case <-time.After(MaxTime / 10):
+		}
+	}
+	os.Exit(1) //revive:disable-line:deep-exit nothing else ends a selector
 }
 
 func evaluate(ctx context.Context, compiled *dracel.Cache, q question) (a answer) {

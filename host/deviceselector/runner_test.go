@@ -19,7 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	dracel "k8s.io/dynamic-resource-allocation/cel"
 
-	"github.com/berth-scheduler/berth/host/clip"
+	"github.com/berth-scheduler/berth/host/child"
 )
 
 var features = dracel.Features{EnableConsumableCapacity: true, EnableListTypeAttributes: true}
@@ -146,13 +146,29 @@ func TestMemoryLimited(t *testing.T) {
 	}
 	r := newRunner(t)
 	wantMatch(t, r.Search("a"), 0)
-	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", r.running().cmd.Process.Pid))
-	if want := fmt.Sprint("Max data size ", MaxMemory, MaxMemory); err != nil || !strings.Contains(clip.OneLine(string(limits)), want) {
-		t.Errorf("want %q, got %s, %v", want, limits, err)
+	read := func(file, after string) (n int) {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", r.running().cmd.Process.Pid, file))
+		_, rest, _ := strings.Cut(string(text), after)
+		if _, scanErr := fmt.Sscan(rest, &n); scanErr != nil {
+			t.Fatalf("want a number after %q, got %s, %v", after, text, err)
+		}
+		return n
 	}
-	if strings.Contains(clip.OneLine(string(limits)), "Max address space unlimited") {
-		t.Error("want a limit for one large allocation, too")
+	if left := read("limits", "Max address space") - read("status", "VmSize:")<<10; left > MaxMemory+16<<20 {
+		t.Errorf("want at most %d bytes left, got %d", MaxMemory, left)
 	}
+}
+
+// A busy machine is no fault of a selector.
+func TestWaitIsFree(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("other systems go by the clock")
+	}
+	synctest.Test(t, func(*testing.T) {
+		done := make(chan struct{})
+		time.AfterFunc(5*MaxTime, func() { close(done) })
+		endAt(child.Used()+MaxTime, done) // or it ends the test's process
+	})
 }
 
 func TestProcessComesAndGoes(t *testing.T) {
