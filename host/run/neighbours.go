@@ -308,6 +308,9 @@ func (q *inquest) calls(ni fwk.NodeInfo, node []guest.NodeRef) (list []guest.Cal
 	case abi.PreFilter, abi.PreScore:
 	case abi.AddPod, abi.RemovePod:
 		for _, pi := range ni.GetPods() {
+			if !q.hasTime() { // fails then makes none of the calls
+				break
+			}
 			if other, err := q.shown.otherPod(q.other(q.scene, pi, ni)); err == nil {
 				list = append(list, guest.Call{Point: q.point, Nodes: node, Arg: other})
 			}
