@@ -140,7 +140,7 @@ var callLimits = []limit{
 	{"time of slow attempts in one namespace, after which [other pods go first](failures.md#slow-attempts)", slowAttempts, "", noFault + `{limit="attempts"}`, "other pods go first", "host/giveway_test.go TestGiveWay"},
 	{"estimated time to check the resource claims of such pods, beyond a quarter of the time, before they lose their places", mostEffort, "", "", "mostEffort", "host/giveway_test.go TestSlowHandBacks"},
 	{"pods of such a namespace in a row that keep their places in the queue", keptPlaces, "", "", "keptPlaces", "host/giveway_test.go TestKeptPlacesBounded"},
-	{"time of a version's calls after `permit`, once its policy is suspended, deleted, renamed or set to mode Shadow. Further calls are [left out](failures.md#last-calls).", run.OffTime, "", "", "OffTime", "host/run/bindings_test.go TestOffTime"},
+	{"time of a version's calls after `permit` and in a pod group's attempt, once its policy is suspended, deleted, renamed or set to mode Shadow. Further calls are [left out](failures.md#last-calls).", run.OffTime, "", "", "OffTime", "host/run/bindings_test.go TestOffTime"},
 	{"deleted pods that are still being cleaned up, per namespace and set of policies. At this limit, other pods of that namespace with the same policies wait.", maxLeftovers, "", "", "still being cleaned up", "host/leftovers_test.go TestLeftovers"},
 	{"share of the time for which slow attempts of a namespace are forgiven", slowShare, "", "", "Share", "host/pace/slow_test.go TestSlowForgives"},
 	{"share of the time for `post_filter`, for the pods of one namespace", run.MakingShare, "", "", "makingShare", "host/making_test.go TestMakesRoomLater"},

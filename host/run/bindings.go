@@ -28,7 +28,6 @@ type bindingLine struct {
 	served *v1.Pod // of the line, if one has the instance
 	since  time.Time
 	credit time.Duration // that is left of the line's wait
-	off    time.Duration // that it has taken of OffTime
 }
 
 type bindingTurns struct {
@@ -48,10 +47,6 @@ type place struct {
 	party string
 	last  *waiter
 }
-
-// OffTime is how long a version's calls after Permit may still take once its policy is off, or the scheduler ends. That is
-// enough for an ordinary policy to undo what it has reserved. A slow one would else keep its pods for hours.
-const OffTime = 5 * time.Second
 
 // PassPermit says that only the pod's own goroutine asks its policies from now on.
 func (c *Cycle) PassPermit() {
@@ -102,9 +97,7 @@ func (s *session) endTurn() (handed bool) {
 		owed = min(delay, took-paid)
 		s.World.Delays.Add(l.served, delay, owed)
 	}
-	if l.off += took; !s.ending() {
-		l.off = 0
-	}
+	s.countOff(took)
 	l.served, l.since, l.credit = nil, now, l.credit-paid
 
 	t := l.turns.Lock()
@@ -115,21 +108,6 @@ func (s *session) endTurn() (handed bool) {
 	}
 	return t.callNext(l.credit > 0)
 }
-
-// giveUp has a pod of the line go on without the policy if OffTime is over, and says whether it is. The policy forgets all,
-// as in a restart. It may be turned on again, and would keep reservations of which it hasn't heard the end.
-func (s *session) giveUp() bool {
-	if s.bindings.served == nil || s.bindings.off <= OffTime || !s.ending() {
-		return false
-	}
-	if s.inst != nil {
-		_ = s.inst.Close()
-	}
-	s.World.DropState(&s.Client)
-	return true
-}
-
-func (v *Version) ending() bool { return v.Off() || v.World.Closed.Load() }
 
 // take waits for the turn of a pod, and says whether it has got the instance with it.
 func (l *bindingLine) take(p *place, delays *world.Delays) (handed bool) {

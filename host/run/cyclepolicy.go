@@ -191,7 +191,7 @@ func (cp *CyclePolicy) end(c *world.Scene, known uint64) {
 // freeStates has the policy free what it keeps for the cycle. A group's attempt may end with thousands of
 // these calls in a row, and none can be left out. If they take too long, the states go with the instance.
 func (t *Talk) freeStates() {
-	if !t.turn.states || !t.lives(t.turn.gen) || t.giveUp() {
+	if !t.turn.states || !t.lives(t.turn.gen) || t.abandons() {
 		return
 	}
 	t.restarts.served = world.NamespaceOf(t.scene.About())

@@ -96,6 +96,14 @@ type proposal struct {
 	begun sets.Set[string] // groups that have had a set since then
 }
 
+// late says whether the time for the sets is over, after so many pods.
+func (p *proposal) late(pods int) bool {
+	if p.by.Version.ending() {
+		return time.Since(p.at) > OffTime
+	}
+	return time.Since(p.at) > timeFor(pods)
+}
+
 func newGroupTime() groupTime {
 	return groupTime{tried: sets.New[types.UID](), took: map[*Version]*policyTime{}, out: sets.New[*Version]()}
 }
@@ -120,7 +128,7 @@ func (g *groupTime) admits(cp *CyclePolicy, pod *v1.Pod) bool {
 func (s *stage) overdue(pod *v1.Pod) bool {
 	g := &s.group.time
 	p := g.proposal
-	if p != nil && !p.over && (time.Since(p.at) > timeFor(len(g.tried)) || len(s.open)+s.group.kept.rejected >= MaxPlaced) {
+	if p != nil && !p.over && (p.late(len(g.tried)) || len(s.open)+s.group.kept.rejected >= MaxPlaced) {
 		p.over = true
 		s.overran.add(p.group, time.Now(), overranFor)
 		g.cutShort(p.by, pod, slowPlacements)

@@ -68,11 +68,17 @@ func TestGroupTime(t *testing.T) {
 // A policy that proposes sets of nodes answers for all that is done on them, whatever its failure policy.
 func TestProposedSets(t *testing.T) {
 	for name, c := range map[string]struct {
-		proposed bool
-		ago      time.Duration
-		want     int
-	}{"kube-scheduler's": {false, 0, MaxPlaced + 1}, "many": {true, -time.Hour, MaxPlaced}, "slow": {true, time.Hour, 1}} {
+		proposed, off bool
+		ago           time.Duration
+		want          int
+	}{
+		"kube-scheduler's": {want: MaxPlaced + 1},
+		"many":             {proposed: true, ago: -time.Hour, want: MaxPlaced},
+		"slow":             {proposed: true, ago: time.Hour, want: 1},
+		"off":              {proposed: true, off: true, ago: OffTime + time.Second, want: 1},
+	} {
 		v := testVersion(t, "p", "failurePolicy: Ignore", abi.GeneratePlacements)
+		v.Suspended.Store(c.off)
 		h, _, _ := testHost(entryOf(v))
 		group, pod, nodes, placed := framework.NewCycleState(), hosttest.Pod("p"), hosttest.Nodes("n"), 0
 		for ; placed <= MaxPlaced; placed++ {
@@ -163,5 +169,36 @@ func TestJudgeFreesStates(t *testing.T) {
 	cs := x.host.cycles.Begin(framework.NewCycleState(), x.plugin.profile, hosttest.Pod("p"), x.nodes)
 	if said, _ := cs.Judge(0, x.nodes[0]); said != Agrees || cs.states[0] == 0 || cs.Policies[0].inSession.states {
 		t.Errorf("want the state that was set freed already, got the judgement %d and the handle %d", said, cs.states[0])
+	}
+}
+
+// A policy that is off ends the attempt, also with Ignore: its reservations and its part in a search for victims are gone.
+func TestOffTimeInGroup(t *testing.T) {
+	for _, p := range []abi.Point{abi.RemovePod, abi.Reserve, abi.Unreserve} {
+		for off, want := range map[bool]int{false: 4, true: 2} {
+			x, group := neighbourhood(t, "Ignore"), framework.NewCycleState()
+			var cycles []*CycleState
+			for range 4 {
+				state := groupState(group)
+				x.plugin.PreFilter(t.Context(), state, hosttest.PodOn("", "evil", "member", nil), x.nodes)
+				cycles = append(cycles, StateOf(state))
+			}
+			v, calls := x.versions[0], 0
+			v.Suspended.Store(off)
+			var last *fwk.Status
+			for _, cs := range cycles {
+				last = cs.Ask(0, p, func(t *Talk) (*fwk.Status, error) {
+					calls, t.counted = calls+1, t.counted.Add(-OffTime*2/3)
+					return nil, nil
+				})
+			}
+			if calls != want || strings.Contains(last.Message(), errOff.Error()) != off || v.own.inst.Dead() != off {
+				t.Errorf("%s, off %t: want %d calls, got %d and %v", p, off, want, calls, last)
+			}
+			if v.Suspended.Store(false); off {
+				x.host.cycles.EndAttempt()
+				x.mustSchedule(hosttest.PodOn("", "other", "next", nil), 20, 1)
+			}
+		}
 	}
 }

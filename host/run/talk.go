@@ -62,7 +62,9 @@ func (t *Talk) end() {
 		t.inst.EndTurn()
 	}
 	if !t.counted.IsZero() {
-		t.Cp.inGroup.took(t.point, time.Since(t.counted))
+		took := time.Since(t.counted)
+		t.Cp.inGroup.took(t.point, took)
+		t.countOff(took)
 	}
 	if t.former != nil {
 		t.former.swap(t.session)
@@ -86,7 +88,7 @@ func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Stat
 	}
 	t := x.talk(p)
 	defer t.end()
-	if t.giveUp() {
+	if t.counted.IsZero() && t.abandons() { // in a group's attempt, enter has the fault
 		if t.World.Closed.Load() {
 			return fwk.AsStatus(ErrClosed)
 		}
@@ -191,6 +193,9 @@ func (t *Talk) enter() *guest.Fault {
 	}
 	if !Rules[t.point].Outside && t.World.Closed.Load() { // the cycle's states may be freed, on which the policy would crash
 		return cp.giveUp(&guest.Fault{Cause: guest.LostState, Point: t.point, Strict: true, Err: ErrClosed})
+	}
+	if !t.counted.IsZero() && t.abandons() {
+		return t.offFault()
 	}
 	if t.countChores(); Rules[t.point].perNode && cp.tooSlow() {
 		return t.outOfTime(guest.Unfit(errSlow))

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -81,6 +82,7 @@ type Version struct {
 	bindings      bindingLine
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
+	off           time.Duration    // what it has taken of OffTime; under mu
 	isolation     expiring[string] // namespaces; see isolationTime
 	avoided       expiring[neighbour]
 	singly        expiring[string] // namespaces whose cycles ask about each node alone: see blameChunk

@@ -89,6 +89,7 @@ var cases = []struct {
 	{"Earlier versions", testEarlierVersions},
 	{"Slow attempts", testSlowAttempts},
 	{"Slow placements", testSlowPlacements},
+	{"Group after suspension", testGroupAfterSuspension},
 	{"Reasons of others", testReasonsOfOthers},
 	{"Reasons as they were said", testReasons},
 	{"C12 bad policies at start, and the start gate", testStart},

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/kubernetes/pkg/features"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
@@ -79,5 +80,27 @@ func testSlowPlacements(t *testing.T, e Engine) {
 	}
 	if n := w.calls(w.Named("zones"), "filter"); n == 0 || n >= zones*size {
 		t.Errorf("want only some of the %d calls, got %v", zones*size, n)
+	}
+}
+
+// testGroupAfterSuspension has a policy that is just quick enough for its limits. A group's attempt would take half a minute or more.
+func testGroupAfterSuspension(t *testing.T, e Engine) {
+	const size = 600
+	gates(t, features.GenericWorkload)
+	n1 := node("n1", "a", 1000)
+	n1.Status.Allocatable[v1.ResourcePods] = *resource.NewQuantity(size, resource.DecimalSI)
+	w := e.NewWorld(t, Setting{Run: true, Gang: true, Objects: append(objects(n1), gang("g", size))})
+	slow := dawdling(t, "dawdle")
+	w.Load(slow)
+	pods := members("g", size)
+	w.Create(pods...)
+	w.Eventually("the attempt", func() bool { return w.calls(w.Named("slow"), "filter") > 0 })
+	slow.Fields += "\nsuspend: true"
+	w.Load(slow)
+	for _, p := range pods {
+		w.Bound(p)
+	}
+	if !w.Events.has("", "FailedScheduling", "turned off during this attempt") {
+		t.Error("want the first attempt ended because the policy is off, got no such event")
 	}
 }
