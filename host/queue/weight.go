@@ -9,10 +9,11 @@ import (
 )
 
 // maxWeighed is how many parts of an object are looked at, which may be under the queue's lock. An ordinary pod has some
-// hundreds. Any further parts count as unweighed, which is more than the API server takes.
+// hundreds. Any further parts count as unweighed. They can take eight times the 1.5 MiB that etcd stores, so one update
+// of such an object fills a hearing.
 const (
 	maxWeighed = 4096
-	unweighed  = 2 << 20
+	unweighed  = MaxHeardBytes / 2
 )
 
 // weights are those of recent objects: the queue repeats the events of a pod's attempt after it, for each pod.

@@ -3,7 +3,9 @@
 package queue
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
@@ -70,6 +73,33 @@ func TestLargeEventsKept(t *testing.T) {
 				t.Errorf("%s: want all pods tried, got %d", name, len(handle.Activated()))
 			}
 		})
+	}
+}
+
+// The parts that aren't looked at can take many times the bytes that the API server stores for them.
+func TestUnweighedEventsKept(t *testing.T) {
+	large := hosttest.PodOn("n", "evil", "p", nil)
+	large.Spec.Containers = []v1.Container{{Args: make([]string, maxWeighed)}, {Args: make([]string, 750_000)}}
+	if stored := large.Size(); stored > 3<<19 {
+		t.Fatalf("want a pod that etcd takes, got %d bytes", stored)
+	}
+	var r hearing
+	var placed [8]*v1.Pod
+	for i := range 100 {
+		before, after := cmp.Or(placed[i%len(placed)], new(*large)), new(*large)
+		before.Name, after.Name = fmt.Sprint(i%len(placed)), fmt.Sprint(i%len(placed))
+		r.note(&happening{event: "assigned_pod/label", before: before, after: after, size: 2 * weigh(large)})
+		placed[i%len(placed)] = after
+	}
+	versions := map[any]bool{}
+	for _, x := range r.list {
+		for _, y := range append(x.steps(), x) {
+			versions[y.before], versions[y.after] = true, true
+		}
+	}
+	each, _ := data.Weigh(large, math.MaxInt)
+	if kept, most := len(versions)*each, 2*(MaxHeardBytes+each); kept > most {
+		t.Errorf("want at most %d MiB kept, got %d MiB in %d versions", most>>20, kept>>20, len(versions))
 	}
 }
 
