@@ -41,8 +41,8 @@ func (q heardQueue) Activate(logger klog.Logger, pods map[string]*v1.Pod) {
 func (q heardQueue) Run(logger klog.Logger) { q.SchedulingQueue.Run(q.causes.heard(logger, "")) }
 
 func (q heardQueue) Delete(logger klog.Logger, pod *v1.Pod) {
-	q.causes.take(pod)
 	q.SchedulingQueue.Delete(logger, pod)
+	q.causes.take(pod) // until then the queue may still move the pod
 }
 
 func nameOf(object any) string {
