@@ -133,7 +133,7 @@ func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl t
 			return false, nil
 		}
 		k.full = true
-		return false, fmt.Errorf("action state: want no more kept for namespace %s than twice what is free, got %d bytes: %q is not kept", namespace, own, key)
+		return false, fmt.Errorf("action state: want no more kept for %s than twice what is free, got %d bytes: %q is not kept", ownerName(namespace), own, key)
 	}
 	if known {
 		k.forget(old)
@@ -152,6 +152,13 @@ func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl t
 		}
 	}
 	return !known || string(old.record) != string(record), nil
+}
+
+func ownerName(owner string) string {
+	if owner == ofHints {
+		return owner
+	}
+	return "namespace " + owner
 }
 
 func (k *keptState) remove(key string) {
@@ -245,6 +252,10 @@ func checkState(_ *Asking, v abi.Value) error {
 	return nil
 }
 
+// ofHints owns the values that are stored in queueing_hint. They may be about anybody's event, which would else use up
+// the shares of all namespaces that have pending pods.
+const ofHints = "all calls of queueing_hint"
+
 // keepState keeps what an intent state asks for. What is kept while
 // a pod is being decided on wakes no other pod: two that turn each other's state
 // over would never rest. When a pod was bound, the others are tried again.
@@ -261,7 +272,11 @@ func keepState(a *Asking, v abi.Value) {
 		record = slices.Clone(w.Bytes()) // without the rest of its buffer, which no limit counts
 	}
 	ttl, _ := v.Get("ttl_ns")
-	changed, err := a.World.State.putFor(a.Namespace, a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), a.World.Clock(), int(a.Client.Policy.Limits.State))
+	owner := a.Namespace
+	if a.Point == abi.QueueingHint {
+		owner = ofHints
+	}
+	changed, err := a.World.State.putFor(owner, a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), a.World.Clock(), int(a.Client.Policy.Limits.State))
 	if err != nil {
 		a.Client.Over(metrics.LimitState)
 		a.Client.Log(a.Namespace, abi.LogError, err.Error())

@@ -294,3 +294,24 @@ func TestExpiriesPaced(t *testing.T) {
 		}
 	})
 }
+
+// Any namespace can cause hints for the pods of another.
+func TestHintsHaveOwnShare(t *testing.T) {
+	c, logged := testClient(t, "p", ""), ""
+	c.Log, c.Desc.Intents = func(_ string, _ uint32, line string) { logged = line }, []string{abi.IntentState}
+	w, _ := testWorld(nil)
+	keep := func(p abi.Point, key string) bool {
+		a := &Asking{World: w, Client: c, Point: p, Namespace: "honest"}
+		v := hosttest.Value(t, map[string]any{"key": key, "value": strings.Repeat("x", 1000)})
+		if err := a.CarryOut(&guest.Result{Intents: []guest.Intent{{Kind: abi.IntentState, Value: v}}}); err != nil {
+			t.Fatal(err)
+		}
+		return w.State.get("p", key, w.Clock()) != nil
+	}
+	for i := range 2000 {
+		keep(abi.QueueingHint, fmt.Sprintf("evil/%05d", i))
+	}
+	if !strings.Contains(logged, "kept for all calls of queueing_hint") || !keep(abi.Reserve, "honest/first") {
+		t.Errorf("want only the share of hints used up, got %q", logged)
+	}
+}
