@@ -66,7 +66,7 @@ func (l *liveCluster) complete(ctx context.Context, r *record.Record, config str
 				broken = append(broken, cache.MetaObjectToName(u).String())
 				return nil
 			}
-			u.SetManagedFields(nil)
+			record.Trim(u)
 			r.Objects = append(r.Objects, &record.Object{Other: u})
 			return nil
 		})

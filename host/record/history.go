@@ -166,6 +166,7 @@ func podObject(pod *v1.Pod) Object {
 	p := *pod // shallow: what is changed below is copied first
 	p.TypeMeta, p.ManagedFields = podKind, nil
 	p.Spec.Containers, p.Spec.InitContainers = unread(p.Spec.Containers), unread(p.Spec.InitContainers)
+	p.Spec.EphemeralContainers, p.Annotations = nil, withoutManifest(p.Annotations)
 	if unprintable.In(&p) {
 		return Object{Pod: outline(&p), Cut: true}
 	}
@@ -194,14 +195,4 @@ func outline(pod *v1.Pod) *v1.Pod {
 		}
 	}
 	return p
-}
-
-// unread are containers without what no scheduler reads, and what often has secrets.
-func unread(containers []v1.Container) []v1.Container {
-	containers = slices.Clone(containers)
-	for i := range containers {
-		c := &containers[i]
-		c.Command, c.Args, c.Env, c.EnvFrom, c.LivenessProbe, c.ReadinessProbe, c.StartupProbe, c.Lifecycle = nil, nil, nil, nil, nil, nil, nil, nil
-	}
-	return containers
 }
