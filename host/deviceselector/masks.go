@@ -42,8 +42,9 @@ type watchedDomain struct {
 	by *watched
 }
 
+// Find distrusts other keys than strings, because a map of capacities converts them.
 func (d watchedDomain) Find(key ref.Val) (ref.Val, bool) {
-	if id, ok := key.(types.String); ok && masks(d.by.expression, string(id)) {
+	if id, ok := key.(types.String); !ok || masks(d.by.expression, string(id)) {
 		d.by.read = true
 	}
 	return d.Mapper.Find(key)

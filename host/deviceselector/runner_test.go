@@ -72,6 +72,7 @@ func TestSameAnswers(t *testing.T) {
 		`device.capacity["example.com"].all(k, v, v.isGreaterThan(quantity("50Gi")))`, `size(` + own + `) == 7 && "fa" + "st" in ` + own,
 		`device.attributes["other.io"] == {"mod" + "el": dyn("A101")}`, `{"mod" + "el": dyn("A101")} == device.attributes["other.io"]`,
 		`device.attributes["other.io"] in [{"mod" + "el": dyn("A101")}]`, `"%s".format([dyn(device.attributes["other.io"])]).contains("A101")`,
+		`{dyn(optional.of("mem" + "ory")): quantity("40Gi")} == dyn(device.capacity["example.com"])`,
 	} {
 		if err := plain.GetOrCompile(expression).Error; err != nil {
 			t.Errorf("%s: %v", expression, err)
