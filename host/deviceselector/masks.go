@@ -14,7 +14,7 @@ import (
 )
 
 // Devices of one model differ in values such as a UUID, and each would need a question of its own. So the first question
-// masks the attributes and capacities that a selector doesn't name. If the selector reads one, the second has the whole device.
+// masks the attributes and capacities that a selector doesn't name. If the selector reads one or fails, the second has the whole device.
 
 func masks(expression, id string) bool { return !strings.Contains(expression, id) }
 
@@ -30,16 +30,21 @@ func (w *watched) ContextEval(ctx context.Context, variables any) (ref.Val, *cel
 	_, attributes, capacity := partsOf(variables)
 	for _, domains := range []map[string]any{attributes, capacity} {
 		for name, values := range domains {
-			domains[name] = watchedDomain{w.adapter.NativeToValue(values).(traits.Mapper), w}
+			domains[name] = watchedDomain{Mapper: w.adapter.NativeToValue(values).(traits.Mapper), by: w}
 		}
 	}
-	return w.Program.ContextEval(ctx, variables)
+	result, details, err := w.Program.ContextEval(ctx, variables)
+	if _, ok := result.(types.Bool); !ok { // an error or another value can tell of a watchedDomain
+		w.read, result = true, types.False
+	}
+	return result, details, err
 }
 
 // watchedDomain has each method of a map that depends on its values.
 type watchedDomain struct {
 	traits.Mapper
 	by *watched
+	_  [0]func() // fails as a key of a map, where CEL would compare addresses
 }
 
 // Find distrusts other keys than strings, because a map of capacities converts them.

@@ -73,6 +73,8 @@ func TestSameAnswers(t *testing.T) {
 		`device.attributes["other.io"] == {"mod" + "el": dyn("A101")}`, `{"mod" + "el": dyn("A101")} == device.attributes["other.io"]`,
 		`device.attributes["other.io"] in [{"mod" + "el": dyn("A101")}]`, `"%s".format([dyn(device.attributes["other.io"])]).contains("A101")`,
 		`{dyn(optional.of("mem" + "ory")): quantity("40Gi")} == dyn(device.capacity["example.com"])`,
+		// These use a map as a key or as the result.
+		`dyn(` + own + `) in {dyn(` + own + `): 1}`, `{"a": true}[dyn(` + own + `)]`, `dyn(` + own + `)`,
 	} {
 		if err := plain.GetOrCompile(expression).Error; err != nil {
 			t.Errorf("%s: %v", expression, err)
