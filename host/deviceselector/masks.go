@@ -11,6 +11,7 @@ import (
 	"github.com/google/cel-go/common/types"
 	"github.com/google/cel-go/common/types/ref"
 	"github.com/google/cel-go/common/types/traits"
+	"github.com/google/cel-go/interpreter"
 )
 
 // Devices of one model differ in values such as a UUID, and each would need a question of its own. So the first question
@@ -50,7 +51,7 @@ type watchedDomain struct {
 // Find distrusts other keys than strings, because a map of capacities converts them.
 func (d watchedDomain) Find(key ref.Val) (ref.Val, bool) {
 	if id, ok := key.(types.String); !ok || masks(d.by.expression, string(id)) {
-		d.by.read = true
+		d.stop()
 	}
 	return d.Mapper.Find(key)
 }
@@ -60,14 +61,13 @@ func (d watchedDomain) Get(key ref.Val) ref.Val {
 	return d.Mapper.Get(key)
 }
 
-func (d watchedDomain) whole() traits.Mapper {
+// stop ends the program in the way of CEL's cost limit. A masked value could lead it into a slow branch.
+func (d watchedDomain) stop() ref.Val {
 	d.by.read = true
-	return d.Mapper
+	panic(interpreter.EvalCancelledError{Message: "masked value"})
 }
 
-func (d watchedDomain) Equal(other ref.Val) ref.Val      { return d.whole().Equal(other) }
-func (d watchedDomain) Value() any                       { return d.whole().Value() }
-func (d watchedDomain) ConvertToType(t ref.Type) ref.Val { return d.whole().ConvertToType(t) }
-func (d watchedDomain) ConvertToNative(t reflect.Type) (any, error) {
-	return d.whole().ConvertToNative(t)
-}
+func (d watchedDomain) Equal(ref.Val) ref.Val                     { return d.stop() }
+func (d watchedDomain) Value() any                                { return d.stop() }
+func (d watchedDomain) ConvertToType(ref.Type) ref.Val            { return d.stop() }
+func (d watchedDomain) ConvertToNative(reflect.Type) (any, error) { return d.stop(), nil }

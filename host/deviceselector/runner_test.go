@@ -114,6 +114,13 @@ func TestOneQuestionPerModel(t *testing.T) {
 	}
 }
 
+func TestMaskedValueLeadsNowhere(t *testing.T) {
+	const expression = `device.attributes["example.com"]["ind" + "ex"] == 0 || quantity("1e999999999").isLessThan(quantity("1"))`
+	if matches, _, err := newRunner(t).Search("a").Compile(expression).DeviceMatches(t.Context(), gpu(0)); !matches || err != nil {
+		t.Errorf("want a match, got %t, %v", matches, err)
+	}
+}
+
 // doubled has a step done 40 times, each on the result of the last.
 func doubled(first, step, last string) string {
 	return "cel.bind(a, " + first + ", " + strings.Repeat("cel.bind(a, "+step+", ", 40) + last + strings.Repeat(")", 41)
