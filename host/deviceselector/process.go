@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"time"
+	_ "time/tzdata" // a selector can name a time zone, and the image has none
 
 	dracel "k8s.io/dynamic-resource-allocation/cel"
 

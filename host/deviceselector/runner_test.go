@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"go/build"
 	"os"
 	"reflect"
 	"runtime"
@@ -118,6 +119,13 @@ func TestMaskedValueLeadsNowhere(t *testing.T) {
 	const expression = `device.attributes["example.com"]["ind" + "ex"] == 0 || quantity("1e999999999").isLessThan(quantity("1"))`
 	if matches, _, err := newRunner(t).Search("a").Compile(expression).DeviceMatches(t.Context(), gpu(0)); !matches || err != nil {
 		t.Errorf("want a match, got %t, %v", matches, err)
+	}
+}
+
+// Go prefers the system's time zones, so a selector would pass here without the import.
+func TestTimeZonesBuiltIn(t *testing.T) {
+	if p, err := build.ImportDir(".", 0); err != nil || !slices.Contains(p.Imports, "time/tzdata") {
+		t.Errorf("want time/tzdata imported, got %v, %v", p.Imports, err)
 	}
 }
 
