@@ -217,6 +217,18 @@ func childrenData(t *testing.T) (total int64) {
 	return total
 }
 
+// Linux counts the peak of a parent also for its child.
+func TestChildsOwnMemory(t *testing.T) {
+	const parents = 128 << 20
+	c, l := open(t, Options{})
+	touched := strings.Repeat("x", parents)
+	number(t, c, 1)
+	runtime.KeepAlive(touched)
+	if got := l.events[0].Memory; got <= 0 || got >= parents {
+		t.Errorf("want some memory, less than the parent's %d bytes, got %d", parents, got)
+	}
+}
+
 func TestCodeSize(t *testing.T) {
 	c, _ := open(t, Options{MaxBytes: 100})
 	_, err := c.Compile(t.Context(), answering(1), engine.CompileOptions{})

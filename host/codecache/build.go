@@ -156,6 +156,7 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 		took, memory = s.UserTime()+s.SystemTime(), maxResident(s)
 	}
 	if err == nil {
+		_, _ = fmt.Sscan(stdout.String(), &memory) // or the system's number stays
 		return took, memory, nil
 	}
 	switch said := stderr.String(); {

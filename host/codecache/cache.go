@@ -68,7 +68,7 @@ var Results = []string{Hit, Compiled, Rebuilt, TooLong, TooLarge, Refused}
 type Event struct {
 	Result string
 	// Took and Memory are the processor time and the largest resident set of
-	// the child; 0 if there was none.
+	// the child; 0 if there was none. If the child failed, Memory can be the parent's.
 	Took   time.Duration
 	Memory int64
 	// Bytes is what all entries take, and Evicted how many made room; both are 0

@@ -38,6 +38,8 @@ func Child() {
 	if err := compileOrder(os.Stdin); err != nil {
 		fmt.Println(err)
 		code = exitError
+	} else {
+		fmt.Println(ownResident())
 	}
 	os.Exit(code) //revive:disable-line:deep-exit it is the main function of the child
 }

@@ -4,10 +4,12 @@ package codecache
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/berth-scheduler/berth/host/child"
@@ -41,7 +43,16 @@ func limitSelf(o order) error {
 	return nil
 }
 
-// maxResident is the largest resident set of a process that ended, in bytes.
+// ownResident is the largest resident set of this program, in bytes; 0 if unknown.
+func ownResident() int64 {
+	status, _ := os.ReadFile("/proc/self/status")
+	_, after, _ := strings.Cut(string(status), "VmHWM:")
+	var kib int64
+	_, _ = fmt.Sscan(after, &kib)
+	return kib << 10
+}
+
+// maxResident is the largest resident set of a process that ended, or of its parent if that was larger, in bytes.
 func maxResident(s *os.ProcessState) int64 {
 	if usage, ok := s.SysUsage().(*syscall.Rusage); ok {
 		return usage.Maxrss << 10
