@@ -13,6 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodeaffinity"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodeports"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/noderesources"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodevolumelimits"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/podtopologyspread"
@@ -40,6 +41,8 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 				replacePlugin(f, &quickClaims{p, cycles})
 			case *volumerestrictions.VolumeRestrictions:
 				replacePlugin(f, &ownNamespace{p, cycles})
+			case *nodeports.NodePorts:
+				replacePlugin(f, &quickPorts{p, cycles})
 			case *nodevolumelimits.CSILimits:
 				cutNames(p)
 				replacePlugin(f, &tolerantLimits{p, cycles})

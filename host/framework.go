@@ -94,6 +94,9 @@ type wrapped struct {
 // none has the first refusal of each, which its event and preemption go by.
 // [measured: throughput_few_nodes_vs_native_5000]
 func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	if late := f.way.largePods.late(); late != nil {
+		return late
+	}
 	defer f.cycles.Filtered(state, ni)
 	cs := f.cycles.Current(state)
 	if cs != nil && cs.Simulated() {
@@ -159,6 +162,9 @@ type trying struct {
 }
 
 func (t trying) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) (chosen []*v1.Pod, violations int, status *fwk.Status) {
+	if late := t.host.largePods.late(); late != nil { // the nodes that are finished still count
+		return nil, 0, late
+	}
 	cs := run.StateOf(state)
 	defer cs.Try().End()
 	if cs != nil && cs.PutsBack() {

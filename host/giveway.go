@@ -67,6 +67,7 @@ type way struct {
 	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack
 
 	leftovers *leftovers
+	largePods *largePods
 	large     largeClaims
 	recalls   *recalls
 	vacated   atomic.Pointer[vacated] // last
@@ -94,12 +95,13 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	w := &way{
 		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers, recalls: &h.recalls,
-		times: locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
+		largePods: &h.largePods,
+		times:     locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(), stallers: cache.NewExpiring(),
 	}
 	w.rouses = func(pod *v1.Pod) bool { return h.rouse(h.cycles.Active.Load(), pod.Spec.SchedulerName, pod) != nil }
-	h.requests.way = w
+	h.requests.way, h.largePods.shares = w, pace.Shares{Most: largeAttempt, Share: run.LargeShare}
 	return w
 }
 
@@ -134,6 +136,8 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			w.tell(pods, "the API server is slow to update pods of this namespace")
 		case w.piledUp(pods):
 			w.tell(pods, "deleted pods of this namespace are still being cleaned up")
+		case w.cycles.HasPolicies() && w.largePods.spent(pods):
+			w.tell(pods, "large pods of this namespace have taken too much time")
 		case !w.cycles.HasPolicies() || w.begin(pods):
 			for _, pod := range pods {
 				w.desk.BeginAttempt(pod) // not in PreFilter, which an earlier plugin can keep the pod from
@@ -244,6 +248,7 @@ func (w *way) begin(pods []*v1.Pod) bool {
 	}
 	t.pods, t.delay, t.free, t.since, t.paused, t.erred = pods, -ordinaryAttempt, ordinaryAttempt, time.Now(), false, false
 	t.involved = sync.OnceValue(func() bool { return len(w.policies(pods...)) > 0 })
+	w.largePods.begin(pods)
 	return true
 }
 
@@ -424,7 +429,8 @@ func (w *way) end(t *attemptTimes) {
 	if t.pods, t.involved = nil, nil; len(pods) == 0 {
 		return
 	}
-	if t.pause(); t.delay > 0 {
+	t.pause()
+	if w.largePods.end(pods[0].Namespace, t.delay); t.delay > 0 {
 		w.charge(t, (*pace.Slow).Took, t.delay, pods...)
 	}
 }

@@ -103,6 +103,7 @@ type Host struct {
 	searches   sync.Map   // unfinished, by the UID of the pod
 	keys       sortKeys
 	places     places
+	largePods  largePods
 	leftovers  leftovers
 	recalls    recalls
 	awake      run.Awake

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,7 +104,7 @@ func (t *groupTalk) answer(ctx context.Context, question abi.Value, until time.T
 	if err != nil {
 		return nil, nil, err
 	}
-	if cut := t.cs.CutShort(); cut != nil { // more pods than needed would be evicted
+	if cut := cmp.Or(t.cs.CutShort(), t.host.largePods.late()); cut != nil { // more pods than needed would be evicted
 		return nil, nil, t.cs.Unshown(errors.New(cut.Message()))
 	}
 	if !time.Now().Before(until) && t.simulated > run.StepTime/2 { // a large group takes long to simulate, whoever asks

@@ -41,7 +41,12 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 		}
 		p = findPremises(f.way.world.Handle, pod, assumed)
 	}
+	ctx, stop := f.way.largePods.bound(ctx)
+	defer stop()
 	result, status, plugins := f.Framework.RunPreFilterPlugins(ctx, state, pod)
+	if late := f.way.largePods.late(); late != nil {
+		return nil, late, nil
+	}
 	if p.claims == nil || !status.IsSuccess() && status.Code() != fwk.Unschedulable { // preemption filters, too
 		return result, status, plugins
 	}

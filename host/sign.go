@@ -111,7 +111,12 @@ func (f *wrapped) GetNodeHint(ctx context.Context, pod *v1.Pod, signature fwk.Po
 
 // RunScorePlugins notes whether a policy was ignored. Equal pods would else be placed without it, too, and nothing would say so.
 func (f *wrapped) RunScorePlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) ([]fwk.NodePluginScores, *fwk.Status) {
+	ctx, stop := f.way.largePods.bound(ctx)
+	defer stop()
 	scores, status := f.Framework.RunScorePlugins(ctx, state, pod, nodes)
+	if late := f.way.largePods.late(); late != nil {
+		return nil, late
+	}
 	if f.cycles.StateOf(state).Forgave() {
 		f.unsigned = true
 	}

@@ -71,7 +71,7 @@ func wildClaim(name string) error {
 }
 
 // ownNamespace is VolumeRestrictions, which knows the claims of victims only by name. A pod whose ReadWriteOncePod
-// claim is in use would evict pods of other namespaces in vain.
+// claim is in use would evict pods of other namespaces in vain. Its Filter is in conflicts.go.
 type ownNamespace struct {
 	*volumerestrictions.VolumeRestrictions
 	cycles *run.Cycles

@@ -16,6 +16,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -231,4 +232,24 @@ func correctedNames(t *testing.T) {
 	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > uint64(len(long)) {
 		t.Errorf("want no name copied, got %d bytes allocated", after.TotalAlloc-before.TotalAlloc)
 	}
+}
+
+// correctedConflicts has a node for which each of the two plugins of kube-scheduler needs more than a quarter of an hour.
+func correctedConflicts(t *testing.T) {
+	large := func(name string, ip func(int) string, protocols ...v1.Protocol) *st.PodWrapper {
+		p, ports := pod(name, "0"), []v1.ContainerPort(nil)
+		for i := range 60_000 {
+			for _, protocol := range protocols {
+				ports = append(ports, v1.ContainerPort{HostIP: ip(i), HostPort: int32(1 + i), Protocol: protocol})
+			}
+			p.Volume(v1.Volume{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{RBDImage: name, CephMonitors: []string{"m"}}}})
+		}
+		return p.ContainerPort(ports)
+	}
+	objects := []apiruntime.Object{node("a", "4").Obj()}
+	for n := range 8 {
+		objects = append(objects, large(fmt.Sprint("placed-", n), func(i int) string { return fmt.Sprintf("::%x:%x", n, i) }, v1.ProtocolUDP).Node("a").Obj())
+	}
+	s := of(t, withSpec(t, "./testdata/limit", "", "spec: {failurePolicy: Ignore}"), objects...)
+	wantDecision(t, s, large("p", func(int) string { return "" }, v1.ProtocolTCP, v1.ProtocolSCTP), fits)
 }

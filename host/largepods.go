@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// kube-scheduler's plugins go through a pod's lists for each node, or for each placed pod. With thousands of entries, one attempt
+// can take an hour. So an attempt with a large pod has largeAttempt, and run.MemberTime for each pod. Those that stall may take
+// run.LargeShare of the time for each namespace. Other pods have no deadline: others' objects can make their attempts slow.
+const largeAttempt = 10 * time.Second
+
+// largePods is the time of such attempts.
+type largePods struct {
+	deadline atomic.Pointer[deadline] // nil unless one is under way
+	shares   pace.Shares              // for the scheduling goroutine
+}
+
+type deadline struct {
+	at  time.Time
+	why error
+}
+
+func isLarge(pod *v1.Pod) bool { return run.Heavy(pod) || diskEntries(pod) > run.HeavyEntries }
+
+// spent says whether pods have to wait, also if no others do. Any that came a moment later would wait for their whole attempt.
+func (l *largePods) spent(pods []*v1.Pod) bool {
+	return len(pods) > 0 && l.shares.Spent(pods[0].Namespace) && slices.ContainsFunc(pods, isLarge)
+}
+
+func (l *largePods) begin(pods []*v1.Pod) {
+	if i := slices.IndexFunc(pods, isLarge); i >= 0 {
+		most := largeAttempt + time.Duration(len(pods))*run.MemberTime
+		why := fmt.Errorf("pod %s is large: want its attempt within %s, got no end; use fewer terms, volumes or ports", pods[i].Name, most)
+		l.deadline.Store(&deadline{time.Now().Add(most), why})
+	}
+}
+
+// end counts the delay that the attempt has caused.
+func (l *largePods) end(namespace string, delay time.Duration) {
+	if l.deadline.Swap(nil) != nil && delay > stallingAttempt {
+		l.shares.Took(namespace, time.Now().Add(-delay), delay)
+	}
+}
+
+// late is an error once the time is over, else nil.
+func (l *largePods) late() *fwk.Status {
+	if d := l.deadline.Load(); d != nil && !time.Now().Before(d.at) {
+		return fwk.AsStatus(d.why)
+	}
+	return nil
+}
+
+// bound is for steps in which plugins go through all nodes. They report success for what they have found until the context
+// ended, so late must follow.
+func (l *largePods) bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	if d := l.deadline.Load(); d != nil {
+		return context.WithDeadline(ctx, d.at)
+	}
+	return ctx, func() {}
+}
+
+// RunPreScorePlugins ends with the deadline.
+func (f *wrapped) RunPreScorePlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) *fwk.Status {
+	ctx, stop := f.way.largePods.bound(ctx)
+	defer stop()
+	status := f.Framework.RunPreScorePlugins(ctx, state, pod, nodes)
+	return cmp.Or(f.way.largePods.late(), status)
+}

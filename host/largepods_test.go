@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/run"
+)
+
+// crawling is a framework whose steps take an hour. Like upstream's, they report success if their context ends.
+type crawling struct{ framework.Framework }
+
+func crawl(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Hour):
+	}
+}
+
+func (crawling) RunPreFilterPlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
+	crawl(ctx)
+	return nil, nil, nil
+}
+
+func (crawling) RunFilterPluginsWithNominatedPods(context.Context, fwk.CycleState, *v1.Pod, fwk.NodeInfo) *fwk.Status {
+	time.Sleep(time.Second)
+	return nil
+}
+
+func (crawling) RunPreScorePlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ []fwk.NodeInfo) *fwk.Status {
+	crawl(ctx)
+	return nil
+}
+
+func (crawling) RunScorePlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ []fwk.NodeInfo) ([]fwk.NodePluginScores, *fwk.Status) {
+	crawl(ctx)
+	return nil, nil
+}
+
+func enlarge(pod *v1.Pod) { pod.Spec.Tolerations = make([]v1.Toleration, run.HeavyEntries+1) }
+
+func TestDeadlineOfLargePods(t *testing.T) {
+	for name, step := range map[string]func(context.Context, *wrapped, *v1.Pod) *fwk.Status{
+		"PreFilter": func(ctx context.Context, f *wrapped, pod *v1.Pod) *fwk.Status {
+			_, status, _ := f.RunPreFilterPlugins(ctx, framework.NewCycleState(), pod)
+			return status
+		},
+		"Filter": func(ctx context.Context, f *wrapped, pod *v1.Pod) (status *fwk.Status) {
+			for i := 0; i < 3600 && status == nil; i++ {
+				status = f.RunFilterPluginsWithNominatedPods(ctx, framework.NewCycleState(), pod, nil)
+			}
+			return status
+		},
+		"PreScore": func(ctx context.Context, f *wrapped, pod *v1.Pod) *fwk.Status {
+			return f.RunPreScorePlugins(ctx, framework.NewCycleState(), pod, nil)
+		},
+		"Score": func(ctx context.Context, f *wrapped, pod *v1.Pod) *fwk.Status {
+			_, status := f.RunScorePlugins(ctx, framework.NewCycleState(), pod, nil)
+			return status
+		},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "uub")
+			enlarge(l.pods[0])
+			l.pods[1].Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{CephMonitors: make([]string, run.HeavyEntries+1)}}}}
+			f := &wrapped{Framework: crawling{}, cycles: l.way.cycles, way: l.way}
+			for range l.pods {
+				pod, begun := l.next().Pod, time.Now()
+				status := step(t.Context(), f, pod)
+				took, large := time.Since(begun), pod.Namespace == "u"
+				if strings.Contains(status.Message(), "is large: want its attempt within 10.1s") != large || (took <= largeAttempt+time.Second) != large {
+					t.Errorf("pod %s: want a deadline: %t, got %v after %s", pod.Name, large, status, took)
+				}
+				l.Done(pod.UID)
+			}
+		})
+	}
+}
+
+// Large pods wait for their share also if nobody else is queued.
+func TestShareOfLargePods(t *testing.T) {
+	for name, c := range map[string]struct {
+		takes   time.Duration
+		large   bool
+		limited bool
+	}{"large and slow": {largeAttempt, true, true}, "large": {stallingAttempt, true, false}, "slow": {largeAttempt, false, false}} {
+		inBubble(t, name, func(t *testing.T) {
+			l, begun := newStreet(t, strings.Repeat("a", 100)), time.Now()
+			for _, pod := range l.pods {
+				if c.large {
+					enlarge(pod)
+				}
+			}
+			for range l.pods {
+				p := l.next()
+				time.Sleep(c.takes)
+				l.Done(p.Pod.UID)
+			}
+			share := float64(len(l.pods)) * c.takes.Seconds() / time.Since(begun).Seconds()
+			told := strings.Contains(strings.Join(l.handle.Events(), "\n"), "large pods of this namespace have taken too much time")
+			if share < 1.1*run.LargeShare != c.limited || told != c.limited {
+				t.Errorf("want the share limited: %t, got %.2f of the time, and an event: %t", c.limited, share, told)
+			}
+		})
+	}
+}
+
+// No further node is searched for victims.
+func TestDeadlineInPreemption(t *testing.T) {
+	inBubble(t, "late", func(t *testing.T) {
+		l := newStreet(t, "a")
+		enlarge(l.pods[0])
+		pod := l.next().Pod
+		time.Sleep(largeAttempt + run.MemberTime)
+		if _, _, status := (trying{host: l.gates[Name].(*Berth).host}).SelectVictimsOnNode(t.Context(), nil, pod, nil, nil, nil); !status.IsError() {
+			t.Errorf("want an error, got %v", status)
+		}
+	})
+}
