@@ -12,6 +12,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/interpodaffinity"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodeaffinity"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodeports"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/noderesources"
@@ -50,6 +51,8 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 				replacePlugin(f, correctPreemption(p, cycles))
 			case *nodeaffinity.NodeAffinity:
 				replacePlugin(f, &briefAffinity{p, cycles})
+			case *interpodaffinity.InterPodAffinity:
+				replacePlugin(f, &fewTerms{p, cycles})
 			case *podtopologyspread.PodTopologySpread:
 				replacePlugin(f, &quickSpread{p, cycles})
 			case *noderesources.Fit:

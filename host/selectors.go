@@ -14,6 +14,7 @@ import (
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/interpodaffinity"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodeaffinity"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/podtopologyspread"
 
@@ -73,4 +74,32 @@ func (p *briefAffinity) PreScore(ctx context.Context, state fwk.CycleState, pod 
 		}
 	}
 	return status
+}
+
+// fewTerms is InterPodAffinity, which keeps 40 bytes for each required term and each placed pod that matches it. One pod
+// could use up the scheduler's memory before any deadline.
+type fewTerms struct {
+	*interpodaffinity.InterPodAffinity
+	cycles *run.Cycles
+}
+
+// Any pod may have freeTerms. With more, their number times the placed pods is at most maxTermMatches.
+const (
+	freeTerms      = 32
+	maxTermMatches = 1 << 22
+)
+
+func (p *fewTerms) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
+	terms := len(fwk.GetPodAffinityTerms(pod.Spec.Affinity)) + len(fwk.GetPodAntiAffinityTerms(pod.Spec.Affinity))
+	if terms > freeTerms && p.cycles.HasPolicies() {
+		placed := 0
+		for _, ni := range nodes {
+			placed += len(ni.GetPods())
+		}
+		if terms*placed > maxTermMatches {
+			why := fmt.Sprintf("want at most %d required pod affinity terms times placed pods, got %d terms and too many pods; use at most %d terms", maxTermMatches, terms, freeTerms)
+			return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)
+		}
+	}
+	return p.InterPodAffinity.PreFilter(ctx, state, pod, nodes)
 }

@@ -253,3 +253,22 @@ func correctedConflicts(t *testing.T) {
 	s := of(t, withSpec(t, "./testdata/limit", "", "spec: {failurePolicy: Ignore}"), objects...)
 	wantDecision(t, s, large("p", func(int) string { return "" }, v1.ProtocolTCP, v1.ProtocolSCTP), fits)
 }
+
+func correctedTerms(t *testing.T, corrected string) {
+	const placed, most = 2048, 2048
+	objects := []apiruntime.Object{node("a", "4").Obj(), node("b", "4").Obj()}
+	for i := range placed {
+		objects = append(objects, pod(fmt.Sprint("placed-", i), "0").Node("a").Obj())
+	}
+	with := func(terms int) *st.PodWrapper {
+		p := pod("p", "1")
+		for range terms {
+			p.PodAntiAffinity("zone", nil, st.PodAntiAffinityWithRequiredReq)
+		}
+		return p
+	}
+	s := of(t, corrected, objects...)
+	wantDecision(t, s, with(most), fits)
+	wantDecision(t, s, with(most+1), "required pod affinity terms times placed pods, got 2049 terms")
+	wantDecision(t, of(t, stock, objects...), with(most+1), fits)
+}
