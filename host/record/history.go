@@ -158,7 +158,7 @@ func (h *history) write(w *writer) error {
 
 func nodeObject(node *v1.Node) Object {
 	n := *node
-	n.TypeMeta, n.ManagedFields = nodeKind, nil
+	n.TypeMeta, n.ManagedFields, n.Annotations = nodeKind, nil, withoutManifest(n.Annotations)
 	return Object{Node: &n}
 }
 

@@ -30,7 +30,7 @@ func TestUnread(t *testing.T) {
 	}
 	set := &unstructured.Unstructured{Object: fields}
 	Trim(set)
-	for _, o := range []Object{podObject(p), {Other: set}} {
+	for _, o := range []Object{podObject(p), nodeObject(&v1.Node{ObjectMeta: p.ObjectMeta}), {Other: set}} {
 		if text, err := json.Marshal(o); err != nil || strings.Contains(string(text), "secret") || !strings.Contains(string(text), "kept") {
 			t.Errorf("want only the other annotation, got %s, %v", text, err)
 		}
