@@ -17,7 +17,7 @@ import (
 )
 
 // kube-scheduler compares each of a pod's host ports with each address of a node, and each of its disks with each volume there.
-// One node can take an hour, and no deadline ends that. With more than fewCompared, Berth gets the same result from an index.
+// One node can take an hour, and no deadline ends that. Berth gets the same result from an index, unless the ports are few.
 const fewCompared = 8
 
 // quickPorts is NodePorts.
@@ -57,7 +57,7 @@ func portsTaken(wanted []v1.ContainerPort, used fwk.HostPortInfo) bool {
 }
 
 func (p *ownNamespace) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
-	if !p.cycles.HasPolicies() || diskEntries(pod) <= fewCompared {
+	if !p.cycles.HasPolicies() || diskEntries(pod) == 0 { // even one monitor is hashed again for each volume of the node
 		return p.VolumeRestrictions.Filter(ctx, state, pod, ni)
 	}
 	if disksTaken(pod, ni.GetPods()) {

@@ -5,6 +5,8 @@ package host
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -72,5 +74,20 @@ func TestSameConflicts(t *testing.T) {
 		if min(rejected[true], rejected[false]) < 1000 {
 			t.Errorf("%s: want both results often, got %v", c.stock.Name(), rejected)
 		}
+	}
+}
+
+// The pod doesn't count as large. kube-scheduler's plugin needs more than a quarter of an hour for this node.
+func TestLongMonitor(t *testing.T) {
+	with := func(n int, monitor string) *v1.Pod {
+		v := v1.Volume{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{CephMonitors: []string{monitor}}}}
+		return &v1.Pod{Spec: v1.PodSpec{Volumes: slices.Repeat([]v1.Volume{v}, n)}}
+	}
+	h, _, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", abi.Filter)))
+	p, state := &ownNamespace{&volumerestrictions.VolumeRestrictions{}, &h.cycles}, framework.NewCycleState()
+	pod, ni := with(1, strings.Repeat("m", 32<<20)), framework.NewNodeInfo(slices.Repeat([]*v1.Pod{with(20_000, "m")}, 100)...)
+	p.PreFilter(t.Context(), state, pod, nil)
+	if status := p.Filter(t.Context(), state, pod, ni); !status.IsSuccess() {
+		t.Errorf("want no conflict, got %v", status)
 	}
 }
