@@ -14,11 +14,12 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
 // kube-scheduler's plugins go through a pod's lists for each node, or for each placed pod. With thousands of entries, one attempt
-// can take an hour. So an attempt with a large pod has largeAttempt, and run.MemberTime for each pod. Those that stall may take
+// can take an hour. So an attempt with a large pod has largeAttempt. Those that stall may take
 // run.LargeShare of the time for each namespace. Other pods have no deadline: others' objects can make their attempts slow.
 const largeAttempt = 10 * time.Second
 
@@ -42,7 +43,10 @@ func (l *largePods) spent(pods []*v1.Pod) bool {
 
 func (l *largePods) begin(pods []*v1.Pod) {
 	if i := slices.IndexFunc(pods, isLarge); i >= 0 {
-		most := largeAttempt + time.Duration(len(pods))*run.MemberTime
+		most := largeAttempt
+		if queue.InGroup(pods[i]) { // a policy's own limit comes first, because that keeps what was found
+			most += run.GroupTime + time.Duration(len(pods))*run.MemberTime
+		}
 		why := fmt.Errorf("pod %s is large: want its attempt within %s, got no end; use fewer terms, volumes or ports", pods[i].Name, most)
 		l.deadline.Store(&deadline{time.Now().Add(most), why})
 	}

@@ -10,7 +10,10 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuregatetesting "k8s.io/component-base/featuregate/testing"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
@@ -77,7 +80,7 @@ func TestDeadlineOfLargePods(t *testing.T) {
 				pod, begun := l.next().Pod, time.Now()
 				status := step(t.Context(), f, pod)
 				took, large := time.Since(begun), pod.Namespace == "u"
-				if strings.Contains(status.Message(), "is large: want its attempt within 10.1s") != large || (took <= largeAttempt+time.Second) != large {
+				if strings.Contains(status.Message(), "is large: want its attempt within 10s") != large || (took <= largeAttempt+time.Second) != large {
 					t.Errorf("pod %s: want a deadline: %t, got %v after %s", pod.Name, large, status, took)
 				}
 				l.Done(pod.UID)
@@ -120,9 +123,26 @@ func TestDeadlineInPreemption(t *testing.T) {
 		l := newStreet(t, "a")
 		enlarge(l.pods[0])
 		pod := l.next().Pod
-		time.Sleep(largeAttempt + run.MemberTime)
+		time.Sleep(largeAttempt)
 		if _, _, status := (trying{host: l.gates[Name].(*Berth).host}).SelectVictimsOnNode(t.Context(), nil, pod, nil, nil, nil); !status.IsError() {
 			t.Errorf("want an error, got %v", status)
+		}
+	})
+}
+
+// A policy's sets of nodes end after its time, and the group gets the best so far. The deadline would discard these.
+func TestDeadlineOfGroups(t *testing.T) {
+	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "group", func(t *testing.T) {
+		var l largePods
+		pod := &v1.Pod{Spec: v1.PodSpec{SchedulingGroup: &v1.PodSchedulingGroup{PodGroupName: new("g")}}}
+		enlarge(pod)
+		l.begin([]*v1.Pod{pod})
+		if time.Sleep(run.GroupTime + run.MemberTime + time.Second); l.late() != nil {
+			t.Errorf("want time left after that of a policy, got %v", l.late())
+		}
+		if time.Sleep(largeAttempt); l.late() == nil {
+			t.Error("want an end, got none")
 		}
 	})
 }
