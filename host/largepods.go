@@ -31,7 +31,7 @@ type largePods struct {
 
 type deadline struct {
 	at  time.Time
-	why error
+	why string
 }
 
 func isLarge(pod *v1.Pod) bool { return run.Heavy(pod) || diskEntries(pod) > run.HeavyEntries }
@@ -47,7 +47,7 @@ func (l *largePods) begin(pods []*v1.Pod) {
 		if queue.InGroup(pods[i]) { // a policy's own limit comes first, because that keeps what was found
 			most += run.GroupTime + time.Duration(len(pods))*run.MemberTime
 		}
-		why := fmt.Errorf("pod %s is large: want its attempt within %s, got no end; use fewer terms, volumes or ports", pods[i].Name, most)
+		why := fmt.Sprintf("pod %s is large: want its attempt within %s, got no end; use fewer terms, volumes or ports", pods[i].Name, most)
 		l.deadline.Store(&deadline{time.Now().Add(most), why})
 	}
 }
@@ -62,7 +62,7 @@ func (l *largePods) end(namespace string, delay time.Duration) {
 // late is an error once the time is over, else nil.
 func (l *largePods) late() *fwk.Status {
 	if d := l.deadline.Load(); d != nil && !time.Now().Before(d.at) {
-		return fwk.AsStatus(d.why)
+		return run.AsForeign(d.why) // the placed pods of others take a part of the time
 	}
 	return nil
 }

@@ -146,3 +146,19 @@ func TestDeadlineOfGroups(t *testing.T) {
 		}
 	})
 }
+
+// Large placed pods of others can make an attempt late. The pod may have evicted for its nomination.
+func TestLatePodKeepsNomination(t *testing.T) {
+	inBubble(t, "late", func(t *testing.T) {
+		l := newStreet(t, "a")
+		enlarge(l.pods[0])
+		p := l.next()
+		time.Sleep(largeAttempt)
+		handle := l.tidying(nil, func(_ context.Context, _ framework.Framework, _ *framework.QueuedPodInfo, _ *fwk.Status, change *fwk.NominatingInfo, _ time.Time) {
+			if change.Mode() != fwk.ModeNoop {
+				t.Errorf("want the nomination kept, got %+v", change)
+			}
+		})
+		handle(t.Context(), nil, p, l.way.largePods.late(), &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride}, time.Now())
+	})
+}

@@ -148,7 +148,7 @@ func (cp *CyclePolicy) OnFault(p abi.Point, f *guest.Fault) *fwk.Status {
 		if cp.inGroup != nil {
 			cp.inGroup.disturbed.Store(true)
 		}
-		return fwk.AsStatus(foreignError(cp.Name + ": " + why))
+		return AsForeign(cp.Name + ": " + why)
 	case !ignored:
 		return fwk.NewStatus(fwk.Error, cp.Name+": "+why)
 	}
@@ -159,6 +159,9 @@ func (cp *CyclePolicy) OnFault(p abi.Point, f *guest.Fault) *fwk.Status {
 type foreignError string
 
 func (e foreignError) Error() string { return string(e) }
+
+// AsForeign is an error that another namespace may have caused.
+func AsForeign(why string) *fwk.Status { return fwk.AsStatus(foreignError(why)) }
 
 // Foreign says whether a status stems from a fault that another namespace caused. That may cost a pod one attempt, and nothing else.
 func Foreign(status *fwk.Status) bool {
@@ -175,7 +178,7 @@ func (c *Cycle) Traced(status *fwk.Status) *fwk.Status {
 	defer c.Cycles.mu.Unlock()
 	for _, policy := range c.group.time.took {
 		if policy.disturbed.Load() {
-			return fwk.AsStatus(foreignError(status.Message())).WithPlugin(status.Plugin())
+			return AsForeign(status.Message()).WithPlugin(status.Plugin())
 		}
 	}
 	return status
