@@ -61,9 +61,6 @@ func (s *claimSelectors) named(claims []*resourceapi.ResourceClaim) (ofClaims, o
 			ofClaims, classes[r.DeviceClassName] = append(ofClaims, r.Selectors...), true
 		}
 	}
-	if len(ofClaims) == 0 {
-		return nil, nil
-	}
 	for name := range classes {
 		if class, err := s.classes.Get(name); err == nil { // else the allocator reports it
 			ofClasses = append(ofClasses, class.Spec.Selectors...)

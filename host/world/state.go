@@ -124,6 +124,9 @@ func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl t
 		k.full = true
 		return false, fmt.Errorf("action state: want at most %d bytes in all, got %d: %q is not kept", most, size, key)
 	}
+	if namespace == allHints && known && size <= k.bytes { // or a full share would keep it outdated
+		namespace = old.owner
+	}
 	own := k.owned[namespace] + len(key) + len(record)
 	if known && old.owner == namespace {
 		own -= len(key) + len(old.record)
@@ -155,7 +158,7 @@ func (s *policyState) putFor(namespace, policy, key string, record []byte, ttl t
 }
 
 func ownerName(owner string) string {
-	if owner == ofHints {
+	if owner == allHints {
 		return owner
 	}
 	return "namespace " + owner
@@ -252,9 +255,9 @@ func checkState(_ *Asking, v abi.Value) error {
 	return nil
 }
 
-// ofHints owns the values that are stored in queueing_hint. They may be about anybody's event, which would else use up
+// allHints owns the values that are stored in queueing_hint. They may be about anybody's event, which would else use up
 // the shares of all namespaces that have pending pods.
-const ofHints = "all calls of queueing_hint"
+const allHints = "all calls of queueing_hint"
 
 // keepState keeps what an intent state asks for. What is kept while
 // a pod is being decided on wakes no other pod: two that turn each other's state
@@ -274,7 +277,7 @@ func keepState(a *Asking, v abi.Value) {
 	ttl, _ := v.Get("ttl_ns")
 	owner := a.Namespace
 	if a.Point == abi.QueueingHint {
-		owner = ofHints
+		owner = allHints
 	}
 	changed, err := a.World.State.putFor(owner, a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), a.World.Clock(), int(a.Client.Policy.Limits.State))
 	if err != nil {

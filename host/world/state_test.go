@@ -314,4 +314,7 @@ func TestHintsHaveOwnShare(t *testing.T) {
 	if !strings.Contains(logged, "kept for all calls of queueing_hint") || !keep(abi.Reserve, "honest/first") {
 		t.Errorf("want only the share of hints used up, got %q", logged)
 	}
+	if changed, err := w.State.putFor(allHints, "p", "honest/first", make([]byte, 1000), 0, w.Clock(), int(c.Policy.Limits.State)); !changed {
+		t.Errorf("want a hint to update a value that doesn't grow, got %v", err)
+	}
 }
