@@ -52,7 +52,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 			case *nodeaffinity.NodeAffinity:
 				replacePlugin(f, &briefAffinity{p, cycles})
 			case *interpodaffinity.InterPodAffinity:
-				replacePlugin(f, &fewTerms{p, cycles})
+				replacePlugin(f, &fewTerms{p, cycles, f.SharedInformerFactory().Core().V1().Namespaces().Lister()})
 			case *podtopologyspread.PodTopologySpread:
 				replacePlugin(f, &quickSpread{p, cycles})
 			case *noderesources.Fit:

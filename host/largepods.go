@@ -19,8 +19,8 @@ import (
 )
 
 // kube-scheduler's plugins go through a pod's lists for each node, or for each placed pod. With thousands of entries, one attempt
-// can take an hour. So an attempt with a large pod has largeAttempt. Those that stall may take
-// run.LargeShare of the time for each namespace. Other pods have no deadline: others' objects can make their attempts slow.
+// can take an hour. So an attempt with a large pod has largeAttempt, and those that stall have run.LargeShare of the time per
+// namespace. Other pods have no deadline: others' objects can make their attempts slow.
 const largeAttempt = 10 * time.Second
 
 // largePods is the time of such attempts.
@@ -47,7 +47,7 @@ func (l *largePods) begin(pods []*v1.Pod) {
 		if queue.InGroup(pods[i]) { // a policy's own limit comes first, because that keeps what was found
 			most += run.GroupTime + time.Duration(len(pods))*run.MemberTime
 		}
-		why := fmt.Sprintf("pod %s is large: want its attempt within %s, got no end; use fewer terms, volumes or ports", pods[i].Name, most)
+		why := fmt.Sprintf("pod %s is large: want its attempt within %s, got a longer one; use fewer terms, volumes or ports, or faster policies", pods[i].Name, most)
 		l.deadline.Store(&deadline{time.Now().Add(most), why})
 	}
 }

@@ -10,8 +10,10 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/interpodaffinity"
@@ -19,6 +21,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/podtopologyspread"
 
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // quickSpread is PodTopologySpread, which copies and sorts a selector for each of its expressions when it
@@ -76,30 +79,44 @@ func (p *briefAffinity) PreScore(ctx context.Context, state fwk.CycleState, pod 
 	return status
 }
 
-// fewTerms is InterPodAffinity, which keeps 40 bytes for each required term and each placed pod that matches it. One pod
-// could use up the scheduler's memory before any deadline.
+// fewTerms is InterPodAffinity. It keeps an entry for each required term and each placed pod that matches, and for each term and
+// each namespace that it selects. One pod could use up the scheduler's memory before any deadline.
 type fewTerms struct {
 	*interpodaffinity.InterPodAffinity
-	cycles *run.Cycles
+	cycles     *run.Cycles
+	namespaces corelisters.NamespaceLister
 }
 
-// Any pod may have freeTerms. With more, their number times the placed pods is at most maxTermMatches.
 const (
-	freeTerms      = 32
 	maxTermMatches = 1 << 22
+	freeTerms      = 32 // may be required in a cluster of any size
 )
 
 func (p *fewTerms) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
-	terms := len(fwk.GetPodAffinityTerms(pod.Spec.Affinity)) + len(fwk.GetPodAntiAffinityTerms(pod.Spec.Affinity))
-	if terms > freeTerms && p.cycles.HasPolicies() {
+	if pod.Spec.Affinity != nil && p.cycles.HasPolicies() {
+		if err := p.check(pod.Spec.Affinity, nodes); err != nil {
+			return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
+		}
+	}
+	return p.InterPodAffinity.PreFilter(ctx, state, pod, nodes)
+}
+
+// check names no number of the cluster, or each attempt would write a new status.
+func (p *fewTerms) check(a *v1.Affinity, nodes []fwk.NodeInfo) error {
+	if terms := len(fwk.GetPodAffinityTerms(a)) + len(fwk.GetPodAntiAffinityTerms(a)); terms > freeTerms {
 		placed := 0
 		for _, ni := range nodes {
 			placed += len(ni.GetPods())
 		}
 		if terms*placed > maxTermMatches {
-			why := fmt.Sprintf("want at most %d required pod affinity terms times placed pods, got %d terms and too many pods; use at most %d terms", maxTermMatches, terms, freeTerms)
-			return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)
+			return fmt.Errorf("pod affinity: want required terms times placed pods to be at most %d, got %d terms; use fewer", maxTermMatches, terms)
 		}
 	}
-	return p.InterPodAffinity.PreFilter(ctx, state, pod, nodes)
+	if entries := view.NamespaceEntries(a); entries > 0 {
+		all, _ := p.namespaces.List(labels.Everything()) // a cache has no errors
+		if entries*len(all) > maxTermMatches {
+			return fmt.Errorf("pod affinity: want entries of namespace selectors times namespaces to be at most %d, got %d entries; use fewer", maxTermMatches, entries)
+		}
+	}
+	return nil
 }

@@ -258,7 +258,12 @@ func correctedTerms(t *testing.T, corrected string) {
 	const placed, most = 2048, 2048
 	objects := []apiruntime.Object{node("a", "4").Obj(), node("b", "4").Obj()}
 	for i := range placed {
-		objects = append(objects, pod(fmt.Sprint("placed-", i), "0").Node("a").Obj())
+		objects = append(objects, pod(fmt.Sprint("placed-", i), "0").Node("a").Obj(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("ns-", i)}})
+	}
+	selecting := func(entries int) *st.PodWrapper {
+		p := pod("p", "1").PodAffinity("zone", nil, st.PodAffinityWithPreferredReq)
+		p.Spec.Affinity.PodAffinity.PreferredDuringSchedulingIgnoredDuringExecution[0].PodAffinityTerm.NamespaceSelector = without(entries)
+		return p
 	}
 	with := func(terms int) *st.PodWrapper {
 		p := pod("p", "1")
@@ -269,6 +274,8 @@ func correctedTerms(t *testing.T, corrected string) {
 	}
 	s := of(t, corrected, objects...)
 	wantDecision(t, s, with(most), fits)
-	wantDecision(t, s, with(most+1), "required pod affinity terms times placed pods, got 2049 terms")
+	wantDecision(t, s, with(most+1), "times placed pods to be at most 4194304, got 2049 terms")
+	wantDecision(t, s, selecting(most/2), fits)
+	wantDecision(t, s, selecting(most+1), "times namespaces to be at most 4194304, got 2049 entries")
 	wantDecision(t, of(t, stock, objects...), with(most+1), fits)
 }

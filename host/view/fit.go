@@ -170,6 +170,14 @@ func (t term) entries(most int) int {
 	return 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector, most) + selectorEntries(t.NamespaceSelector, most)
 }
 
+// NamespaceEntries counts the keys and values in the namespace selectors of affinity terms.
+func NamespaceEntries(a *v1.Affinity) (n int) {
+	for t := range termsOf(a) {
+		n += selectorEntries(t.NamespaceSelector, math.MaxInt)
+	}
+	return n
+}
+
 func selectorEntries(s *metav1.LabelSelector, most int) int {
 	if s == nil {
 		return 0
