@@ -38,7 +38,7 @@ func TestRejectedInSets(t *testing.T) {
 	const sets, pods, nodes = 24, 256, 7 * 64 // a pod counts 8 times, so 16 sets reach the limit
 	for code, want := range map[fwk.Code]int{fwk.Success: 16, fwk.Wait: sets} {
 		h, _, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", abi.GeneratePlacements)))
-		f := &wrapped{Framework: fullSets{node: fwk.NewStatus(fwk.Unschedulable), set: fwk.NewStatus(code)}, cycles: &h.cycles}
+		f := &wrapped{Framework: fullSets{node: fwk.NewStatus(fwk.Unschedulable), set: fwk.NewStatus(code)}, cycles: &h.cycles, way: &way{largePods: &h.largePods}}
 		group, list, tried := framework.NewCycleState(), hosttest.Nodes("n"), 0
 		inGroup := func() *framework.CycleState {
 			state := framework.NewCycleState()
