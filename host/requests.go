@@ -105,6 +105,9 @@ func (q *requests) inTurn(r *http.Request) (*http.Response, error) {
 			}
 		}
 	}
+	if q.way != nil && q.shared() && r.Method == http.MethodPatch && q.targetOf(r).resource == "podgroups" {
+		return q.way.writeOfGroup(r, q.next)
+	}
 	return q.next.RoundTrip(r)
 }
 

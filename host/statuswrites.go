@@ -109,6 +109,16 @@ func (w *way) writeInTime(pod *v1.Pod, r *http.Request, next http.RoundTripper) 
 	return nil, fmt.Errorf("want an answer within %s, got none; the request goes on while other pods are tried", writeInCycle)
 }
 
+// writeOfGroup sends the status of a PodGroup, which ends its attempt. It counts as that of the first pod.
+func (w *way) writeOfGroup(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+	pods := w.times.Lock().pods
+	if w.times.Unlock(); len(pods) == 0 { // the attempt began without policies
+		return next.RoundTrip(r)
+	}
+	defer func(begun time.Time) { w.wrote(pods[0].UID, time.Since(begun)) }(time.Now())
+	return w.writeInTime(pods[0], r, next)
+}
+
 // retried are the answers after which kube-scheduler sends a status again. A pod without one is hidden from autoscalers.
 var retried = []int{http.StatusConflict, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusServiceUnavailable}
 

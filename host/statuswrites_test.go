@@ -13,8 +13,12 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	"k8s.io/client-go/util/flowcontrol"
+	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
@@ -118,4 +122,43 @@ func TestManySlowWrites(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 	})
+}
+
+// The status of a PodGroup is written at the end of its attempt, also if all its pods got nodes.
+func TestSlowGroupStatus(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	for name, c := range map[string]struct {
+		takes        time.Duration
+		fits, behind bool
+	}{
+		"ordinary groups":       {takes: ordinaryWrite, fits: true},
+		"large groups":          {takes: writeInCycle / 2, behind: true},
+		"large groups that fit": {takes: writeInCycle / 2, fits: true, behind: true},
+		"very large groups":     {takes: time.Minute, fits: true, behind: true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			const groups = 30
+			l, before := newStreet(t, strings.Repeat("a", groups)+"b"), 0
+			j := l.limited()
+			j.next, j.way, j.lanes.Rate = slowServer{c.takes, http.StatusOK}, l.way, flowcontrol.NewFakeAlwaysRateLimiter()
+			for ; ; before++ {
+				group, err := l.way.next(klog.Background())
+				if l.must(err); group.GetNamespace() != "a" {
+					break
+				}
+				if c.fits {
+					l.wrap(permitting{}).RunPermitPlugins(t.Context(), framework.NewCycleState(), l.pods[before], "n")
+				} else {
+					l.fail(group)
+				}
+				if _, took, _ := j.send(http.MethodPatch, "/apis/g/v/namespaces/a/podgroups/"+group.GetName()+"/status"); took > writeInCycle {
+					t.Fatalf("want a wait of at most %s, got %s", writeInCycle, took)
+				}
+			}
+			if before < groups != c.behind {
+				t.Errorf("want the other namespace early %t, got it after %d groups", c.behind, before)
+			}
+			time.Sleep(time.Minute)
+		})
+	}
 }
