@@ -153,11 +153,12 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ah
 
 // putBack returns a pod to the queue, unless it is gone or bound. Its callers have checked that, but then parsed the pod,
 // for as long as its owner likes. The queue ignores a deletion meanwhile, and behind a gate the pod would stay for ever.
+// So would a terminating member: an update may have added it already, and its end removes only one copy.
 func (w *way) putBack(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
 	if w.cycles.HasPolicies() {
 		w.deleting.RLock()
 		defer w.deleting.RUnlock()
-		if w.stillQueued(pod.Pod) == nil {
+		if now := w.stillQueued(pod.Pod); now == nil || deleted(now) && queue.InGroup(now) {
 			w.queue.Done(pod.Pod.UID)
 			return nil
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
@@ -83,6 +84,27 @@ func TestMemberReturnsOnce(t *testing.T) {
 		})
 		if pending, _ := l.PendingPods(); len(pending) != 1 || pending[0].ResourceVersion != "new" {
 			t.Errorf("want only the new version queued, got %d pods", len(pending))
+		}
+	})
+}
+
+// A member that is deleted in PreBind isn't assumed any more, so an update adds it to the queue. Its end removes only one copy.
+func TestDeletedMemberLeavesNoCopy(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "a")
+		group, err := l.Pop(klog.Background())
+		l.must(err)
+		l.must(l.SchedulingQueue.AddAttemptedPodGroupIfNeeded(klog.Background(), group.(*framework.QueuedPodGroupInfo), 0, nil))
+		l.Done(l.pods[0].UID)
+		l.edit(func(now *v1.Pod) { now.DeletionTimestamp = new(metav1.Now()) })
+		group.ForEachPodInfo(func(member *framework.QueuedPodInfo) bool {
+			l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), member, 0))
+			return true
+		})
+		l.Delete(klog.Background(), l.pods[0])
+		if pending, _ := l.PendingPods(); len(pending) != 0 {
+			t.Errorf("want an empty queue, got %d pods", len(pending))
 		}
 	})
 }
