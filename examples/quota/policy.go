@@ -4,7 +4,11 @@
 // what others leave unused up to a maximum, and gives it back when they need it.
 package main
 
-import "github.com/berth-scheduler/berth/guest-sdk/berth"
+import (
+	"strconv"
+
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
+)
 
 var policy = berth.Policy{
 	Name:    "quota",
@@ -172,7 +176,7 @@ func broken(object berth.Object) bool {
 		list := object.Get("spec", side)
 		for i := range list.Len() {
 			name := list.Key(i)
-			if _, ok := parse(name, list.At(i).Text()); !ok || i >= maxResources || len(name) > maxNameBytes {
+			if _, ok := parse(name, list.At(i)); !ok || i >= maxResources || len(name) > maxNameBytes {
 				return true
 			}
 		}
@@ -186,8 +190,8 @@ func newQuota(namespace berth.ID, spec berth.Object, pod berth.Pod) quota {
 	q := quota{namespace: namespace}
 	for r := range pod.Resources().All() {
 		name := r.Name().String()
-		least, hasMin := parse(name, spec.Get("min", name).Text())
-		most, hasMax := parse(name, spec.Get("max", name).Text())
+		least, hasMin := parse(name, spec.Get("min", name))
+		most, hasMax := parse(name, spec.Get("max", name))
 		if !hasMax {
 			most = unlimited
 		}
@@ -199,7 +203,11 @@ func newQuota(namespace berth.ID, spec berth.Object, pod berth.Pod) quota {
 }
 
 // parse reads an amount as the scheduler counts it: CPU in millicores.
-func parse(resource, text string) (int64, bool) {
+func parse(resource string, amount berth.Object) (int64, bool) {
+	text := amount.Text()
+	if text == "" && amount.Exists() && amount.Int() >= 0 { // the CRD also takes integers
+		text = strconv.FormatInt(amount.Int(), 10)
+	}
 	if len(text) > maxAmountBytes {
 		return 0, false
 	}
