@@ -21,6 +21,8 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
+	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -106,4 +108,26 @@ func TestUnreadableObjects(t *testing.T) {
 func app(set *unstructured.Unstructured) string {
 	label, _, _ := unstructured.NestedString(set.Object, "spec", "template", "metadata", "labels", "app")
 	return label
+}
+
+// A JSON patch makes such an annotation too long.
+func TestNominationWithInvalidText(t *testing.T) {
+	w := newWorld(t)
+	config := rest.CopyConfig(cluster.Config)
+	config.ContentType = runtime.ContentTypeProtobuf
+	client := kubernetes.NewForConfigOrDie(config)
+	api, pod := client.CoreV1().Pods(w.name), w.pod("p", "a")
+	pod.Annotations = map[string]string{"a": strings.Repeat("\xff", 100_000)}
+	pod, err := api.Create(w.ctx, pod, metav1.CreateOptions{})
+	w.check(err)
+	pod.Status.NominatedNodeName = "n"
+	_, err = api.UpdateStatus(w.ctx, pod, metav1.UpdateOptions{})
+	w.check(err)
+	for _, c := range []struct{ clear, want string }{{"other", "n"}, {"n", ""}} {
+		w.check(evictor.ClearNomination(w.ctx, &hosttest.Handle{Client: client}, pod, c.clear))
+		now, err := api.Get(w.ctx, pod.Name, metav1.GetOptions{})
+		if w.check(err); now.Status.NominatedNodeName != c.want {
+			t.Errorf("without node %s: want the nomination %q, got %q", c.clear, c.want, now.Status.NominatedNodeName)
+		}
+	}
 }
