@@ -79,8 +79,8 @@ func (w *claimWriter) send(r *http.Request, to target, next func(*http.Request) 
 
 // measure fails if the claims have grown too much since Reserve. The pod would keep them while it waits for its volumes.
 func (w *claimWriter) measure(answer *http.Response) (*http.Response, error) {
-	size, err := buffer(answer)
-	w.last = size
+	body, err := buffer(answer)
+	w.last = len(body)
 	if err = cmp.Or(err, w.admit(w.read+w.last)); err != nil {
 		return nil, err
 	}

@@ -112,11 +112,11 @@ func (q *requests) inTurn(r *http.Request) (*http.Response, error) {
 }
 
 // buffer reads an answer's body into memory.
-func buffer(answer *http.Response) (size int, _ error) {
+func buffer(answer *http.Response) ([]byte, error) {
 	body, err := io.ReadAll(answer.Body)
 	err = cmp.Or(err, answer.Body.Close())
 	answer.Body = io.NopCloser(bytes.NewReader(body))
-	return len(body), err
+	return body, err
 }
 
 // shared says whether requests take turns.

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +80,7 @@ func (w *way) writeInTime(pod *v1.Pod, r *http.Request, next http.RoundTripper) 
 		defer cancel()
 		var err error
 		if answer, err = next.RoundTrip(r.WithContext(ctx)); err == nil {
-			_, err = buffer(answer) // before its context ends
+			err = readStatusAnswer(answer) // before its context ends
 		}
 		done <- err
 	}()
@@ -107,6 +108,19 @@ func (w *way) writeInTime(pod *v1.Pod, r *http.Request, next http.RoundTripper) 
 		}
 	}()
 	return nil, fmt.Errorf("want an answer within %s, got none; the request goes on while other pods are tried", writeInCycle)
+}
+
+var errNoRoom = errors.New("want room for the status, got an object that is too large for etcd")
+
+// readStatusAnswer makes an error of the answer that an object is too large. The API server calls that an internal error, so
+// kube-scheduler would send the status three more times, and sleep for 0.3 seconds in between.
+func readStatusAnswer(answer *http.Response) error {
+	body, err := buffer(answer)
+	says := func(text string) bool { return bytes.Contains(body, []byte(text)) }
+	if answer.StatusCode == http.StatusInternalServerError && (says("request is too large") || says("message larger than max")) {
+		return errNoRoom
+	}
+	return err
 }
 
 // writeOfGroup sends the status of a PodGroup, which ends its attempt. It counts as that of the first pod.

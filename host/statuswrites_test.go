@@ -9,17 +9,22 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -100,6 +105,57 @@ func TestSlowWriteFails(t *testing.T) {
 			_, _ = l.failOn(slowServer{2 * writeInCycle, code}, p)
 			if l.next(); time.Since(begun) < time.Minute != soon {
 				t.Errorf("want the next attempt soon: %t, got it after %s", soon, time.Since(begun))
+			}
+		})
+	}
+}
+
+// refusingServer answers with an internal error, and counts the requests.
+type refusingServer struct {
+	takes    time.Duration
+	why      string
+	requests atomic.Int32
+}
+
+func (s *refusingServer) RoundTrip(*http.Request) (*http.Response, error) {
+	s.requests.Add(1)
+	time.Sleep(s.takes)
+	body := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","code":500,"message":%q}`, s.why)
+	return &http.Response{StatusCode: http.StatusInternalServerError, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+// The status of a pod that has no room for it is sent once. The pod then waits for an event.
+func TestStatusWithoutRoom(t *testing.T) {
+	const etcd, grpc = "etcdserver: request is too large", "rpc error: code = ResourceExhausted desc = trying to send message larger than max (3 vs. 2)"
+	for name, c := range map[string]struct {
+		takes    time.Duration
+		why      string
+		requests int32
+		soon     bool
+	}{
+		"quick":               {ordinaryWrite, etcd, 1, false},
+		"larger limit":        {ordinaryWrite, grpc, 1, false},
+		"slow":                {2 * writeInCycle, etcd, 1, false},
+		"another error":       {ordinaryWrite, "etcdserver: leader changed", 4, false},
+		"another error, slow": {2 * writeInCycle, "etcdserver: leader changed", 1, true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, server := newStreet(t, "u"), &refusingServer{takes: c.takes, why: c.why}
+			j := l.limited()
+			j.next, j.way, j.lanes.Rate = server, l.way, flowcontrol.NewFakeAlwaysRateLimiter()
+			client := kubernetes.NewForConfigOrDie(&rest.Config{Host: "http://server" + proxied, Transport: j.requests, QPS: -1})
+			p, begun := l.next(), time.Now()
+			go l.desk.Waker.Run(t.Context())
+			p.UnschedulablePlugins = sets.New("NodeResourcesFit")
+			l.way.writes.around(func(ctx context.Context, _ framework.Framework, _ *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+				_ = util.PatchPodStatus(ctx, client, p.Pod.Name, p.Pod.Namespace, nil, &v1.PodStatus{Message: "no node"})
+			})(t.Context(), nil, p, nil, nil, time.Now())
+			if got := server.requests.Load(); got != c.requests {
+				t.Errorf("want %d requests, got %d in %s", c.requests, got, time.Since(begun))
+			}
+			if l.next(); time.Since(begun) < time.Minute != c.soon {
+				t.Errorf("want the next attempt soon: %t, got it after %s", c.soon, time.Since(begun))
 			}
 		})
 	}
