@@ -94,7 +94,11 @@ const (
 
 func (p *fewTerms) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
 	if pod.Spec.Affinity != nil && p.cycles.HasPolicies() {
-		if err := p.check(pod.Spec.Affinity, nodes); err != nil {
+		err := p.check(pod.Spec.Affinity, nodes)
+		if err == nil && state.IsPodGroupSchedulingCycle() {
+			err = p.addToGroup(state.GetPodGroupSchedulingCycle(), pod.Spec.Affinity)
+		}
+		if err != nil {
 			return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
 		}
 	}
@@ -118,5 +122,30 @@ func (p *fewTerms) check(a *v1.Affinity, nodes []fwk.NodeInfo) error {
 			return fmt.Errorf("pod affinity: want entries of namespace selectors times namespaces to be at most %d, got %d entries; use fewer", maxTermMatches, entries)
 		}
 	}
+	return nil
+}
+
+// selected is how many namespaces the terms of a group's pods have selected. The scheduler keeps the state of each
+// pod, in each set of nodes that fits, until the attempt ends.
+type selected int
+
+const selectedKey fwk.StateKey = "berth-selected-namespaces"
+
+func (s selected) Clone() fwk.StateData { return s }
+
+func (p *fewTerms) addToGroup(group fwk.PodGroupCycleState, a *v1.Affinity) error {
+	noted, _ := group.Read(selectedKey)
+	n, _ := noted.(selected)
+	for s := range view.NamespaceSelectors(a) {
+		selector, err := metav1.LabelSelectorAsSelector(s)
+		if err != nil { // the plugin reports it
+			continue
+		}
+		found, _ := p.namespaces.List(selector)
+		if n += selected(len(found)); n > maxTermMatches {
+			return fmt.Errorf("pod affinity: want terms that select at most %d namespaces for the whole group, got more; use fewer, or an empty selector for all namespaces", maxTermMatches)
+		}
+	}
+	group.Write(selectedKey, n)
 	return nil
 }

@@ -52,6 +52,7 @@ func TestCorrections(t *testing.T) {
 	t.Run("spread without a policy", func(t *testing.T) { correctedSpread(t, stock) })
 	t.Run("affinity", func(t *testing.T) { correctedAffinity(t, corrected) })
 	t.Run("terms", func(t *testing.T) { correctedTerms(t, corrected) })
+	t.Run("terms of a group", func(t *testing.T) { correctedGroupTerms(t, corrected) })
 	t.Run("conflicts", correctedConflicts)
 	t.Run("names", correctedNames)
 	t.Run("timeout", func(t *testing.T) { correctedTimeout(t, corrected) })

@@ -279,3 +279,36 @@ func correctedTerms(t *testing.T, corrected string) {
 	wantDecision(t, s, selecting(most+1), "times namespaces to be at most 4194304, got 2049 entries")
 	wantDecision(t, of(t, stock, objects...), with(most+1), fits)
 }
+
+// correctedGroupTerms has members that each stay far below the limit of one pod. The scheduler keeps all their states.
+func correctedGroupTerms(t *testing.T, corrected string) {
+	const namespaces, terms, most = 2048, 256, 8
+	objects := []apiruntime.Object{node("a", "4").Obj()}
+	for i := range namespaces {
+		objects = append(objects, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("ns-", i)}})
+	}
+	s := of(t, corrected, objects...)
+	wantDecision(t, s, pod("p", "1"), fits) // for the snapshot
+	admitted := func(selector *metav1.LabelSelector) (n int) {
+		member, group := pod("p", "1"), framework.NewCycleState()
+		member.Spec.Affinity = &v1.Affinity{PodAntiAffinity: &v1.PodAntiAffinity{
+			RequiredDuringSchedulingIgnoredDuringExecution: slices.Repeat([]v1.PodAffinityTerm{{TopologyKey: "zone", NamespaceSelector: selector}}, terms),
+		}}
+		for range most + 1 {
+			state := framework.NewCycleState()
+			state.SetPodGroupSchedulingCycle(group)
+			if _, status, _ := s.scheduler.Profiles[v1.DefaultSchedulerName].RunPreFilterPlugins(t.Context(), state, member.Obj()); status.IsSuccess() {
+				n++
+			} else if !strings.Contains(status.Message(), "namespaces for the whole group") {
+				t.Fatal(status)
+			}
+		}
+		return n
+	}
+	if got := admitted(without(1)); got != most {
+		t.Errorf("want %d members that select all namespaces, got %d", most, got)
+	}
+	if got := admitted(st.MakeLabelSelector().Exists("rare").Obj()); got != most+1 {
+		t.Errorf("want all members that select few namespaces, got %d", got)
+	}
+}

@@ -4,6 +4,7 @@ package view
 
 import (
 	"fmt"
+	"iter"
 	"math"
 
 	v1 "k8s.io/api/core/v1"
@@ -172,10 +173,21 @@ func (t term) entries(most int) int {
 
 // NamespaceEntries counts the keys and values in the namespace selectors of affinity terms.
 func NamespaceEntries(a *v1.Affinity) (n int) {
-	for t := range termsOf(a) {
-		n += selectorEntries(t.NamespaceSelector, math.MaxInt)
+	for s := range NamespaceSelectors(a) {
+		n += selectorEntries(s, math.MaxInt)
 	}
 	return n
+}
+
+// NamespaceSelectors are those of affinity terms that aren't empty.
+func NamespaceSelectors(a *v1.Affinity) iter.Seq[*metav1.LabelSelector] {
+	return func(yield func(*metav1.LabelSelector) bool) {
+		for t := range termsOf(a) {
+			if selectorEntries(t.NamespaceSelector, 0) > 0 && !yield(t.NamespaceSelector) {
+				return
+			}
+		}
+	}
 }
 
 func selectorEntries(s *metav1.LabelSelector, most int) int {
