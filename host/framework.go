@@ -60,6 +60,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 func (q *boundedQueue) tidying(c cache.Cache, handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
 	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, change *fwk.NominatingInfo, start time.Time) {
 		if q.way.cycles.HasPolicies() {
+			q.way.failing(p.Pod)
 			if q.desk.Excuse(p.Pod.UID, run.Foreign(status)) && !q.way.writes.has(p.Pod) {
 				change = nil // any error would end the nomination, for which the pod may have evicted others
 			}

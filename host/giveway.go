@@ -252,6 +252,14 @@ func (w *way) begin(pods []*v1.Pod) bool {
 	return true
 }
 
+// failing has the time count again for each member of a group. The scheduler parses a pod before it hands it back.
+func (w *way) failing(pod *v1.Pod) {
+	defer w.times.Unlock()
+	if t := w.times.Lock(); t.has(pod.UID) && !w.writes.has(pod) {
+		t.resume()
+	}
+}
+
 // failed notes that a pod is handed back, which may be one of an earlier attempt.
 func (w *way) failed(uid types.UID, recurs bool) {
 	t := w.times.Lock()

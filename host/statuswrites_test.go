@@ -14,6 +14,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/kubernetes"
@@ -210,6 +211,51 @@ func TestSlowGroupStatus(t *testing.T) {
 				if _, took, _ := j.send(http.MethodPatch, "/apis/g/v/namespaces/a/podgroups/"+group.GetName()+"/status"); took > writeInCycle {
 					t.Fatalf("want a wait of at most %s, got %s", writeInCycle, took)
 				}
+			}
+			if before < groups != c.behind {
+				t.Errorf("want the other namespace early %t, got it after %d groups", c.behind, before)
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}
+
+// The scheduler's handler parses each member of a group before it hands it back, also those that weren't tried.
+// Only what follows is the write of a status.
+func TestMembersCountUntilHandedBack(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	const groups, members = 10, 10
+	for name, c := range map[string]struct {
+		parses, writes time.Duration
+		behind         bool
+	}{
+		"large members":   {parses: stallingAttempt, behind: true},
+		"slow API server": {writes: stallingAttempt},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, before := newStreet(t, strings.Repeat("u", groups)+"b"), 0
+			for i := range groups * (members - 1) {
+				pod := l.pods[i%groups].DeepCopy()
+				pod.Name, pod.UID = fmt.Sprint("member-", i), types.UID(fmt.Sprint("member-", i))
+				l.must(l.store.Add(pod))
+				l.Add(t.Context(), pod)
+			}
+			handle := l.way.writes.around(l.tidying(nil, func(_ context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+				time.Sleep(c.parses)
+				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+				time.Sleep(c.writes)
+			}))
+			for ; ; before++ {
+				group, err := l.way.next(klog.Background())
+				if l.must(err); group.GetNamespace() != "u" {
+					break
+				}
+				group.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+					p.UnschedulablePlugins = sets.New("NodeResourcesFit")
+					handle(t.Context(), nil, p, fwk.NewStatus(fwk.Unschedulable), &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride}, time.Now())
+					return true
+				})
+				l.must(l.AddAttemptedPodGroupIfNeeded(klog.Background(), group.(*framework.QueuedPodGroupInfo), l.SchedulingCycle(), fwk.NewStatus(fwk.Unschedulable)))
 			}
 			if before < groups != c.behind {
 				t.Errorf("want the other namespace early %t, got it after %d groups", c.behind, before)
