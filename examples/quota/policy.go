@@ -4,11 +4,7 @@
 // what others leave unused up to a maximum, and gives it back when they need it.
 package main
 
-import (
-	"strconv"
-
-	"github.com/berth-scheduler/berth/guest-sdk/berth"
-)
+import "github.com/berth-scheduler/berth/guest-sdk/berth"
 
 var policy = berth.Policy{
 	Name:    "quota",
@@ -176,7 +172,7 @@ func broken(object berth.Object) bool {
 		list := object.Get("spec", side)
 		for i := range list.Len() {
 			name := list.Key(i)
-			if _, ok := parse(name, list.At(i)); !ok || i >= maxResources || len(name) > maxNameBytes {
+			if _, ok := parse(name, list.At(i).Text()); !ok || i >= maxResources || len(name) > maxNameBytes {
 				return true
 			}
 		}
@@ -190,8 +186,8 @@ func newQuota(namespace berth.ID, spec berth.Object, pod berth.Pod) quota {
 	q := quota{namespace: namespace}
 	for r := range pod.Resources().All() {
 		name := r.Name().String()
-		least, hasMin := parse(name, spec.Get("min", name))
-		most, hasMax := parse(name, spec.Get("max", name))
+		least, hasMin := parse(name, spec.Get("min", name).Text())
+		most, hasMax := parse(name, spec.Get("max", name).Text())
 		if !hasMax {
 			most = unlimited
 		}
@@ -203,11 +199,7 @@ func newQuota(namespace berth.ID, spec berth.Object, pod berth.Pod) quota {
 }
 
 // parse reads an amount as the scheduler counts it: CPU in millicores.
-func parse(resource string, amount berth.Object) (int64, bool) {
-	text := amount.Text()
-	if text == "" && amount.Exists() && amount.Int() >= 0 { // the CRD also takes integers
-		text = strconv.FormatInt(amount.Int(), 10)
-	}
+func parse(resource, text string) (int64, bool) {
 	if len(text) > maxAmountBytes {
 		return 0, false
 	}

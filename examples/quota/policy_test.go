@@ -79,9 +79,6 @@ func TestPreFilter(t *testing.T) {
 		{"no quota", map[string]map[string]any{"blue": spec("1", "1")}, []*berthtest.NodeBuilder{node("n", pods("red", 4))}, "skip"},
 		{"fractions", map[string]map[string]any{"red": spec("1500m", "")}, []*berthtest.NodeBuilder{node("n", pods("red", 1))}, loan},
 		{"another resource", map[string]map[string]any{"red": {"max": map[string]any{"memory": "1Gi"}}}, []*berthtest.NodeBuilder{node("n", pods("red", 9))}, "success"},
-		{"integers", map[string]map[string]any{"red": {"min": map[string]any{"cpu": 0}, "max": map[string]any{"cpu": 2}}, "blue": {"min": map[string]any{"cpu": 9}}}, []*berthtest.NodeBuilder{node("n", pods("red", 1))}, "success"},
-		{"integer maximum", map[string]map[string]any{"red": {"max": map[string]any{"cpu": 2}}}, []*berthtest.NodeBuilder{node("n", pods("red", 2))}, used},
-		{"below 0", map[string]map[string]any{"red": {"min": map[string]any{"cpu": -1}}}, nil, "unschedulable_and_unresolvable: the namespace's quota is too large or has an invalid amount"},
 		{"unreadable", map[string]map[string]any{"red": spec("much", "")}, nil, "unschedulable_and_unresolvable: the namespace's quota is too large or has an invalid amount"},
 	}
 	for _, test := range tests {

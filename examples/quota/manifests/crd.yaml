@@ -29,15 +29,13 @@ spec:
                   description: by resource, what the namespace is sure of
                   type: object
                   additionalProperties:
-                    x-kubernetes-int-or-string: true
-                    anyOf: [{type: integer}, {type: string}]
+                    type: string # the policy reads only text, so put numbers in quotes
                     pattern: ^[0-9.]+([munkMGTPE]i?|[eE][-+]?[0-9]{1,2})?$
                 max:
                   description: by resource, what its pods may ask for in all; a resource that isn't named has no maximum
                   type: object
                   additionalProperties:
-                    x-kubernetes-int-or-string: true
-                    anyOf: [{type: integer}, {type: string}]
+                    type: string # the policy reads only text, so put numbers in quotes
                     pattern: ^[0-9.]+([munkMGTPE]i?|[eE][-+]?[0-9]{1,2})?$
       additionalPrinterColumns:
         - name: Min
