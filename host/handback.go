@@ -75,11 +75,16 @@ func (w *way) effort(namespace string) *pace.Budget {
 	return b
 }
 
+// claimTime is how long the queue checks the claims of a pod that enters it.
+func claimTime(pod *v1.Pod) time.Duration {
+	return time.Duration(len(pod.Spec.ResourceClaims)) * (perClaim + time.Duration(len(pod.Status.ResourceClaimStatuses))*perStatus)
+}
+
 // countClaims notes the time for pods that are handed back. It isn't a part of the time in which others go first.
 func (w *way) countClaims(pods []*v1.Pod) {
 	var takes time.Duration
 	for _, pod := range pods {
-		takes += time.Duration(len(pod.Spec.ResourceClaims)) * (perClaim + time.Duration(len(pod.Status.ResourceClaimStatuses))*perStatus)
+		takes += claimTime(pod)
 	}
 	if takes == 0 {
 		return

@@ -26,11 +26,13 @@ import (
 const keptEvents = 32
 
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
+	short, sieve := shortcutOf(q, &h.desk)
 	return &boundedQueue{
 		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, evictor: h.evictor, way: newWay(h, q),
 		events: h.events(), flight: locked.New(flight{placed: sets.New[types.UID](), ended: sets.New[types.UID]()}),
 
-		shortcut:    locked.New(shortcutOf(q, &h.desk)),
+		shortcut:    locked.New(short),
+		sieve:       sieve,
 		nominations: locked.New(nominations{held: map[types.UID]*lease{}, ended: map[types.UID]ended{}}),
 		schedules:   func() bool { return h.gate.isOpen() && h.leads() },
 	}
@@ -48,6 +50,7 @@ type boundedQueue struct {
 	flight  locked.Value[flight]
 
 	shortcut locked.Value[shortcut] // is locked before the queue
+	sieve    *sieve                 // nil without a shortcut
 
 	members  sync.Mutex // is locked before nominations, while the member of a group returns or is updated
 	releases releases
@@ -87,7 +90,7 @@ func (q *boundedQueue) hasEnded(uid types.UID) bool {
 func (q *boundedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
 	q.way.world.Aggregates.CatchUp(cmp.Or(before, after))
 	q.way.noteVacated(event, before)
-	q.move(logger, event, before, after, check)
+	q.move(change{logger, event, before, after, check})
 	q.kept(1)
 }
 

@@ -154,6 +154,10 @@ func upstreamQueue(ctx context.Context, t testing.TB, b *Berth, order *QueueSort
 	}
 	for _, p := range others {
 		gates[p.Name()] = p
+		if p, ok := p.(*hinting); ok {
+			hints[p.event] = append(hints[p.event], &upstream.QueueingHintFunction{PluginName: p.Name(), QueueingHintFn: p.hint})
+			continue
+		}
 		hints[claimAdded] = append(hints[claimAdded], &upstream.QueueingHintFunction{PluginName: p.Name(), QueueingHintFn: func(klog.Logger, *v1.Pod, any, any) (fwk.QueueingHint, error) {
 			return fwk.Queue, nil
 		}})
@@ -163,6 +167,13 @@ func upstreamQueue(ctx context.Context, t testing.TB, b *Berth, order *QueueSort
 		upstream.WithPodInitialBackoffDuration(0), upstream.WithPodMaxBackoffDuration(0),
 		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{"berth": hints}),
 		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"berth": gates}))
+}
+
+// hinting is such a plugin with its own event and hint.
+type hinting struct {
+	claims
+	event fwk.ClusterEvent
+	hint  fwk.QueueingHintFn
 }
 
 // claimAdded is the event for which the other plugins of upstreamQueue wait.

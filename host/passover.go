@@ -3,8 +3,11 @@
 package host
 
 import (
+	"maps"
 	"reflect"
+	"sync"
 
+	"k8s.io/apimachinery/pkg/types"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -13,24 +16,71 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
+	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
 )
 
-// move has the queue pass over pods that wait for policies alone, if they are many: see queue/alone.go.
-func (q *boundedQueue) move(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
-	short := q.shortcut.Lock()
-	defer q.shortcut.Unlock() // another move would take pods out of the crowd for a moment
-	crowd := q.desk.Rejections.Crowd(check)
-	if crowd == nil || framework.ClusterEventIsWildCard(event) {
-		q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
+// move takes the queue's lock in short turns while there are policies. Many pods that wait for policies alone are passed
+// over: see queue/alone.go. The sieve finds those of the others that the change helps, and these move in batches.
+func (q *boundedQueue) move(c change) {
+	crowd := q.desk.Rejections.Crowd(c.check)
+	switch {
+	case crowd == nil && !q.way.cycles.HasPolicies(), framework.ClusterEventIsWildCard(c.event):
+		q.moveAll(c)
 		return
+	case q.moveNamed(c, nil): // for the pods in flight, so it comes first
+		c.event.CustomLabel = c.event.Label() // or it would be printed for each pod
+		for helped := q.sieve.helped(c, crowd); len(helped) > 0; {
+			b, names, rest := nextBatch(helped)
+			q.moveNamed(change{logger: c.logger, event: c.event, after: b}, names)
+			q.kept(1)
+			helped = rest
+		}
+	case crowd != nil:
+		c.check = crowd.Walks
+		fallthrough
+	default:
+		q.moveAll(c)
 	}
-	end := short.past(crowd, event)
-	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, crowd.Walks)
-	end()
+	if crowd != nil {
+		q.hear(c, crowd)
+	}
+}
+
+func (q *boundedQueue) moveAll(c change) {
+	q.shortcut.Lock()
+	defer q.shortcut.Unlock()
+	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(c.logger, c.event, c.before, c.after, c.check)
+}
+
+// moveNamed does nothing if the queue would ignore the names, or the event.
+func (q *boundedQueue) moveNamed(c change, names []types.NamespacedName) (done bool) {
+	s := q.shortcut.Lock()
+	defer q.shortcut.Unlock()
+	if c.before == nil && c.after == nil || framework.MatchAnyClusterEvent(c.event, s.theirs) {
+		return false
+	}
+	for registered, hints := range s.hints {
+		if framework.MatchClusterEvents(registered, c.event) {
+			was := *s.enabled
+			*s.enabled, hints[0].PreQueueingHintFn = true, func(klog.Logger, any, any) (fwk.PreQueueingHintResult, error) {
+				return fwk.PreQueueingHintResult{Pods: names}, nil
+			}
+			q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(c.logger, c.event, c.before, c.after, nil)
+			*s.enabled, hints[0].PreQueueingHintFn = was, nil
+			return true
+		}
+	}
+	return false
+}
+
+func (q *boundedQueue) hear(c change, crowd *queue.Crowd) {
+	q.shortcut.Lock()
+	defer q.shortcut.Unlock() // another move would take pods out of the crowd for a moment
 	for _, row := range q.events {
-		if framework.MatchClusterEvents(row.event(), event) {
-			q.desk.HearOfAll(crowd, row.name, before, after, row.interests)
+		if framework.MatchClusterEvents(row.event(), c.event) {
+			q.desk.HearOfAll(crowd, row.name, c.before, c.after, row.interests)
 		}
 	}
 }
@@ -47,24 +97,25 @@ type shortcut struct {
 const noProfile = "-"
 
 // shortcutOf also has the desk follow the unschedulable pods of an empty queue. TestShortcut fails if the private fields are renamed.
-func shortcutOf(q upstream.SchedulingQueue, desk *queue.Desk) shortcut {
+func shortcutOf(q upstream.SchedulingQueue, desk *queue.Desk) (shortcut, *sieve) {
 	field := func(path ...string) reflect.Value { return fieldOf(reflect.ValueOf(q), path...) }
 	profiles := valueOf[upstream.QueueingHintMapPerProfile](field("queueingHintMap"))
 	if profiles == nil {
-		return shortcut{}
+		return shortcut{}, nil
 	}
 	for name, gated := range map[string]bool{"unschedulableRecorder": false, "gatedRecorder": true} {
 		recorder := field("unschedulableEntities", name)
 		recorder.Set(reflect.ValueOf(poolWatch{valueOf[schedulermetrics.MetricRecorder](recorder), desk, gated}))
 	}
 	if utilfeature.DefaultFeatureGate.Enabled(features.CompositePodGroup) { // the queue would ignore the names
-		return shortcut{}
+		return shortcut{}, nil
 	}
 	s := shortcut{enabled: valueOf[*bool](field("isPreQueueingHintsEnabled").Addr()), hints: upstream.QueueingHintMap{}}
 	for _, profile := range profiles {
 		for event, hints := range profile {
 			s.hints[event] = []*upstream.QueueingHintFunction{{PluginName: Name}}
 			for _, h := range hints {
+				h.QueueingHintFn = orBatch(*h)
 				if !*s.enabled { // it stays so for other plugins
 					h.PreQueueingHintFn = nil
 				} else if h.PreQueueingHintFn != nil {
@@ -73,20 +124,15 @@ func shortcutOf(q upstream.SchedulingQueue, desk *queue.Desk) shortcut {
 			}
 		}
 	}
-	profiles[noProfile] = s.hints
-	return s
-}
-
-// past is for one move.
-func (s *shortcut) past(crowd *queue.Crowd, event fwk.ClusterEvent) (end func()) {
-	for registered, hints := range s.hints {
-		if framework.MatchClusterEvents(registered, event) && !framework.MatchAnyClusterEvent(event, s.theirs) {
-			was := *s.enabled
-			*s.enabled, hints[0].PreQueueingHintFn = true, func(klog.Logger, any, any) (fwk.PreQueueingHintResult, error) { return crowd.Others(event), nil }
-			return func() { *s.enabled, hints[0].PreQueueingHintFn = was, nil }
-		}
+	sieve := &sieve{
+		lock:          valueOf[*sync.RWMutex](field("lock").Addr()),
+		unschedulable: valueOf[*map[string]framework.QueuedEntityInfo](field("unschedulableEntities", "entityInfoMap").Addr()),
+		profiles:      maps.Clone(profiles),
+		recorder:      valueOf[*schedulermetrics.MetricAsyncRecorder](field("metricsRecorder")),
+		shares:        locked.New(pace.Shares{Most: hintTime, Share: hintShare}),
 	}
-	return func() {}
+	profiles[noProfile] = s.hints
+	return s, sieve
 }
 
 // poolWatch is a counter of the queue's unschedulable pods, with or without a gate. Nothing else hears of each that comes and goes.

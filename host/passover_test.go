@@ -115,19 +115,6 @@ func (g gateFunc) PreEnqueue(ctx context.Context, pod *v1.Pod) *fwk.Status {
 	return (&claims{g.gates(pod)}).PreEnqueue(ctx, pod)
 }
 
-// looking is a queue that notes at which pods and groups it looks for an event.
-type looking struct {
-	upstream.SchedulingQueue
-	at sets.Set[string]
-}
-
-func (q looking) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
-	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, func(pod *v1.Pod) bool {
-		q.at.Insert(entityName(pod))
-		return check == nil || check(pod)
-	})
-}
-
 func entityName(pod *v1.Pod) string {
 	if queue.InGroup(pod) {
 		return *pod.Spec.SchedulingGroup.PodGroupName
@@ -138,7 +125,7 @@ func entityName(pod *v1.Pod) string {
 // gatehouse is a queue with the gates of a policy and of the plugin Claims.
 type gatehouse struct {
 	*boundedQueue
-	inner  looking
+	inner  upstream.SchedulingQueue
 	host   *Host
 	policy *run.Entry
 	added  int
@@ -167,7 +154,7 @@ func newGatehouse(t *testing.T, policy, other func(*v1.Pod) bool, helps func() b
 	named := func(klog.Logger, any, any) (fwk.PreQueueingHintResult, error) {
 		return fwk.PreQueueingHintResult{Pods: []types.NamespacedName{{Namespace: "default", Name: "c0"}}}, nil
 	}
-	g.inner = looking{upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
+	g.inner = upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
 		upstream.WithPodLister(handle.Factory.Core().V1().Pods().Lister()),
 		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())),
 		upstream.WithPodInitialBackoffDuration(0), upstream.WithPodMaxBackoffDuration(0),
@@ -176,10 +163,9 @@ func newGatehouse(t *testing.T, policy, other func(*v1.Pod) bool, helps func() b
 		}}}),
 		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {
 			Name: gateFunc{Name, byPolicy}, "Claims": gateFunc{"Claims", other},
-		}})), sets.New[string]()}
+		}}))
 	h.world.Handle = waking{handle, g.inner}
-	g.boundedQueue = boundQueue(h, g.inner.SchedulingQueue)
-	g.SchedulingQueue = g.inner
+	g.boundedQueue = boundQueue(h, g.inner)
 	g.inner.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "group"}})
 	return g
 }
@@ -203,9 +189,12 @@ func (g *gatehouse) addCrowd() {
 }
 
 func (g *gatehouse) event(check upstream.PreEnqueueCheck) (lookedAt sets.Set[string]) {
-	clear(g.inner.at)
-	g.move(klog.Background(), claimAdded, nil, &v1.Node{}, check)
-	return g.inner.at
+	lookedAt = sets.New[string]()
+	g.move(change{event: claimAdded, after: &v1.Node{}, check: func(pod *v1.Pod) bool {
+		lookedAt.Insert(entityName(pod))
+		return check == nil || check(pod)
+	}})
+	return lookedAt
 }
 
 // One gated member makes a crowd of a large group. The others are tried if somebody else binds it.
@@ -270,7 +259,7 @@ func TestPutOffNeedsNoEvent(t *testing.T) {
 		}
 		h.desk.Rejections.Gate(gated.Pod, &run.Entry{})
 		gated.GatingPlugin = Name
-		if q.move(klog.Background(), framework.EventUnschedulableTimeout, nil, gated.Pod, nil); len(gated.GatingPluginEvents) == 0 {
+		if q.move(change{event: framework.EventUnschedulableTimeout, after: gated.Pod}); len(gated.GatingPluginEvents) == 0 {
 			t.Error("want events for a pod that a policy has gated")
 		}
 		if time.Sleep(time.Second); len(q.PodsInActiveQ()) != 20 {

@@ -23,7 +23,6 @@ import (
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/queuesort"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
@@ -54,7 +53,22 @@ type holding struct {
 	Others     int  // more policies, which only filter and have turned no pod down
 	Match      int  // of matches, for these
 	Resting    bool // the first policies have to start again
-	Moves      bool // another plugin's hint moves all pods, which were tried since the last event
+	Theirs     int  // of theirHints
+	Mixed      bool // the plugin with that hint has also rejected the pods
+}
+
+// theirHints are those of kube-scheduler's plugins. The last takes as long as the slowest that slowhints.go allows.
+var theirHints = []struct {
+	says  fwk.QueueingHint
+	takes time.Duration
+}{{says: fwk.Queue}, {says: fwk.QueueSkip}, {fwk.QueueSkip, 180 * time.Microsecond}}
+
+func (h holding) theirHint(klog.Logger, *v1.Pod, any, any) (fwk.QueueingHint, error) {
+	for begun := time.Now(); ; {
+		if hint := theirHints[h.Theirs]; time.Since(begun) >= hint.takes {
+			return hint.says, nil
+		}
+	}
 }
 
 // heldEvents are one of each kind that concerns all pods.
@@ -155,7 +169,7 @@ func randomHolding(r *rand.Rand) holding {
 		Ignore: r.IntN(2) == 0, Entries: []int{0, 10, run.HeavyEntries / 2, 2 * run.HeavyEntries}[r.IntN(4)],
 		Tenants: []int{1, 100}[r.IntN(2)], Key: r.IntN(2) == 0, Sign: r.IntN(2) == 0, Field: r.IntN(len(podFields)),
 		Updates: r.IntN(2) == 0, Small: r.IntN(2) == 0, Event: r.IntN(len(heldEvents)),
-		Others: []int{0, 8, 200}[r.IntN(3)], Match: r.IntN(len(matches)), Resting: r.IntN(4) == 0,
+		Others: []int{0, 8, 200}[r.IntN(3)], Match: r.IntN(len(matches)), Resting: r.IntN(4) == 0, Theirs: r.IntN(len(theirHints)),
 	}
 }
 
@@ -173,7 +187,8 @@ func (h holding) alike(r *rand.Rand) holding {
 //
 // The machine decides much of it, so nativeLock is measured in turns with the worst case.
 //
-// A second search is for Berth's part if another plugin moves all pods. The queue's own part is over 30 ms then.
+// A second search is for pods that also wait for another plugin, whose hint may move all. An event then takes many turns
+// at the lock, and its longest counts. BenchmarkSieve has the time of whole events.
 func BenchmarkQueueLock(b *testing.B) {
 	metrics.Register() // or no wait would count
 	hosttest.TouchHeap(b)
@@ -183,7 +198,7 @@ func BenchmarkQueueLock(b *testing.B) {
 		const events = 1000 // or two hiccups of the machine would be the 99th percentile
 		worst, native, all := worstHolding(b, own, false), nativeLock(b), map[string][]time.Duration{}
 		all[""] = worst.lock(b, own, events, func() { all["native-"] = append(all["native-"], native()) })
-		all["added-"] = worstHolding(b, own, true).lock(b, own, events, func() {})
+		all["mixed-"] = worstHolding(b, own, true).lock(b, own, events, func() {})
 		for prefix, took := range all {
 			slices.Sort(took)
 			for name, i := range map[string]int{"p50-ms": len(took) / 2, "p99-ms": len(took) * 99 / 100, "max-ms": len(took) - 1} {
@@ -214,7 +229,7 @@ func nativeLock(b *testing.B) func() time.Duration {
 	}
 }
 
-func worstHolding(b *testing.B, own *v1.Pod, moves bool) (at holding) {
+func worstHolding(b *testing.B, own *v1.Pod, mixed bool) (at holding) {
 	const tries = 60
 	r := rand.New(rand.NewPCG(1, 2))
 	var worst time.Duration
@@ -223,7 +238,7 @@ func worstHolding(b *testing.B, own *v1.Pod, moves bool) (at holding) {
 		if i > tries/3 {
 			h = at.alike(r)
 		}
-		h.Moves = moves
+		h.Mixed = mixed
 		took := h.lock(b, own, 10, func() {})
 		if t := took[len(took)-2]; t > worst { // the longest may be a hiccup, which would end the search
 			worst, at = t, h
@@ -274,10 +289,15 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	x.host.args.PodUpdateEvents = h.Updates
 	order, template := &QueueSort{host: x.host, profile: "berth"}, hosttest.ClusterPod("x", "p")
 	podFields[h.Field](template, h.Entries)
-	pods, infos := make([]*v1.Pod, waitingPods), make([]*framework.QueuedPodInfo, waitingPods)
+	pods, byName := make([]*v1.Pod, waitingPods), map[string]*v1.Pod{}
+	row := eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == heldEvents[h.Event] })]
+	other, rejectors := &hinting{event: row.event(), hint: h.theirHint}, []string(nil)
+	if h.Mixed {
+		rejectors = []string{other.Name()}
+	}
 	ctx, stop := context.WithCancel(b.Context())
 	defer stop()
-	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order)}, klog.Background()
+	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order, other)}, klog.Background()
 	bounded := boundQueue(x.host, timed.SchedulingQueue)
 	bounded.SchedulingQueue = timed
 	turnDown := func(pod *v1.Pod) {
@@ -293,36 +313,32 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 			pods[i].Namespace = fmt.Sprint("small-", i%9)
 		}
 		pods[i].Labels, pods[i].Annotations, pods[i].Spec = template.Labels, template.Annotations, template.Spec
-		infos[i] = &framework.QueuedPodInfo{PodInfo: &framework.PodInfo{Pod: pods[i]}}
-		if pods[i].Spec.SchedulerName = "berth"; !h.Moves {
-			timed.Add(ctx, pods[i])
-		}
+		pods[i].Spec.SchedulerName, byName[pods[i].Name] = "berth", pods[i]
+		timed.Add(ctx, pods[i])
 	}
 	x.host.world.Handle = lockingHandle{knowing(pods...), lock, timed}
 	x.host.cycles.Active.Store(run.NewActiveSet(3, active))
-	row := eventTable[slices.IndexFunc(eventTable, func(r eventRow) bool { return r.name == heldEvents[h.Event] })]
-	locked := func(work func()) time.Duration {
-		waitedBefore := waited(b, x.versions)
-		lock.Lock()
-		defer lock.Unlock()
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		begun, began := threadTime(b), time.Now()
-		work()
-		worked, passed := threadTime(b)-begun, time.Since(began)
-		return min(worked+waited(b, x.versions)-waitedBefore, passed)
-	}
 	var longest time.Duration
 	rest := func(rests bool) {
 		for _, e := range entries {
 			e.Version.Resting.Store(rests)
 		}
 	}
-	timed.around = func(work func()) {
+	timed.begin = func() (end func()) {
+		lock.Lock()
 		rest(h.Resting)
-		defer rest(false)
-		longest = max(longest, locked(work))
+		waitedBefore := waited(b, x.versions)
+		runtime.LockOSThread()
+		begun, began := threadTime(b), time.Now()
+		return func() {
+			worked, passed := threadTime(b)-begun, time.Since(began)
+			runtime.UnlockOSThread()
+			longest = max(longest, min(worked+waited(b, x.versions)-waitedBefore, passed))
+			rest(false)
+			lock.Unlock()
+		}
 	}
+	bounded.sieve.lock = &timedLock{Locker: bounded.sieve.lock, begin: timed.begin}
 	took := make([]time.Duration, events)
 	for i := range took {
 		before, after := objectsOf(row, own)
@@ -330,19 +346,19 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 			time.Sleep(20 * time.Millisecond)
 		}
 		if longest = 0; h.Sign { // the queue signs a pending pod that is updated, which is another event
-			timed.around(func() { x.plugin.SignPod(b.Context(), pods[i]) })
+			end := timed.begin()
+			x.plugin.SignPod(b.Context(), pods[i])
+			end()
 		}
-		if h.Moves {
-			for _, info := range infos {
-				turnDown(info.Pod)
-				info.GatingPlugin = ""
-				x.host.desk.Rejections.Parked(info, false)
-			}
-			timed.around(func() { h.moveAll(b, x.plugin, order, row, infos, before, after) })
-		} else {
-			rejectQueued(b, bounded, turnDown)
-			bounded.MoveAllToActiveOrBackoffQueue(logger, row.event(), before, after, nil)
+		if h.Mixed { // all were tried since the last event, whatever gates they got
+			lock.Lock()
+			set := x.host.cycles.Active.Swap(run.NewActiveSet(2, nil))
+			timed.Activate(logger, byName)
+			x.host.cycles.Active.Store(set)
+			lock.Unlock()
 		}
+		rejectQueued(b, bounded, turnDown, rejectors...)
+		bounded.MoveAllToActiveOrBackoffQueue(logger, row.event(), before, after, nil)
 		took[i] = longest
 		afterEach()
 	}
@@ -350,34 +366,32 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	return took
 }
 
-// moveAll is Berth's part if another plugin's hint moves all pods. The queue's own part is ten times as much.
-func (h holding) moveAll(b *testing.B, plugin *Berth, order *QueueSort, row eventRow, infos []*framework.QueuedPodInfo, before, after any) {
-	hint, update := plugin.hint(row), plugin.hint(podUpdate)
-	for _, info := range infos {
-		pod := info.Pod
-		said, err := hint(plugin.host.world.Logger, pod, before, after)
-		if h.Updates && err == nil && said != fwk.Queue {
-			_, err = update(plugin.host.world.Logger, pod, before, after)
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-		plugin.host.desk.Rejections.Left(info)
-		if !plugin.PreEnqueue(b.Context(), pod).IsSuccess() || h.Key && !order.PreEnqueue(b.Context(), pod).IsSuccess() {
-			info.GatingPlugin = Name
-			_ = plugin.host.desk.Rejections.Parked(info, true) || plugin.host.desk.LastInLine(info)
-		}
-	}
+// timedLock has the sieve's turns timed.
+type timedLock struct {
+	sync.Locker
+	begin func() (end func())
+	end   func()
+}
+
+func (l *timedLock) Lock() {
+	l.end = l.begin()
+	l.Locker.Lock()
+}
+
+func (l *timedLock) Unlock() {
+	l.Locker.Unlock()
+	l.end()
 }
 
 // timedQueue is a queue that has each event timed.
 type timedQueue struct {
 	upstream.SchedulingQueue
-	around func(work func())
+	begin func() (end func())
 }
 
 func (q *timedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
-	q.around(func() { q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check) })
+	defer q.begin()()
+	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
 }
 
 // waited is for how long the queue has waited for answers.

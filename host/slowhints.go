@@ -16,7 +16,7 @@ import (
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// The hints of kube-scheduler's plugins run under the queue's lock, for each pending pod and event. No attempt is slow,
+// The hints of kube-scheduler's plugins run for each pending pod and event, and new pods wait. No attempt is slow,
 // so nobody gives way. [measured] One deletion of a pod with a long selector took 19 seconds for 200 pending pods.
 
 // hintReads is what a plugin's hints read of the pending pod, and of a pod that was changed or deleted.

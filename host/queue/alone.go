@@ -3,13 +3,13 @@
 package queue
 
 import (
+	"maps"
 	"slices"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -54,39 +54,29 @@ func (c *Crowd) Walks(pod *v1.Pod) bool {
 	return (!alone || c.spared.Has(pod.Namespace)) && c.concerns(pod)
 }
 
-// namedCosts is at how many pods the queue can look in the time that it needs to find one by name. [measured]
-const namedCosts = 4
-
-// Others names the pods outside the crowd, unless it is quicker to look at all. It needs the queue's lock.
-func (c *Crowd) Others(event fwk.ClusterEvent) (named fwk.PreQueueingHintResult) {
+// Others are the queue's keys of the pods and groups outside the crowd. It takes the queue's lock, without which
+// some may have left for a moment.
+func (c *Crowd) Others(queue sync.Locker) []string {
+	n := len(c.of.pool.RLock().others)
+	c.of.pool.RUnlock()
+	others := make([]fwk.EntityKey, 0, n+MaxWalked)
+	queue.Lock()
 	p := c.of.pool.RLock()
-	defer c.of.pool.RUnlock()
-	most := p.count / namedCosts
-	add := func(info *framework.QueuedPodInfo) bool {
-		if c.concerns(info.Pod) { // the queue checks only one of a group's named pods
-			named.Pods = append(named.Pods, types.NamespacedName{Namespace: info.Pod.Namespace, Name: info.Pod.Name})
-		}
-		return true
-	}
-	for _, e := range p.others {
-		if e.Gated() && !framework.MatchAnyClusterEvent(event, e.GetGatingPluginEvents()) { // the queue would skip it
-			continue
-		}
-		if len(named.Pods)+e.Size() > most {
-			return fwk.PreQueueingHintResult{AllPods: true}
-		}
-		e.ForEachPodInfo(add)
-	}
 	for namespace := range c.spared {
-		seen := sets.New[*wait]()
 		for _, rec := range p.alone[namespace] {
-			if w := rec.wait; w.entry != nil && !seen.Has(w) {
-				seen.Insert(w)
-				w.entry.ForEachPodInfo(add)
+			if w := rec.wait; w.entry != nil && !slices.Contains(others, w.key) {
+				others = append(others, w.key)
 			}
 		}
 	}
-	return named
+	others = slices.AppendSeq(others, maps.Keys(p.others))
+	c.of.pool.RUnlock()
+	queue.Unlock()
+	keys := make([]string, len(others))
+	for i, key := range others {
+		keys[i] = key.String()
+	}
+	return keys
 }
 
 // HearOfAll is Hear for pods that the queue has passed over, and isn't called under its lock. None moves at once.

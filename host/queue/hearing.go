@@ -136,7 +136,7 @@ func (x *event) listener(e *run.Entry, interests func(*run.Version) bool) *liste
 
 // Hear has the policies that turned a pod down asked soon whether an event helps it, if
 // it interests them. It is true if the event moves the pod at once, since a policy can't be
-// asked. It is called under the queue's lock, once per pod, and takes little time for any
+// asked. It may be called under the queue's lock, once per pod, and takes little time for any
 // object.
 func (d *Desk) Hear(by []*run.Entry, pod *v1.Pod, name string, before, after any, interests func(*run.Version) bool) (moves bool) {
 	x := d.Hearings.docket.Lock()

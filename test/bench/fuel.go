@@ -18,7 +18,12 @@ func init() {
 		Row{
 			ID: "queue_lock_ms", Unit: "ms", Target: AtMost(5),
 			What:   "longest time in 99 % of events for which the scheduling queue is locked, with 5,000 pods that wait for policies",
-			Gotest: &Gotest{Package: "./host", Bench: []string{"QueueLock"}, Once: true, Value: Metric("QueueLock", "p99-ms", 1, "p50-ms", "max-ms", "added-p50-ms", "added-p99-ms", "native-p50-ms", "native-p99-ms")},
+			Gotest: &Gotest{Package: "./host", Bench: []string{"QueueLock"}, Once: true, Value: Metric("QueueLock", "p99-ms", 1, "p50-ms", "max-ms", "mixed-p50-ms", "mixed-p99-ms", "native-p50-ms", "native-p99-ms")},
+		},
+		Row{
+			ID: "queue_event_vs_native", Unit: "ratio",
+			What:   "time to handle an event that moves 5,000 pods of other plugins, divided by the time in kube-scheduler",
+			Gotest: &Gotest{Package: "./host", Bench: []string{"Sieve"}, Once: true, Value: Metric("Sieve", "moved", 1, "skipped", "unasked", "gated")},
 		},
 		Row{
 			ID: "queue_event_vs_gates", Unit: "ratio",

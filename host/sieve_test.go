@@ -1,0 +1,317 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuregatetesting "k8s.io/component-base/featuregate/testing"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
+	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/queuesort"
+	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/run/runtest"
+)
+
+// sifted is a queue whose pods wait for the plugins A, B and C. A also has a gate.
+type sifted struct {
+	upstream.SchedulingQueue
+	t      testing.TB
+	handle *hosttest.Handle
+	hint   func(plugin string, pod *v1.Pod) (fwk.QueueingHint, error)
+	gates  func(*v1.Pod) bool
+}
+
+var siftedEvents = []fwk.ClusterEvent{claimAdded, framework.EventAssignedPodDelete, {Resource: fwk.Node, ActionType: fwk.Add}}
+
+func newSifted(t testing.TB, berth bool, backoff time.Duration) *sifted {
+	schedulermetrics.Register()
+	s := &sifted{t: t, handle: knowing(), gates: func(*v1.Pod) bool { return false }}
+	of := func(plugins string) (hints []*upstream.QueueingHintFunction) {
+		for _, p := range plugins {
+			name := string(p)
+			hints = append(hints, &upstream.QueueingHintFunction{PluginName: name, QueueingHintFn: func(_ klog.Logger, pod *v1.Pod, _, after any) (fwk.QueueingHint, error) {
+				if _, ok := after.(*v1.Node); !ok {
+					t.Errorf("want the event's object, got %T", after)
+				}
+				return s.hint(name, pod)
+			}})
+		}
+		return hints
+	}
+	gates := map[string]fwk.PreEnqueuePlugin{"A": gateFunc{"A", func(pod *v1.Pod) bool { return s.gates(pod) }}}
+	s.SchedulingQueue = upstream.NewPriorityQueue((&queuesort.PrioritySort{}).Less, s.handle.Factory,
+		upstream.WithPodLister(s.handle.Factory.Core().V1().Pods().Lister()),
+		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())),
+		upstream.WithPodInitialBackoffDuration(backoff), upstream.WithPodMaxBackoffDuration(backoff),
+		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": gates, "second": gates}),
+		upstream.WithQueueingHintMapPerProfile(upstream.QueueingHintMapPerProfile{
+			"":       {siftedEvents[0]: of("AB"), siftedEvents[1]: of("BC"), {Resource: fwk.Node, ActionType: fwk.All}: of("C")},
+			"second": {siftedEvents[0]: of("AC"), {Resource: fwk.Pod, ActionType: fwk.Delete}: of("B")},
+		}))
+	if berth {
+		h, _, _ := testHost(runtest.Entry(runtest.Version(t, "p", "match: {namespaces: [none]}", abi.Filter)))
+		h.world.Handle = s.handle
+		s.SchedulingQueue = boundQueue(h, s.SchedulingQueue)
+	}
+	return s
+}
+
+func (s *sifted) add(n int, change func(int, *v1.Pod)) {
+	for i := range n {
+		pod := hosttest.Pod(fmt.Sprint("p", i))
+		change(i, pod)
+		_ = s.handle.Factory.Core().V1().Pods().Informer().GetStore().Add(pod)
+		s.Add(context.Background(), pod)
+	}
+}
+
+func (s *sifted) pop() *framework.QueuedPodInfo {
+	e, err := s.Pop(klog.Logger{})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return e.(*framework.QueuedPodInfo)
+}
+
+func (s *sifted) reject(p *framework.QueuedPodInfo, by ...string) {
+	p.UnschedulablePlugins = sets.New(by...)
+	if err := s.AddUnschedulablePodIfNotPresent(klog.Logger{}, p, s.SchedulingCycle()); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *sifted) rejectAll(by string) {
+	for range s.PodsInActiveQ() {
+		s.reject(s.pop(), by)
+	}
+}
+
+func (s *sifted) event() {
+	s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, claimAdded, nil, &v1.Node{}, nil)
+}
+
+func (s *sifted) places() map[string]string {
+	places := map[string]string{}
+	for place, pods := range map[string][]*v1.Pod{"active": s.PodsInActiveQ(), "back-off": s.PodsInBackoffQ(), "unschedulable": s.UnschedulablePods()} {
+		for _, pod := range pods {
+			places[pod.Name] += place
+		}
+	}
+	return places
+}
+
+// Random pods, groups, gates and hints end in the same places as in kube-scheduler's own queue.
+func TestSieveLikeQueue(t *testing.T) {
+	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	play := func(t *testing.T, seed uint64, berth bool) (history []map[string]string) {
+		s, step := newSifted(t, berth, time.Hour), 0
+		dice := func(n int, what string, pod *v1.Pod) int { // whatever the order of calls
+			return rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE(fmt.Append(nil, step, what, pod.Name))))).IntN(n)
+		}
+		some := func(oneOf int, what string, pod *v1.Pod) []string {
+			return slices.DeleteFunc([]string{"A", "B", "C"}, func(plugin string) bool { return dice(oneOf, what+plugin, pod) > 0 })
+		}
+		s.gates = func(pod *v1.Pod) bool { return step == 0 && queue.InGroup(pod) || dice(6, "gate", pod) == 0 }
+		s.hint = func(plugin string, pod *v1.Pod) (fwk.QueueingHint, error) {
+			if dice(100, "error"+plugin, pod) == 0 {
+				return fwk.QueueSkip, errors.New("broken")
+			}
+			return fwk.QueueingHint(dice(2, plugin, pod)), nil
+		}
+		s.add(5*queue.MaxMoved, func(i int, pod *v1.Pod) {
+			pod.Spec.Priority, pod.Spec.SchedulerName = new(int32(i)), []string{"", "second"}[i/3%2]
+			if name := fmt.Sprint("g", i/3); i < 90 {
+				if pod.Spec.SchedulingGroup = (&v1.PodSchedulingGroup{PodGroupName: &name}); i%3 == 0 {
+					s.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: name}})
+				}
+			}
+		})
+		var inFlight []*framework.QueuedPodInfo
+		for range s.PodsInActiveQ() {
+			inFlight = append(inFlight, s.pop())
+		}
+		for step = 1; step < 9; step++ {
+			for _, p := range inFlight[len(inFlight)/4:] {
+				p.PendingPlugins = sets.New(some(5, "pending", p.Pod)...)
+				s.reject(p, some(2, "rejects", p.Pod)...)
+			}
+			inFlight = inFlight[:len(inFlight)/4]
+			check := []upstream.PreEnqueueCheck{func(pod *v1.Pod) bool { return dice(2, "check", pod) == 0 }, nil}[step%2]
+			s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, siftedEvents[(step+int(seed))%len(siftedEvents)], nil, &v1.Node{}, check)
+			history = append(history, s.places())
+		}
+		return history
+	}
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if diff := cmp.Diff(play(t, seed, false), play(t, seed, true)); diff != "" {
+				t.Errorf("places after each event (-kube-scheduler +Berth):\n%s", diff)
+			}
+		})
+	}
+}
+
+// afterTurns is a queue that calls a function after each move.
+type afterTurns struct {
+	upstream.SchedulingQueue
+	do func()
+}
+
+func (q afterTurns) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
+	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
+	q.do()
+}
+
+// A scheduler that takes all pods after each batch gets them by priority and age, and each once.
+func TestBatches(t *testing.T) {
+	for name, c := range map[string]struct{ claims, most int }{"ordinary": {0, movedAtOnce}, "many claims": {20_000, 1}} {
+		inBubble(t, name, func(t *testing.T) {
+			const pods = 2*queue.MaxMoved + 1
+			s, claims := newSifted(t, true, 0), make([]v1.PodResourceClaim, c.claims)
+			s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
+			s.add(pods, func(i int, pod *v1.Pod) { pod.Spec.Priority, pod.Spec.ResourceClaims = new(int32(i%3)), claims })
+			var want, got []*framework.QueuedPodInfo
+			for i := range pods {
+				want = append(want, s.pop())
+				s.reject(want[i], "A")
+				time.Sleep(time.Millisecond)
+			}
+			q, most := s.SchedulingQueue.(*boundedQueue), 0
+			q.SchedulingQueue = afterTurns{q.SchedulingQueue, func() {
+				for i := range s.PodsInActiveQ() {
+					got, most = append(got, s.pop()), max(most, i+1)
+				}
+			}}
+			if s.event(); !slices.Equal(want, got) || most != c.most {
+				t.Errorf("want %d pods in order, %d at once; got %d in order: %t, %d at once", pods, c.most, len(got), slices.Equal(want, got), most)
+			}
+			for _, p := range got {
+				s.reject(p, "A")
+			}
+			if again := len(s.PodsInActiveQ()); again > 0 {
+				t.Errorf("want no attempt because of a later batch, got %d", again)
+			}
+		})
+	}
+}
+
+// The first batch has the newest pod if it is of another namespace. No batch splits a group.
+func TestBatchesInTurns(t *testing.T) {
+	var helped []question
+	add := func(namespace string, members int) {
+		of := standing{key: fmt.Sprint(len(helped)), since: time.Unix(int64(len(helped)), 0), takes: time.Duration(members) * perMove}
+		for range members {
+			pod := hosttest.Pod(fmt.Sprint(len(helped)))
+			pod.Namespace, helped = namespace, append(helped, question{pod, anything, of})
+		}
+	}
+	add("a", 2)
+	add("a", 1000)
+	add("b", 1)
+	var sizes []int
+	for lineUp(helped); len(helped) > 0; {
+		b, _, rest := nextBatch(helped)
+		sizes, helped = append(sizes, len(b)), rest
+	}
+	if diff := cmp.Diff([]int{3, 1000}, sizes); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// While a hint runs, the queue is open. A pod that is rejected meanwhile gets the event, and a deleted one doesn't come back.
+func TestQueueOpenDuringHints(t *testing.T) {
+	s := newSifted(t, true, 0)
+	s.add(2, func(int, *v1.Pod) {})
+	deleted, late := s.pop(), s.pop()
+	s.reject(deleted, "A")
+	s.hint = func(_ string, pod *v1.Pod) (fwk.QueueingHint, error) {
+		if pod == deleted.Pod {
+			s.Delete(klog.Logger{}, pod)
+			s.reject(late, "A")
+		}
+		return fwk.Queue, nil
+	}
+	s.event()
+	if diff := cmp.Diff(map[string]string{late.Pod.Name: "active"}, s.places()); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// Slow hints have their own namespace's pods tried, and leave time for other events.
+func TestShareOfHints(t *testing.T) {
+	inBubble(t, "slow", func(t *testing.T) {
+		s, begun, used := newSifted(t, true, 0), time.Now(), time.Duration(0)
+		s.hint = func(_ string, pod *v1.Pod) (fwk.QueueingHint, error) {
+			if pod.Namespace == "slow" {
+				used += 10 * time.Millisecond
+				time.Sleep(10 * time.Millisecond)
+			}
+			return fwk.QueueSkip, nil
+		}
+		s.add(200, func(i int, pod *v1.Pod) { pod.Namespace = []string{"slow", "quick"}[i%2] })
+		tried := sets.New[string]()
+		for range 100 {
+			s.rejectAll("A")
+			s.event()
+			for _, pod := range s.PodsInActiveQ() {
+				tried.Insert(pod.Namespace)
+			}
+			time.Sleep(time.Second / 2)
+		}
+		if share := (used - hintTime).Seconds() / time.Since(begun).Seconds(); share > 1.05*hintShare || share < 0.9*hintShare || !tried.Equal(sets.New("slow")) {
+			t.Errorf("want %.2f of the time and only slow pods tried, got %.2f and %v", hintShare, share, sets.List(tried))
+		}
+	})
+}
+
+// BenchmarkSieve times whole events with and without Berth, in turns, while 5,000 pods wait for other plugins.
+func BenchmarkSieve(b *testing.B) {
+	for b.Loop() {
+		for name, c := range map[string]struct {
+			by   string
+			says fwk.QueueingHint
+		}{"moved": {"A", fwk.Queue}, "skipped": {"A", fwk.QueueSkip}, "unasked": {by: "C"}, "gated": {}} {
+			queues, event := [...]*sifted{newSifted(b, true, 0), newSifted(b, false, 0)}, claimAdded
+			for _, s := range queues {
+				if s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return c.says, nil }; name == "gated" {
+					s.gates, event = func(*v1.Pod) bool { return true }, framework.EventAssignedPodDelete
+				}
+				s.add(5000, func(int, *v1.Pod) {})
+			}
+			var ratios []float64
+			for range 50 {
+				var took [len(queues)]time.Duration
+				for i, s := range queues {
+					s.rejectAll(c.by)
+					begun := time.Now()
+					s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, event, nil, &v1.Node{}, nil)
+					took[i] = time.Since(begun)
+				}
+				ratios = append(ratios, took[0].Seconds()/took[1].Seconds())
+			}
+			slices.Sort(ratios)
+			b.ReportMetric(ratios[len(ratios)/2], name)
+		}
+	}
+}
