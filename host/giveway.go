@@ -76,6 +76,7 @@ type way struct {
 	efforts   *cache.Expiring         // by namespace; see effort
 	wasters   *cache.Expiring         // namespaces; see mostWasted
 	stallers  *cache.Expiring         // namespaces with a recent stalling attempt
+	bulky     *cache.Expiring         // namespaces with a recent status of a bulkyObject
 }
 
 type attemptTimes struct {
@@ -99,6 +100,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 		times:     locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(), stallers: cache.NewExpiring(),
+		bulky: cache.NewExpiring(),
 	}
 	w.rouses = func(pod *v1.Pod) bool { return h.rouse(h.cycles.Active.Load(), pod.Spec.SchedulerName, pod) != nil }
 	h.requests.way, h.largePods.shares = w, pace.Shares{Most: largeAttempt, Share: run.LargeShare}
@@ -298,8 +300,10 @@ func (w *way) mayWake(pod *v1.Pod) bool {
 // wrote counts a slow write of a status, without the wait for its turn. The API server takes long for a large pod.
 func (w *way) wrote(uid types.UID, took time.Duration) {
 	defer w.times.Unlock()
-	if t := w.times.Lock(); t.paused && took > ordinaryWrite && t.has(uid) && t.involved() {
-		t.delay += took - ordinaryWrite
+	if t := w.times.Lock(); t.paused && took > ordinaryWrite && t.has(uid) {
+		if _, bulky := w.bulky.Get(t.pods[0].Namespace); bulky || t.involved() {
+			t.delay += took - ordinaryWrite
+		}
 	}
 }
 

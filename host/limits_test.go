@@ -139,6 +139,7 @@ var callLimits = []limit{
 	{"additional time that doesn't count as slow, for each pod that gets a node and keeps it", ordinaryPlacing, "", "", "ordinaryPlacing", "host/giveway_test.go TestAttemptTime"},
 	{"time that doesn't count as slow, for all waiting pods of a namespace that then lose their nodes. Six seconds come back per minute. All namespaces together have three times as much, which comes back twice as fast.", mostWasted, "", "", "in each round", "host/giveway_test.go TestRejectedTogether"},
 	{"time after a waiting pod has lost its node, in which the time wasted by all namespaces can make waiting pods of its namespace count as slow", wasterKept, "", "", "wasterKept", "host/giveway_test.go TestWastedByOthers"},
+	{"bytes of a pod or PodGroup above which slow status updates of its namespace count for a minute, also if no policy matches", bulkyObject, "", "", "bulkyObject", "host/statuswrites_test.go TestBulkyStatus"},
 	{"additional time that doesn't count as slow, in which the API server updates the status of a rejected pod", ordinaryWrite, "", "", "ordinaryWrite", "host/giveway_test.go TestSlowStatus"},
 	{"time without an attempt after which a pod that can't enter the queue loses its nomination, if a policy is installed", nominationLease, "", "", "nominationLease", "host/nominations_test.go TestNominationLapses"},
 	{"time after a policy's pending pod has lost its node or nomination, in which repeated attempts of all pods count in full", vacatedFor, "", "", "vacatedFor", "host/vacated_test.go TestVacatedRoom"},

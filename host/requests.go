@@ -97,18 +97,34 @@ func (q *requests) inTurn(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if uid, ok := r.Context().Value(failedPod{}).(types.UID); ok && q.way != nil {
-		defer func(begun time.Time) { q.way.wrote(uid, time.Since(begun)) }(time.Now())
-		if lane, _ := pace.LaneOf(r.Context()); lane == cycleLane && q.shared() {
-			if pod := q.targetOf(r).pod; pod != nil {
-				return q.way.writeInTime(pod, r, q.next)
-			}
-		}
+	if q.way == nil {
+		return q.next.RoundTrip(r)
 	}
-	if q.way != nil && q.shared() && r.Method == http.MethodPatch && q.targetOf(r).resource == "podgroups" {
-		return q.way.writeOfGroup(r, q.next)
+	uid, inCycle := q.statusOf(r)
+	if uid != "" {
+		defer func(begun time.Time) { q.way.wrote(uid, time.Since(begun)) }(time.Now())
+	}
+	if inCycle != nil {
+		return q.way.writeInTime(inCycle, r, q.next)
 	}
 	return q.next.RoundTrip(r)
+}
+
+// statusOf is the pod whose attempt ends with the request, if any. The status of a PodGroup counts as that of its first pod.
+// inCycle is nil unless there are policies, and all pods wait for the answer.
+func (q *requests) statusOf(r *http.Request) (uid types.UID, inCycle *v1.Pod) {
+	uid, failed := r.Context().Value(failedPod{}).(types.UID)
+	switch lane, _ := pace.LaneOf(r.Context()); {
+	case !q.shared():
+	case failed && lane == cycleLane:
+		return uid, q.targetOf(r).pod
+	case r.Method == http.MethodPatch && q.targetOf(r).resource == "podgroups":
+		defer q.way.times.Unlock()
+		if pods := q.way.times.Lock().pods; len(pods) > 0 { // else the attempt began without policies
+			return pods[0].UID, pods[0]
+		}
+	}
+	return uid, nil
 }
 
 // buffer reads an answer's body into memory.

@@ -80,7 +80,7 @@ func (w *way) writeInTime(pod *v1.Pod, r *http.Request, next http.RoundTripper) 
 		defer cancel()
 		var err error
 		if answer, err = next.RoundTrip(r.WithContext(ctx)); err == nil {
-			err = readStatusAnswer(answer) // before its context ends
+			err = w.readStatusAnswer(pod.Namespace, answer) // before its context ends
 		}
 		done <- err
 	}()
@@ -110,27 +110,24 @@ func (w *way) writeInTime(pod *v1.Pod, r *http.Request, next http.RoundTripper) 
 	return nil, fmt.Errorf("want an answer within %s, got none; the request goes on while other pods are tried", writeInCycle)
 }
 
+// bulkyObject is the size from which an object may be why its status is slow, and not the API server. Only the
+// answer shows it: the scheduler's copy has no managed fields.
+const bulkyObject = 64 << 10
+
 var errNoRoom = errors.New("want room for the status, got an object that is too large for etcd")
 
 // readStatusAnswer makes an error of the answer that an object is too large. The API server calls that an internal error, so
 // kube-scheduler would send the status three more times, and sleep for 0.3 seconds in between.
-func readStatusAnswer(answer *http.Response) error {
+func (w *way) readStatusAnswer(namespace string, answer *http.Response) error {
 	body, err := buffer(answer)
 	says := func(text string) bool { return bytes.Contains(body, []byte(text)) }
 	if answer.StatusCode == http.StatusInternalServerError && (says("request is too large") || says("message larger than max")) {
-		return errNoRoom
+		err = errNoRoom
+	}
+	if len(body) > bulkyObject || errors.Is(err, errNoRoom) {
+		w.bulky.Set(namespace, nil, priorityKept)
 	}
 	return err
-}
-
-// writeOfGroup sends the status of a PodGroup, which ends its attempt. It counts as that of the first pod.
-func (w *way) writeOfGroup(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-	pods := w.times.Lock().pods
-	if w.times.Unlock(); len(pods) == 0 { // the attempt began without policies
-		return next.RoundTrip(r)
-	}
-	defer func(begun time.Time) { w.wrote(pods[0].UID, time.Since(begun)) }(time.Now())
-	return w.writeInTime(pods[0], r, next)
 }
 
 // retried are the answers after which kube-scheduler sends a status again. A pod without one is hidden from autoscalers.

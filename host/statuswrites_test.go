@@ -54,7 +54,7 @@ func (b endingBody) Read(p []byte) (int, error) {
 }
 
 // failOn ends an attempt as the scheduler does.
-func (l *street) failOn(server slowServer, p *framework.QueuedPodInfo) (took time.Duration, err error) {
+func (l *street) failOn(server http.RoundTripper, p *framework.QueuedPodInfo) (took time.Duration, err error) {
 	j := l.limited()
 	j.next, j.way = server, l.way
 	cycle, end := context.WithCancel(j.ctx)
@@ -158,6 +158,35 @@ func TestStatusWithoutRoom(t *testing.T) {
 			if l.next(); time.Since(begun) < time.Minute != c.soon {
 				t.Errorf("want the next attempt soon: %t, got it after %s", c.soon, time.Since(begun))
 			}
+		})
+	}
+}
+
+// A tenant can choose labels that no policy matches. Its slow writes still count if its objects are large.
+func TestBulkyStatus(t *testing.T) {
+	for name, c := range map[string]struct {
+		takes  time.Duration
+		answer string
+		behind bool
+	}{
+		"slow API server": {writeInCycle / 2, "small", false},
+		"large and quick": {stallingAttempt, strings.Repeat("x", bulkyObject), false},
+		"large":           {writeInCycle / 2, strings.Repeat("x", bulkyObject), true},
+		"large and late":  {2 * writeInCycle, strings.Repeat("x", bulkyObject), true},
+		"no room":         {writeInCycle / 2, "request is too large", true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			const pods = 50
+			l, before := newStreet(t, strings.Repeat("u", pods)+"b"), 0
+			for p := l.next(); p.Pod.Namespace == "u"; p = l.next() {
+				p.UnschedulablePlugins = sets.New("NodeResourcesFit")
+				_, _ = l.failOn(&refusingServer{takes: c.takes, why: c.answer}, p)
+				before++
+			}
+			if before < pods != c.behind {
+				t.Errorf("want the other namespace early %t, got it after %d pods", c.behind, before)
+			}
+			time.Sleep(time.Minute)
 		})
 	}
 }
