@@ -48,7 +48,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 				cutNames(p)
 				replacePlugin(f, &tolerantLimits{p, cycles})
 			case *defaultpreemption.DefaultPreemption:
-				replacePlugin(f, correctPreemption(p, cycles))
+				replacePlugin(f, correctPreemption(p, cycles, &h.largePods))
 			case *nodeaffinity.NodeAffinity:
 				replacePlugin(f, &briefAffinity{p, cycles})
 			case *interpodaffinity.InterPodAffinity:

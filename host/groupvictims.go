@@ -16,17 +16,24 @@ import (
 // it evicts those of the whole cluster. run/reprieve.go prevents this for policies, and groupSearch for other plugins.
 type groupSearch struct {
 	*searchHandle
+	large   *largePods   // their deadline ends the search, and nobody is evicted
 	last    types.UID    // the pod that was put back last. A group's pods are taken out in the same order.
 	refused types.UID    // the member that didn't fit then
 	node    fwk.NodeInfo // of that member
 }
 
 func (s *groupSearch) RunPreFilterExtensionAddPod(ctx context.Context, state fwk.CycleState, member *v1.Pod, other fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
+	if late := s.large.late(); late != nil {
+		return late
+	}
 	s.last, s.refused = other.GetPod().UID, ""
 	return s.Handle.RunPreFilterExtensionAddPod(ctx, state, member, other, ni)
 }
 
 func (s *groupSearch) RunFilterPluginsWithNominatedPods(ctx context.Context, state fwk.CycleState, member *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	if late := s.large.late(); late != nil { // the victim is taken out, which fails
+		return late
+	}
 	status := s.Handle.RunFilterPluginsWithNominatedPods(ctx, state, member, ni)
 	if refusedByOthers(status) && s.cycles.HasPolicies() {
 		s.refused, s.node = member.UID, ni
@@ -36,6 +43,9 @@ func (s *groupSearch) RunFilterPluginsWithNominatedPods(ctx context.Context, sta
 
 // RunPreFilterExtensionRemovePod ends the search if the member doesn't fit without the victim either.
 func (s *groupSearch) RunPreFilterExtensionRemovePod(ctx context.Context, state fwk.CycleState, member *v1.Pod, other fwk.PodInfo, ni fwk.NodeInfo) *fwk.Status {
+	if late := s.large.late(); late != nil {
+		return late
+	}
 	status := s.Handle.RunPreFilterExtensionRemovePod(ctx, state, member, other, ni)
 	if !status.IsSuccess() || member.UID != s.refused || other.GetPod().UID != s.last {
 		return status

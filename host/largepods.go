@@ -34,7 +34,9 @@ type deadline struct {
 	why string
 }
 
-func isLarge(pod *v1.Pod) bool { return run.Heavy(pod) || diskEntries(pod) > run.HeavyEntries }
+func isLarge(pod *v1.Pod) bool {
+	return run.Heavy(pod) || max(diskEntries(pod), len(pod.Spec.ResourceClaims)) > run.HeavyEntries
+}
 
 // spent says whether pods have to wait, also if no others do. Any that came a moment later would wait for their whole attempt.
 func (l *largePods) spent(pods []*v1.Pod) bool {

@@ -72,7 +72,8 @@ func TestDeadlineOfLargePods(t *testing.T) {
 		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l := newStreet(t, "uub")
+			l := newStreet(t, "uuub")
+			l.pods[2].Spec.ResourceClaims = make([]v1.PodResourceClaim, run.HeavyEntries+1)
 			enlarge(l.pods[0])
 			l.pods[1].Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{CephMonitors: make([]string, run.HeavyEntries+1)}}}}
 			f := &wrapped{Framework: crawling{}, cycles: l.way.cycles, way: l.way}
@@ -126,6 +127,16 @@ func TestDeadlineInPreemption(t *testing.T) {
 		time.Sleep(largeAttempt)
 		if _, _, status := (trying{host: l.gates[Name].(*Berth).host}).SelectVictimsOnNode(t.Context(), nil, pod, nil, nil, nil); !status.IsError() {
 			t.Errorf("want an error, got %v", status)
+		}
+		group := &groupSearch{large: l.way.largePods}
+		for step, status := range map[string]*fwk.Status{
+			"AddPod":    group.RunPreFilterExtensionAddPod(t.Context(), nil, pod, nil, nil),
+			"Filter":    group.RunFilterPluginsWithNominatedPods(t.Context(), nil, pod, nil),
+			"RemovePod": group.RunPreFilterExtensionRemovePod(t.Context(), nil, pod, nil, nil),
+		} {
+			if !status.IsError() {
+				t.Errorf("%s of a group: want an error, got %v", step, status)
+			}
 		}
 	})
 }

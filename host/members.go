@@ -32,14 +32,14 @@ type correctedPreemption struct {
 	handle *searchHandle
 }
 
-func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles) fwk.Plugin {
+func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles, large *largePods) fwk.Plugin {
 	groups := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator"))
 	if groups == nil { // the feature is off
 		return p
 	}
 	h := &searchHandle{Handle: p.Evaluator.Handler, cycles: cycles}
 	p.Evaluator.Handler, p.Evaluator.Interface = h, withoutStubs{p.Evaluator.Interface, h}
-	groups.Handle = &groupSearch{searchHandle: h}
+	groups.Handle = &groupSearch{searchHandle: h, large: large}
 	return correctedPreemption{p, h}
 }
 
