@@ -16,8 +16,6 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
-	"github.com/berth-scheduler/berth/host/locked"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
 )
 
@@ -129,7 +127,6 @@ func shortcutOf(q upstream.SchedulingQueue, desk *queue.Desk) (shortcut, *sieve)
 		unschedulable: valueOf[*map[string]framework.QueuedEntityInfo](field("unschedulableEntities", "entityInfoMap").Addr()),
 		profiles:      maps.Clone(profiles),
 		recorder:      valueOf[*schedulermetrics.MetricAsyncRecorder](field("metricsRecorder")),
-		shares:        locked.New(pace.Shares{Most: hintTime, Share: hintShare}),
 	}
 	profiles[noProfile] = s.hints
 	return s, sieve

@@ -298,6 +298,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	ctx, stop := context.WithCancel(b.Context())
 	defer stop()
 	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order, other)}, klog.Background()
+	boundHints(timed.SchedulingQueue, &x.host.cycles)
 	bounded := boundQueue(x.host, timed.SchedulingQueue)
 	bounded.SchedulingQueue = timed
 	turnDown := func(pod *v1.Pod) {

@@ -17,16 +17,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
-	"github.com/berth-scheduler/berth/host/locked"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
-)
-
-// New pods of all namespaces reach the queue behind each event. So the hints about a namespace's pods have
-// hintTime at once, and then hintShare of the time. Beyond it, the pods are tried instead.
-const (
-	hintTime  = time.Second
-	hintShare = 1.0 / 3
 )
 
 const (
@@ -42,7 +33,6 @@ type sieve struct {
 	unschedulable *map[string]framework.QueuedEntityInfo // under lock
 	profiles      upstream.QueueingHintMapPerProfile
 	recorder      *schedulermetrics.MetricAsyncRecorder
-	shares        locked.Value[pace.Shares]
 }
 
 // change is an event with its objects.
@@ -66,7 +56,6 @@ type standing struct {
 	priority int32
 	turn     int // within its namespace and priority
 	since    time.Time
-	gated    bool
 	takes    time.Duration // to move
 }
 
@@ -158,7 +147,7 @@ func (c change) appendQuestions(list []question, key string, e framework.QueuedE
 		return list
 	}
 	first, concerned := len(list), c.check == nil
-	of := standing{key: key, priority: e.GetPriority(), since: e.GetTimestamp(), gated: e.Gated()}
+	of := standing{key: key, priority: e.GetPriority(), since: e.GetTimestamp()}
 	add := func(p *framework.QueuedPodInfo) bool {
 		concerned = concerned || c.check(p.Pod)
 		of.takes += perMove + claimTime(p.Pod)
@@ -191,17 +180,12 @@ func (c change) appendQuestions(list []question, key string, e framework.QueuedE
 }
 
 func (s *sieve) helps(c change, q question) bool {
-	begun := time.Now()
-	spent := s.shares.Lock().Wait(q.pod.Namespace, begun) > 0
-	s.shares.Unlock()
-	// A pod with a gate would be back at once, and Berth's hint only takes a note.
-	if q.hint == anything || spent && !q.of.gated && q.hint.PluginName != Name {
+	if q.hint == anything {
 		return true
 	}
+	begun := time.Now()
 	said, err := q.hint.QueueingHintFn(c.logger, q.pod, c.before, c.after)
 	took, result := time.Since(begun), schedulermetrics.QueueingHintResultQueue
-	s.shares.Lock().Took(q.pod.Namespace, begun, took)
-	s.shares.Unlock()
 	if err != nil {
 		result = schedulermetrics.QueueingHintResultError
 		c.logger.Error(err, "A queueing hint failed, so the pod is tried again", "event", c.event.Label(), "plugin", q.hint.PluginName, "pod", klog.KObj(q.pod))

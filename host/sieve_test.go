@@ -72,6 +72,7 @@ func newSifted(t testing.TB, berth bool, backoff time.Duration) *sifted {
 	if berth {
 		h, _, _ := testHost(runtest.Entry(runtest.Version(t, "p", "match: {namespaces: [none]}", abi.Filter)))
 		h.world.Handle = s.handle
+		boundHints(s.SchedulingQueue, &h.cycles)
 		s.SchedulingQueue = boundQueue(h, s.SchedulingQueue)
 	}
 	return s
