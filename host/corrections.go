@@ -46,6 +46,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 				replacePlugin(f, &quickPorts{p, cycles})
 			case *nodevolumelimits.CSILimits:
 				cutNames(p)
+				wrapField(p, "translator", func(t nodevolumelimits.InTreeToCSITranslator) any { return shortDisks{t, cycles} })
 				replacePlugin(f, &tolerantLimits{p, cycles})
 			case *defaultpreemption.DefaultPreemption:
 				replacePlugin(f, correctPreemption(p, cycles, &h.largePods))

@@ -6,7 +6,11 @@ import (
 	"fmt"
 	"iter"
 
+	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/host/unprintable"
 )
@@ -21,17 +25,46 @@ const (
 // checkUnallocated fails for more, and for a claim that requests a huge capacity. It takes hours to compare
 // 1e999999999 with another quantity, and no timeout interrupts that.
 func checkUnallocated(claims []*resourceapi.ResourceClaim) error {
-	n := 0
+	n, seen := 0, sets.New[*resourceapi.ResourceClaim]()
+	var repeated []*resourceapi.ResourceClaim
 	for _, claim := range claims {
 		if claim.Status.Allocation != nil {
 			continue
 		}
-		if n += countRequests(claim); n > maxDeviceRequests {
+		if n += max(countRequests(claim), 1); n > maxDeviceRequests {
 			return fmt.Errorf("unallocated claims: want at most %d requests, alternatives, capacities and %d-byte pieces of selectors, got at least %d; simplify the claims", maxDeviceRequests, selectorPiece, n)
 		}
 		if unprintable.In(claim.Spec.Devices.Requests) {
 			return wildClaim(claim.Name)
 		}
+		if seen.Has(claim) {
+			repeated = append(repeated, claim)
+		}
+		seen.Insert(claim)
+	}
+	if bytes := addSizes(0, repeated); bytes > maxClaimBytes { // Reserve copies each
+		return fmt.Errorf("unallocated claims: want at most %d bytes of repeated claims, got at least %d; list each claim once", maxClaimBytes, bytes)
+	}
+	return nil
+}
+
+// maxExtendedRequests bounds the requests of a pod's containers that DeviceClasses serve. For each node, the plugin
+// pairs those of init containers with all others. The claim that it makes can have only half as many.
+const maxExtendedRequests = 2 * resourceapi.DeviceRequestsMaxSize
+
+func checkExtended(pod *v1.Pod, classes fwk.DeviceClassResolver) error {
+	n := 0
+	for _, list := range [2][]v1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
+		for i := range list {
+			for name, amount := range list[i].Resources.Requests {
+				if !amount.IsZero() && util.IsDRAExtendedResourceName(name) && classes.GetDeviceClass(name) != nil {
+					n++
+				}
+			}
+		}
+	}
+	if n > maxExtendedRequests {
+		return fmt.Errorf("extended resources of DeviceClasses: want at most %d requests in all containers, got %d; use fewer containers", maxExtendedRequests, n)
 	}
 	return nil
 }

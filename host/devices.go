@@ -28,6 +28,7 @@ type devices struct {
 	timeout time.Duration // for all nodes; 0 is none
 
 	selectors *claimSelectors
+	manager   fwk.SharedDRAManager
 }
 
 func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles, selectors *claimSelectors, slower int) fwk.Plugin {
@@ -38,7 +39,7 @@ func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycle
 	}
 	*selectors = selectorsOf(plugin, m.DeviceClasses()) // that of the last profile serves all
 	timeout := valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))
-	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, timeout * time.Duration(slower), selectors}
+	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, timeout * time.Duration(slower), selectors, m}
 	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
 	return p
 }
@@ -54,7 +55,11 @@ func (p *devices) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.P
 		return result, status
 	}
 	claims := claimsIn(state)
-	if err := checkUnallocated(claims); err != nil {
+	err := checkUnallocated(claims)
+	if err == nil && len(claims) > len(claimUIDs(state)) { // the plugin has made one
+		err = checkExtended(pod, p.manager.DeviceClassResolver())
+	}
+	if err != nil {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
 	}
 	p.selectors.setApart(state, pod.Namespace, claims)

@@ -35,7 +35,11 @@ type deadline struct {
 }
 
 func isLarge(pod *v1.Pod) bool {
-	return run.Heavy(pod) || max(diskEntries(pod), len(pod.Spec.ResourceClaims)) > run.HeavyEntries
+	disks := 0
+	for i := range pod.Spec.Volumes {
+		disks += diskBytes(&pod.Spec.Volumes[i])
+	}
+	return run.Heavy(pod) || disks > run.HeavyText || max(diskEntries(pod), len(pod.Spec.ResourceClaims)) > run.HeavyEntries
 }
 
 // spent says whether pods have to wait, also if no others do. Any that came a moment later would wait for their whole attempt.

@@ -72,7 +72,8 @@ func TestDeadlineOfLargePods(t *testing.T) {
 		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l := newStreet(t, "uuub")
+			l := newStreet(t, "uuuub")
+			l.pods[3].Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{Cinder: &v1.CinderVolumeSource{VolumeID: strings.Repeat("x", run.HeavyText)}}}}
 			l.pods[2].Spec.ResourceClaims = make([]v1.PodResourceClaim, run.HeavyEntries+1)
 			enlarge(l.pods[0])
 			l.pods[1].Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{CephMonitors: make([]string, run.HeavyEntries+1)}}}}

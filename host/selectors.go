@@ -69,6 +69,19 @@ type briefAffinity struct {
 
 const mostAffinityErrors = 8
 
+// maxNodeTerms allows a term for each node of the largest cluster. The plugin copies all earlier names of nodes for each
+// term, and no deadline interrupts that.
+const maxNodeTerms = 5000
+
+func (p *briefAffinity) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
+	if a := pod.Spec.Affinity; a != nil && a.NodeAffinity != nil && p.cycles.HasPolicies() {
+		if s := a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution; s != nil && len(s.NodeSelectorTerms) > maxNodeTerms {
+			return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, fmt.Sprintf("node affinity: want at most %d required terms, got %d; select nodes by a label", maxNodeTerms, len(s.NodeSelectorTerms)))
+		}
+	}
+	return p.NodeAffinity.PreFilter(ctx, state, pod, nodes)
+}
+
 func (p *briefAffinity) PreScore(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) *fwk.Status {
 	status := p.NodeAffinity.PreScore(ctx, state, pod, nodes)
 	if nested, ok := errors.AsType[utilerrors.Aggregate](status.AsError()); ok && p.cycles.HasPolicies() {

@@ -128,10 +128,30 @@ func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
 }
 
 func untranslatable(v *v1.Volume, namespace string) bool {
-	t := csitranslation.New()
-	if !t.IsInlineMigratable(v) || v.AzureFile != nil { // that one never fails, and is slow for a long name
-		return false
+	if bytes := diskBytes(v); bytes == 0 || bytes > maxDiskBytes {
+		return bytes > 0
 	}
-	_, err := t.TranslateInTreeInlineVolumeToCSI(klog.Logger{}, v, namespace)
+	_, err := csitranslation.New().TranslateInTreeInlineVolumeToCSI(klog.Logger{}, v, namespace)
 	return err != nil
+}
+
+// maxDiskBytes is twice what the longest name of a cloud's disk needs. The API server takes a megabyte.
+const maxDiskBytes = 1 << 10
+
+// diskBytes is 0 unless NodeVolumeLimits translates the volume.
+func diskBytes(v *v1.Volume) int {
+	return v.AWSElasticBlockStore.Size() + v.AzureDisk.Size() + v.Cinder.Size() + v.GCEPersistentDisk.Size() + v.PortworxVolume.Size()
+}
+
+// shortDisks makes longer ones faulty. The plugin parses the disks of all placed pods in the attempts of others.
+type shortDisks struct {
+	nodevolumelimits.InTreeToCSITranslator
+	cycles *run.Cycles
+}
+
+func (t shortDisks) TranslateInTreeInlineVolumeToCSI(logger klog.Logger, v *v1.Volume, namespace string) (*v1.PersistentVolume, error) {
+	if bytes := diskBytes(v); bytes > maxDiskBytes && t.cycles.HasPolicies() {
+		return nil, fmt.Errorf("want at most %d bytes, got %d; check the disk's name", maxDiskBytes, bytes)
+	}
+	return t.InTreeToCSITranslator.TranslateInTreeInlineVolumeToCSI(logger, v, namespace)
 }

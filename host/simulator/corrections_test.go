@@ -44,6 +44,10 @@ func TestCorrections(t *testing.T) {
 	t.Run("scores", func(t *testing.T) { correctedScores(t, corrected) })
 	t.Run("volumes", func(t *testing.T) { correctedVolumes(t, corrected) })
 	t.Run("devices", func(t *testing.T) { correctedDevices(t, corrected) })
+	t.Run("repeated claims", func(t *testing.T) { correctedRepeats(t, corrected) })
+	t.Run("extended resources", func(t *testing.T) { correctedExtended(t, corrected) })
+	t.Run("disks", func(t *testing.T) { correctedDisks(t, corrected) })
+	t.Run("terms for nodes", correctedNodeTerms)
 	t.Run("requests", func(t *testing.T) { correctedRequests(t, corrected) })
 	t.Run("hints", func(t *testing.T) { correctedHints(t, corrected) })
 	t.Run("cache", func(t *testing.T) { correctedCache(t, corrected) })
@@ -99,6 +103,59 @@ func claiming(claim string) *st.PodWrapper {
 	return pod(claim, "1").PodResourceClaims(v1.PodResourceClaim{ResourceClaimName: &claim})
 }
 
+func repeating(claim string, times int) *st.PodWrapper {
+	return claiming(claim).PodResourceClaims(slices.Repeat(claiming(claim).Spec.ResourceClaims, times-1)...)
+}
+
+// correctedRepeats has claims without requests.
+func correctedRepeats(t *testing.T, corrected string) {
+	empty, large := st.MakeResourceClaim().Namespace("default").Name("empty").Obj(), st.MakeResourceClaim().Namespace("default").Name("large").Obj()
+	large.Annotations = map[string]string{"a": strings.Repeat("x", 200<<10)}
+	s := of(t, corrected, node("a", "4").Obj(), empty, large)
+	wantDecision(t, s, repeating("empty", 512), fits)
+	wantDecision(t, s, repeating("empty", 513), "at most 512 requests")
+	wantDecision(t, s, repeating("large", 3), fits)
+	wantDecision(t, s, repeating("large", 4), "list each claim once")
+}
+
+func correctedExtended(t *testing.T, corrected string) {
+	s := of(t, corrected, node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}})
+	for containers, want := range map[int]string{64: fits, 65: "at most 64 requests in all containers"} {
+		p := pod("p", "1")
+		for range containers {
+			p.InitReq(map[v1.ResourceName]string{"deviceclass.resource.kubernetes.io/gpu": "1", "cpu": "1"})
+		}
+		wantDecision(t, s, p, want)
+	}
+}
+
+// correctedDisks has a node that can attach one disk.
+func correctedDisks(t *testing.T, corrected string) {
+	with := func(name string, bytes int) *st.PodWrapper {
+		return pod(name, "1").Volume(v1.Volume{VolumeSource: v1.VolumeSource{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://z/vol-" + strings.Repeat("a", bytes)}}})
+	}
+	limits := st.MakeCSINode().Name("a").Driver(storagev1.CSINodeDriver{Name: "ebs.csi.aws.com", Allocatable: &storagev1.VolumeNodeResources{Count: new(int32(1))}})
+	beside := func(configuration string, bytes int) *Simulator {
+		return of(t, configuration, node("a", "4").Obj(), limits.Obj(), with("placed", bytes).Node("a").Obj())
+	}
+	const full = "exceed max volume count"
+	wantDecision(t, beside(stock, 1024), with("without a policy", 1), full)
+	wantDecision(t, beside(corrected, 1000), with("beside a valid disk", 1), full)
+	s := beside(corrected, 1024)
+	wantDecision(t, s, with("short", 1), fits)
+	wantDecision(t, s, with("long", 1025), "want at most 1024 bytes")
+}
+
+func correctedNodeTerms(t *testing.T) {
+	s := of(t, withSpec(t, "./testdata/limit", "", "spec: {failurePolicy: Ignore}"), node("a", "4").Obj())
+	for terms, want := range map[int]string{5000: fits, 5001: "at most 5000 required terms"} {
+		p := pod("p", "1").NodeAffinityIn(metav1.ObjectNameField, []string{"a"}, st.NodeSelectorTypeMatchFields)
+		required := p.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+		required.NodeSelectorTerms = slices.Repeat(required.NodeSelectorTerms, terms)
+		wantDecision(t, s, p, want)
+	}
+}
+
 // correctedDevices has each request once by itself, and once as an alternative.
 func correctedDevices(t *testing.T, corrected string) {
 	type request = resourceapi.DeviceSubRequest
@@ -140,9 +197,6 @@ func correctedDevices(t *testing.T, corrected string) {
 		wantDecision(t, s, claiming(name), c.want)
 		wantDecision(t, s, claiming(name+" first"), c.want)
 		wantDecision(t, s, claiming(name+" allocated"), fits)
-	}
-	repeating := func(claim string, times int) *st.PodWrapper {
-		return claiming(claim).PodResourceClaims(slices.Repeat(claiming(claim).Spec.ResourceClaims, times-1)...)
 	}
 	for claim, most := range map[string]int{"capacity": 256, "capacity first": 256, "quantity": 170, "quantity first": 170} {
 		wantDecision(t, s, repeating(claim, most+1), "at most 512 requests")
