@@ -62,6 +62,7 @@ type way struct {
 	times  locked.Value[attemptTimes]
 	writes statusWrites
 	group  wholeGroup
+	lead   lead
 	rouses func(*v1.Pod) bool // some of its policies have to start first
 
 	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack
@@ -117,6 +118,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	handedBack := map[string]int{} // pods, by namespace
 	for {
 		w.group.returned()
+		w.lead.wait()
 		entity, err := w.queue.Pop(logger)
 		if entity == nil || err != nil {
 			return entity, err

@@ -29,12 +29,12 @@ func (q *boundedQueue) move(c change) {
 		return
 	case q.moveNamed(c, nil): // for the pods in flight, so it comes first
 		c.event.CustomLabel = c.event.Label() // or it would be printed for each pod
-		for helped := q.sieve.helped(c, crowd); len(helped) > 0; {
-			b, names, rest := nextBatch(helped)
+		end := q.way.lead.take()
+		q.sieve.sift(c, crowd, func(b batch, names []types.NamespacedName) {
 			q.moveNamed(change{logger: c.logger, event: c.event, after: b}, names)
 			q.kept(1)
-			helped = rest
-		}
+		})
+		end()
 	case crowd != nil:
 		c.check = crowd.Walks
 		fallthrough

@@ -367,23 +367,6 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	return took
 }
 
-// timedLock has the sieve's turns timed.
-type timedLock struct {
-	sync.Locker
-	begin func() (end func())
-	end   func()
-}
-
-func (l *timedLock) Lock() {
-	l.end = l.begin()
-	l.Locker.Lock()
-}
-
-func (l *timedLock) Unlock() {
-	l.Locker.Unlock()
-	l.end()
-}
-
 // timedQueue is a queue that has each event timed.
 type timedQueue struct {
 	upstream.SchedulingQueue

@@ -4,9 +4,11 @@ package host
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -24,7 +26,12 @@ const (
 	readAtOnce  = 256                  // pods or groups, in one turn at the queue's lock
 	movedAtOnce = 64                   // pods, in one turn
 	perMove     = 7 * time.Microsecond // for which a pod that moves has this lock [measured]
+	batchWait   = time.Millisecond     // of a helped pod for the hints about later ones
 )
+
+// headStart is how long the next attempt waits for an event. The first pods in line are back by then, so that
+// others don't take the room that has become free.
+const headStart = 5 * time.Millisecond
 
 // sieve finds the pods that an event helps. It asks the same hints as the queue, but doesn't have the queue's lock meanwhile.
 // TestSieveLikeQueue compares both. [measured: queue_lock_ms]
@@ -47,76 +54,94 @@ type change struct {
 type question struct {
 	pod  *v1.Pod
 	hint *upstream.QueueingHintFunction
-	of   standing
-}
-
-// standing is that of a lone pod or of a group in the queue.
-type standing struct {
-	key      string
-	priority int32
-	turn     int // within its namespace and priority
-	since    time.Time
-	takes    time.Duration // to move
 }
 
 // anything is the hint of a pod that no plugin has rejected.
 var anything = &upstream.QueueingHintFunction{}
 
-// helped has one question for each pod outside the crowd that a change helps.
-func (s *sieve) helped(c change, crowd *queue.Crowd) (helped []question) {
-	keys := s.keys(crowd)
+// candidate is a lone pod or a group.
+type candidate struct {
+	questions []question
+	priority  int32
+	turn      int32         // within its namespace and priority
+	since     int64         // in nanoseconds
+	takes     time.Duration // to move
+}
+
+// sift moves the pods outside the crowd that a change helps. A batch moves in the time of movedAtOnce ordinary
+// pods, except that a group can only move as a whole.
+func (s *sieve) sift(c change, crowd *queue.Crowd, move func(batch, []types.NamespacedName)) {
+	var (
+		b     = batch{}
+		names []types.NamespacedName
+		takes time.Duration
+		since time.Time
+	)
+	for _, e := range lineUp(s.candidates(c, crowd)) {
+		if len(b) > 0 && (takes+e.takes > movedAtOnce*perMove || time.Since(since) >= batchWait) {
+			move(b, names)
+			b, names, takes = batch{}, nil, 0
+		}
+		before := len(b)
+		for _, q := range e.questions {
+			if _, known := b[q.pod.UID]; !known && s.helps(c, q) {
+				b[q.pod.UID] = q.hint.PluginName
+				names = append(names, types.NamespacedName{Namespace: q.pod.Namespace, Name: q.pod.Name})
+			}
+		}
+		if len(b) > before {
+			if takes += e.takes; before == 0 {
+				since = time.Now()
+			}
+		}
+	}
+	if len(b) > 0 {
+		move(b, names)
+	}
+}
+
+func (s *sieve) candidates(c change, crowd *queue.Crowd) (all []candidate) {
+	keys := s.keys(c.event, crowd)
 	if len(keys) == 0 {
 		return nil
 	}
-	hints, questions := s.hintsFor(c.event), make([]question, 0, min(len(keys), readAtOnce))
+	hints := s.hintsFor(c.event)
 	for some := range slices.Chunk(keys, readAtOnce) {
-		questions = questions[:0]
+		all = slices.Grow(all, len(some))
 		s.lock.Lock()
 		for _, key := range some {
-			if e := (*s.unschedulable)[key]; e != nil { // else its next attempt sees the change
-				questions = c.appendQuestions(questions, key, e, hints)
+			if e := (*s.unschedulable)[key]; e != nil && queue.Hears(e, c.event) { // if it has left, its next attempt sees the change
+				if found := c.candidate(e, hints); len(found.questions) > 0 {
+					all = append(all, found)
+				}
 			}
 		}
 		s.lock.Unlock()
-		for _, q := range questions {
-			if known := len(helped) > 0 && helped[len(helped)-1].pod == q.pod; !known && s.helps(c, q) {
-				helped = append(helped, q)
-			}
-		}
 	}
-	lineUp(helped)
-	return helped
+	return all
 }
 
 // lineUp puts the highest priority first, because the scheduler begins with the first pods that are back. Within
-// a priority, namespaces take turns with their oldest. A policy's queue_key then has a choice in the first batch.
-func lineUp(helped []question) {
-	order := func(x, y question) int {
-		a, b := &x.of, &y.of
-		if by := cmp.Or(cmp.Compare(b.priority, a.priority), a.turn-b.turn, a.since.Compare(b.since)); by != 0 {
-			return by
-		}
-		return cmp.Compare(a.key, b.key)
+// a priority, namespaces take turns with their oldest, so that nobody waits for all hints of another.
+func lineUp(all []candidate) []candidate {
+	order := func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.turn, b.turn), cmp.Compare(a.since, b.since))
 	}
-	slices.SortFunc(helped, order)
-	turns := map[class]int{}
-	for i, q := range helped {
-		c := class{q.pod.Namespace, q.of.priority}
-		if firstOfGroup(helped, i) {
-			turns[c]++
-		}
-		helped[i].of.turn = turns[c]
+	slices.SortFunc(all, order)
+	turns := map[class]int32{}
+	for i, e := range all {
+		c := class{e.questions[0].pod.Namespace, e.priority}
+		all[i].turn = turns[c]
+		turns[c]++
 	}
-	slices.SortFunc(helped, order)
+	slices.SortFunc(all, order)
+	return all
 }
 
-// firstOfGroup is also true for a lone pod.
-func firstOfGroup(list []question, i int) bool { return i == 0 || list[i].of.key != list[i-1].of.key }
-
 // keys makes its room without the lock: who allocates may have to help the garbage collector.
-func (s *sieve) keys(crowd *queue.Crowd) []string {
+func (s *sieve) keys(event fwk.ClusterEvent, crowd *queue.Crowd) []string {
 	if crowd != nil {
-		return crowd.Others(s.lock)
+		return crowd.Others(event, s.lock)
 	}
 	s.lock.Lock()
 	n := len(*s.unschedulable)
@@ -142,15 +167,12 @@ func (s *sieve) hintsFor(event fwk.ClusterEvent) profileHints {
 	return all
 }
 
-func (c change) appendQuestions(list []question, key string, e framework.QueuedEntityInfo, hints profileHints) []question {
-	if e.Gated() && !framework.MatchAnyClusterEvent(c.event, e.GetGatingPluginEvents()) {
-		return list
-	}
-	first, concerned := len(list), c.check == nil
-	of := standing{key: key, priority: e.GetPriority(), since: e.GetTimestamp()}
+func (c change) candidate(e framework.QueuedEntityInfo, hints profileHints) candidate {
+	var list []question
+	takes, concerned := time.Duration(0), c.check == nil
 	add := func(p *framework.QueuedPodInfo) bool {
 		concerned = concerned || c.check(p.Pod)
-		of.takes += perMove + claimTime(p.Pod)
+		takes += perMove + claimTime(p.Pod)
 		own := len(list)
 		if len(p.UnschedulablePlugins)+len(p.PendingPlugins) == 0 {
 			list = append(list, question{pod: p.Pod, hint: anything})
@@ -171,12 +193,9 @@ func (c change) appendQuestions(list []question, key string, e framework.QueuedE
 		e.ForEachPodInfo(add)
 	}
 	if !concerned {
-		return list[:first]
+		return candidate{}
 	}
-	for i := range list[first:] {
-		list[first+i].of = of
-	}
-	return list
+	return candidate{questions: list, priority: e.GetPriority(), since: e.GetTimestamp().UnixNano(), takes: takes}
 }
 
 func (s *sieve) helps(c change, q question) bool {
@@ -200,22 +219,6 @@ func (s *sieve) helps(c change, q question) bool {
 // Pods in flight get this event, too, and have got the real one before.
 type batch map[types.UID]string
 
-// nextBatch takes pods that move in the time of movedAtOnce ordinary ones. A group can only move as a whole.
-func nextBatch(helped []question) (b batch, names []types.NamespacedName, rest []question) {
-	b = make(batch, min(len(helped), movedAtOnce))
-	var takes time.Duration
-	for i, q := range helped {
-		if firstOfGroup(helped, i) {
-			if takes += q.of.takes; i > 0 && takes > movedAtOnce*perMove {
-				return b, names, helped[i:]
-			}
-		}
-		b[q.pod.UID] = q.hint.PluginName
-		names = append(names, types.NamespacedName{Namespace: q.pod.Namespace, Name: q.pod.Name})
-	}
-	return b, names, nil
-}
-
 // orBatch has a hint repeat the answers of a batch.
 func orBatch(h upstream.QueueingHintFunction) fwk.QueueingHintFn {
 	return func(logger klog.Logger, pod *v1.Pod, before, after any) (fwk.QueueingHint, error) {
@@ -226,5 +229,25 @@ func orBatch(h upstream.QueueingHintFunction) fwk.QueueingHintFn {
 			return fwk.Queue, nil
 		}
 		return fwk.QueueSkip, nil
+	}
+}
+
+// lead is the headStart of an event. It is safe for concurrent use.
+type lead struct {
+	event atomic.Pointer[context.Context]
+}
+
+// take does nothing while an earlier event has it.
+func (l *lead) take() (end func()) {
+	ctx, end := context.WithTimeout(context.Background(), headStart)
+	if old := l.event.Load(); old == nil || (*old).Err() != nil {
+		l.event.CompareAndSwap(old, &ctx)
+	}
+	return end
+}
+
+func (l *lead) wait() {
+	if event := l.event.Load(); event != nil {
+		<-(*event).Done()
 	}
 }

@@ -9,7 +9,9 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -30,6 +32,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
 
@@ -217,26 +220,94 @@ func TestBatches(t *testing.T) {
 	}
 }
 
-// The first batch has the newest pod if it is of another namespace. No batch splits a group.
-func TestBatchesInTurns(t *testing.T) {
-	var helped []question
-	add := func(namespace string, members int) {
-		of := standing{key: fmt.Sprint(len(helped)), since: time.Unix(int64(len(helped)), 0), takes: time.Duration(members) * perMove}
-		for range members {
-			pod := hosttest.Pod(fmt.Sprint(len(helped)))
-			pod.Namespace, helped = namespace, append(helped, question{pod, anything, of})
+// The next attempt is that of the helped pod, although another one is ready and a namespace has many slow hints.
+func TestHeadStart(t *testing.T) {
+	for name, priority := range map[string]int32{"higher priority": 2, "same priority": 1} {
+		inBubble(t, name, func(t *testing.T) {
+			s := newSifted(t, true, 0)
+			s.add(500, func(_ int, pod *v1.Pod) { pod.Namespace, pod.Spec.Priority = "slow", new(int32(1)) })
+			s.rejectAll("A")
+			time.Sleep(time.Second)
+			s.add(2, func(i int, pod *v1.Pod) { pod.UID, pod.Spec.Priority = pod.UID+"-own", new(int32(i)*priority) })
+			helped := s.pop()
+			s.reject(helped, "A")
+			s.hint = func(_ string, pod *v1.Pod) (fwk.QueueingHint, error) {
+				if time.Sleep(batchWait); pod == helped.Pod {
+					return fwk.Queue, nil
+				}
+				return fwk.QueueSkip, nil
+			}
+			begun := time.Now()
+			go s.event()
+			synctest.Wait()
+			if got, _ := s.SchedulingQueue.(*boundedQueue).way.next(klog.Logger{}); got != helped || time.Since(begun) != headStart {
+				t.Errorf("want %s after %s, got %s after %s", helped.Pod.Name, headStart, got.GetName(), time.Since(begun))
+			}
+			time.Sleep(time.Second)
+		})
+	}
+}
+
+// timedLock has the sieve's turns timed.
+type timedLock struct {
+	sync.Locker
+	begin func() (end func())
+	end   func()
+}
+
+func (l *timedLock) Lock() {
+	l.end = l.begin()
+	l.Locker.Lock()
+}
+
+func (l *timedLock) Unlock() {
+	l.Locker.Unlock()
+	l.end()
+}
+
+// Without a policy, an event is one call of kube-scheduler's queue. With one, no turn at its lock reads all pods.
+func TestTurnsOfEvent(t *testing.T) {
+	s := newSifted(t, true, 0)
+	s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
+	s.add(1000, func(int, *v1.Pod) {})
+	q, read, most := s.SchedulingQueue.(*boundedQueue), 0, 0
+	q.sieve.lock = &timedLock{Locker: q.sieve.lock, begin: func() func() { return func() { read = 0 } }}
+	for _, want := range []int{readAtOnce, 1000} {
+		s.rejectAll("A")
+		s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, claimAdded, nil, &v1.Node{}, func(*v1.Pod) bool {
+			read++
+			most = max(most, read)
+			return true
+		})
+		if most != want {
+			t.Errorf("want %d pods read at once, got %d", want, most)
 		}
+		q.way.cycles.Active.Store(run.NewActiveSet(2, nil))
 	}
-	add("a", 2)
-	add("a", 1000)
-	add("b", 1)
-	var sizes []int
-	for lineUp(helped); len(helped) > 0; {
-		b, _, rest := nextBatch(helped)
-		sizes, helped = append(sizes, len(b)), rest
-	}
-	if diff := cmp.Diff([]int{3, 1000}, sizes); diff != "" {
-		t.Error(diff)
+}
+
+// Events come at once while pods are tried. Each pod moves for the event that its plugin waits for.
+func TestConcurrentEvents(t *testing.T) {
+	const pods = 600
+	s := newSifted(t, true, 0)
+	s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
+	s.add(pods, func(int, *v1.Pod) {})
+	for range 10 {
+		var inFlight []*framework.QueuedPodInfo
+		for range pods {
+			inFlight = append(inFlight, s.pop())
+		}
+		var events sync.WaitGroup
+		for i, p := range inFlight {
+			if s.reject(p, []string{"A", "C"}[i%2]); i == pods/2 {
+				for _, event := range siftedEvents {
+					events.Go(func() { s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, event, nil, &v1.Node{}, nil) })
+				}
+			}
+		}
+		if events.Wait(); len(s.PodsInActiveQ()) != pods {
+			t.Fatalf("want %d pods moved, got %d", pods, len(s.PodsInActiveQ()))
+		}
 	}
 }
 
@@ -270,6 +341,7 @@ func TestShareOfHints(t *testing.T) {
 			}
 			return fwk.QueueSkip, nil
 		}
+		s.gates = func(pod *v1.Pod) bool { return pod.Namespace == "slow" && pod.Name < "p2" } // these stay for the next event
 		s.add(200, func(i int, pod *v1.Pod) { pod.Namespace = []string{"slow", "quick"}[i%2] })
 		tried := sets.New[string]()
 		for range 100 {

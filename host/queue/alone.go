@@ -3,18 +3,18 @@
 package queue
 
 import (
-	"maps"
 	"slices"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// For each event the queue goes through all unschedulable pods, under its lock. That takes 2 µs for each, and 7 µs for
+// For each event the queue goes through all unschedulable pods, and new pods wait. That takes 2 µs for each, and 7 µs for
 // one that moves, whatever the hints do. So it passes over pods that wait for policies alone, if these are more
 // than MaxMoved, and the policies have a hearing about them. [measured: queue_lock_ms]
 
@@ -54,9 +54,14 @@ func (c *Crowd) Walks(pod *v1.Pod) bool {
 	return (!alone || c.spared.Has(pod.Namespace)) && c.concerns(pod)
 }
 
+// Hears is false if a pod or group has a gate that the event can't open. It needs the queue's lock.
+func Hears(e framework.QueuedEntityInfo, event fwk.ClusterEvent) bool {
+	return !e.Gated() || framework.MatchAnyClusterEvent(event, e.GetGatingPluginEvents())
+}
+
 // Others are the queue's keys of the pods and groups outside the crowd. It takes the queue's lock, without which
 // some may have left for a moment.
-func (c *Crowd) Others(queue sync.Locker) []string {
+func (c *Crowd) Others(event fwk.ClusterEvent, queue sync.Locker) []string {
 	n := len(c.of.pool.RLock().others)
 	c.of.pool.RUnlock()
 	others := make([]fwk.EntityKey, 0, n+MaxWalked)
@@ -69,7 +74,11 @@ func (c *Crowd) Others(queue sync.Locker) []string {
 			}
 		}
 	}
-	others = slices.AppendSeq(others, maps.Keys(p.others))
+	for key, e := range p.others {
+		if Hears(e, event) {
+			others = append(others, key)
+		}
+	}
 	c.of.pool.RUnlock()
 	queue.Unlock()
 	keys := make([]string, len(others))

@@ -15,7 +15,7 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// The scheduling queue asks for a hint under its lock, for each event and each pod
+// The scheduling queue asks for a hint, at times under its lock, for each event and each pod
 // that a policy turned down. A policy with queueing_hint isn't asked then: what
 // happened is noted, and the policy has a hearing of its own a moment later. Pods that
 // an event helps come back to the queue then.

@@ -39,7 +39,7 @@ func TestHintsOfOtherPlugins(t *testing.T) {
 	for i := range pods {
 		g.bound(fmt.Sprint("follower-", i))
 	}
-	if got := g.metric("scheduler_queue_incoming_pods_total", `event="AssignedPodAdd"`); got != pods {
-		t.Errorf("want each of %d pods moved once, got %v moves", pods, got)
+	if got := g.metric("scheduler_schedule_attempts_total", `result="unschedulable"`); got != pods {
+		t.Errorf("want each of %d pods rejected once, got %v rejections", pods, got)
 	}
 }
