@@ -36,7 +36,7 @@ spec:
   - name: ports
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
   - name: volumes
-    expression: variables.spec.?volumes.orValue([]).map(v, 1 + size(v.?rbd.monitors.orValue([]))).sum()
+    expression: variables.spec.?volumes.orValue([]).map(v, 1 + size(v.?rbd.monitors.orValue([])) + size(v.?projected.sources.orValue([]))).sum()
   - name: claims
     expression: size(variables.spec.?resourceClaims.orValue([]))
   - name: affinities
@@ -93,7 +93,7 @@ spec:
       "want at most 128 tolerations, got " + string(variables.tolerations) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null || variables.volumes <= 128
     messageExpression: >-
-      "want at most 128 volumes and RBD monitors, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
+      "want at most 128 volumes, projected sources and RBD monitors, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
   # With larger amounts, a few pods overflow a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
   - expression: >-
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,

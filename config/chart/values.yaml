@@ -84,7 +84,7 @@ limitPods:
   resources: 256
   # The most ports of all containers of a pod.
   ports: 256
-  # The most volumes of a pod. Each monitor of an `rbd` volume also counts.
+  # The most volumes of a pod. Each source of a `projected` volume and each monitor of an `rbd` volume also counts.
   volumes: 128
   # The most resource claims of a pod.
   claims: 64

@@ -17,7 +17,7 @@ import (
 
 const (
 	nodeEntries   = "entries in nodeSelector and node affinity"
-	volumeEntries = "volumes and RBD monitors"
+	volumeEntries = "volumes, projected sources and RBD monitors"
 )
 
 // podLimits are those of the chart. add gives a pod one more entry.
@@ -36,9 +36,10 @@ var podLimits = map[string]struct {
 		c := &p.Spec.Containers[0]
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: int32(len(c.Ports) + 1)})
 	}},
-	volumeEntries: {most: 128, first: 3, add: func(p *corev1.Pod, name string) {
+	volumeEntries: {most: 128, first: 5, add: func(p *corev1.Pod, name string) {
 		if p.Spec.Volumes == nil {
 			p.Spec.Volumes = []corev1.Volume{{Name: "rbd", VolumeSource: corev1.VolumeSource{RBD: &corev1.RBDVolumeSource{RBDImage: "i", CephMonitors: []string{"a", "b"}}}}}
+			p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: "projected", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{{}}}}})
 		}
 		p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name})
 	}},

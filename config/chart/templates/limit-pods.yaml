@@ -33,7 +33,7 @@ spec:
   - name: ports
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
   - name: volumes
-    expression: variables.spec.?volumes.orValue([]).map(v, 1 + size(v.?rbd.monitors.orValue([]))).sum()
+    expression: variables.spec.?volumes.orValue([]).map(v, 1 + size(v.?rbd.monitors.orValue([])) + size(v.?projected.sources.orValue([]))).sum()
   - name: claims
     expression: size(variables.spec.?resourceClaims.orValue([]))
   - name: affinities
@@ -64,7 +64,7 @@ spec:
   {{- $words := dict
     "containers" "containers and init containers"
     "resources" "resource requests"
-    "volumes" "volumes and RBD monitors"
+    "volumes" "volumes, projected sources and RBD monitors"
     "claims" "resource claims"
     "terms" "pod affinity terms and spread constraints"
     "podSelection" "entries in the selectors of pod affinity terms and spread constraints"
