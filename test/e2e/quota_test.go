@@ -43,6 +43,10 @@ func inNamespace(name string) func(p *corev1.Pod) { return func(p *corev1.Pod) {
 func TestQuota(t *testing.T) {
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("quota", 2, cores("2"))})
 	other := g.quotas("2", "3")
+	integer := `{apiVersion: example.com/v1alpha1, kind: Quota, metadata: {name: integer, namespace: ` + other + `}, spec: {min: {cpu: 2}}}`
+	if err := cluster.Apply(g.ctx, []byte(integer)); err == nil || !strings.Contains(err.Error(), "string") {
+		t.Errorf("want an amount without quotes refused, because the policy can't read it, got %v", err)
+	}
 
 	// The other namespace has its minimum, borrows one, and has reached its maximum.
 	for i := range 4 {
