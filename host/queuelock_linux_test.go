@@ -197,7 +197,7 @@ func BenchmarkQueueLock(b *testing.B) {
 	for b.Loop() {
 		const events = 1000 // or two hiccups of the machine would be the 99th percentile
 		worst, native, all := worstHolding(b, own, false), nativeLock(b), map[string][]time.Duration{}
-		all[""] = worst.lock(b, own, events, func() { all["native-"] = append(all["native-"], native()) })
+		all["alone-"] = worst.lock(b, own, events, func() { all["native-"] = append(all["native-"], native()) })
 		all["mixed-"] = worstHolding(b, own, true).lock(b, own, events, func() {})
 		for prefix, took := range all {
 			slices.Sort(took)
@@ -205,6 +205,7 @@ func BenchmarkQueueLock(b *testing.B) {
 				b.ReportMetric(took[i].Seconds()*1000, prefix+name)
 			}
 		}
+		b.ReportMetric(max(all["alone-"][events*99/100], all["mixed-"][events*99/100]).Seconds()*1000, "p99-ms")
 	}
 }
 
