@@ -49,6 +49,7 @@ type boundedQueue struct {
 	events  []eventRow
 	flight  locked.Value[flight]
 
+	lines    sync.Map               // see lineOf; each is locked before shortcut
 	shortcut locked.Value[shortcut] // is locked before the queue
 	sieve    *sieve                 // nil without a shortcut
 

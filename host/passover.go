@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/klog/v2"
@@ -22,6 +23,9 @@ import (
 // move takes the queue's lock in short turns while there are policies. Many pods that wait for policies alone are passed
 // over: see queue/alone.go. The sieve finds those of the others that the change helps, and these move in batches.
 func (q *boundedQueue) move(c change) {
+	line := q.lineOf(c)
+	line.Lock()
+	defer line.Unlock()
 	crowd := q.desk.Rejections.Crowd(c.check)
 	switch {
 	case crowd == nil && !q.way.cycles.HasPolicies(), framework.ClusterEventIsWildCard(c.event):
@@ -44,6 +48,17 @@ func (q *boundedQueue) move(c change) {
 	if crowd != nil {
 		q.hear(c, crowd)
 	}
+}
+
+// lineOf lets one event per resource move pods at a time, because each needs memory for all pending pods. A thousand
+// waiting pods can lose their nodes at once. Their events have their own line, or new pods would wait behind all.
+func (q *boundedQueue) lineOf(c change) *sync.Mutex {
+	name := c.event.Resource
+	if pod, ok := c.before.(*v1.Pod); ok && c.event == framework.EventAssignedPodDelete && pod.Spec.NodeName != "" && q.way.pending(pod) != nil {
+		name = "lost node"
+	}
+	line, _ := q.lines.LoadOrStore(name, new(sync.Mutex))
+	return line.(*sync.Mutex)
 }
 
 func (q *boundedQueue) moveAll(c change) {

@@ -24,7 +24,7 @@ import (
 
 const (
 	readAtOnce  = 256                  // pods or groups, in one turn at the queue's lock
-	movedAtOnce = 64                   // pods, in one turn
+	movedAtOnce = 32                   // pods, in one turn
 	perMove     = 7 * time.Microsecond // for which a pod that moves has this lock [measured]
 	batchWait   = time.Millisecond     // of a helped pod for the hints about later ones
 )

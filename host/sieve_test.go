@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -284,6 +285,37 @@ func TestTurnsOfEvent(t *testing.T) {
 		}
 		q.way.cycles.Active.Store(run.NewActiveSet(2, nil))
 	}
+}
+
+// Many waiting pods lose their nodes at once. Their events run one by one, and a deletion doesn't wait for them.
+func TestLostNodesLineUp(t *testing.T) {
+	s := newSifted(t, true, 0)
+	s.add(2, func(int, *v1.Pod) {})
+	lost, deleted := s.pop().Pod.DeepCopy(), hosttest.Pod("deleted")
+	lost.Spec.NodeName, deleted.Spec.NodeName = "n", "n"
+	s.rejectAll("B")
+	asked, answer := make(chan bool, 100), make(chan bool)
+	s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) {
+		asked <- true
+		<-answer
+		return fwk.QueueSkip, nil
+	}
+	var events sync.WaitGroup
+	for range cap(asked) {
+		events.Go(func() {
+			s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, framework.EventAssignedPodDelete, lost, &v1.Node{}, nil)
+		})
+	}
+	<-asked
+	for range cap(asked) {
+		s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, framework.EventAssignedPodDelete, deleted, nil, func(*v1.Pod) bool { return false })
+		runtime.Gosched()
+	}
+	if len(asked) > 0 {
+		t.Errorf("want one event at a time, got %d more", len(asked))
+	}
+	close(answer)
+	events.Wait()
 }
 
 // Events come at once while pods are tried. Each pod moves for the event that its plugin waits for.
