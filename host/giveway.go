@@ -115,10 +115,10 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	w.cycles.EndAttempt()
 	w.end(w.times.Lock())
 	w.times.Unlock()
+	w.lead.wait()
 	handedBack := map[string]int{} // pods, by namespace
 	for {
 		w.group.returned()
-		w.lead.wait()
 		entity, err := w.queue.Pop(logger)
 		if entity == nil || err != nil {
 			return entity, err
