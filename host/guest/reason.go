@@ -130,10 +130,14 @@ func Said(text string) string { return OwnWords(clip.Printable(clip.Head(text, a
 //
 // Any other ", word: " stays, because honest texts have it.
 func OwnWords(text string) string {
-	var out []byte
+	var out strings.Builder
 	done := 0 // of text
 	change := func(at int, to string) {
-		out = append(append(out, text[done:at]...), to...)
+		if done == 0 { // growing in steps takes longer than the text's fuel pays for
+			out.Grow(len(text) + len(text)/4)
+		}
+		out.WriteString(text[done:at])
+		out.WriteString(to)
 		done = at + 1
 	}
 	space := func(c byte) bool { return c == ' ' }
@@ -161,7 +165,8 @@ func OwnWords(text string) string {
 	if done == 0 {
 		return text
 	}
-	return string(append(out, text[done:]...))
+	out.WriteString(text[done:])
+	return out.String()
 }
 
 // paired says whether a text closes the parentheses that it opens, and no others.
