@@ -39,10 +39,10 @@ func (q *boundedQueue) move(c change) {
 			q.kept(1)
 		})
 		end()
-	case crowd != nil:
-		c.check = crowd.Walks
-		fallthrough
 	default:
+		if crowd != nil {
+			c.check = crowd.Walks
+		}
 		q.moveAll(c)
 	}
 	if crowd != nil {
@@ -54,8 +54,10 @@ func (q *boundedQueue) move(c change) {
 // waiting pods can lose their nodes at once. Their events have their own line, or new pods would wait behind all.
 func (q *boundedQueue) lineOf(c change) *sync.Mutex {
 	name := c.event.Resource
-	if pod, ok := c.before.(*v1.Pod); ok && c.event == framework.EventAssignedPodDelete && pod.Spec.NodeName != "" && q.way.pending(pod) != nil {
-		name = "lost node"
+	if pod, ok := c.before.(*v1.Pod); ok && c.event == framework.EventAssignedPodDelete && pod.Spec.NodeName != "" && q.way.cycles.HasPolicies() {
+		if !deleted(q.way.pending(pod)) { // else the informer may have sent it
+			name = "lost node"
+		}
 	}
 	line, _ := q.lines.LoadOrStore(name, new(sync.Mutex))
 	return line.(*sync.Mutex)

@@ -262,6 +262,9 @@ func TestPutOffNeedsNoEvent(t *testing.T) {
 		if q.move(change{event: framework.EventUnschedulableTimeout, after: gated.Pod}); len(gated.GatingPluginEvents) == 0 {
 			t.Error("want events for a pod that a policy has gated")
 		}
+		if got := len(q.UnschedulablePods()); got != 20 { // its lock also puts the reads above before the desk's writes
+			t.Errorf("want all pods put off, got %d", got)
+		}
 		if time.Sleep(time.Second); len(q.PodsInActiveQ()) != 20 {
 			t.Errorf("want all pods back, got %d", len(q.PodsInActiveQ()))
 		}

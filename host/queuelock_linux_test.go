@@ -375,7 +375,8 @@ type timedQueue struct {
 }
 
 func (q *timedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
-	defer q.begin()()
+	end := q.begin()
+	defer end()
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
 }
 

@@ -169,7 +169,7 @@ func TestSieveLikeQueue(t *testing.T) {
 		return history
 	}
 	for seed := range uint64(6) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { // in a bubble, the queue would sleep for years after a hint's error
 			if diff := cmp.Diff(play(t, seed, false), play(t, seed, true)); diff != "" {
 				t.Errorf("places after each event (-kube-scheduler +Berth):\n%s", diff)
 			}
@@ -292,6 +292,8 @@ func TestLostNodesLineUp(t *testing.T) {
 	s := newSifted(t, true, 0)
 	s.add(2, func(int, *v1.Pod) {})
 	lost, deleted := s.pop().Pod.DeepCopy(), hosttest.Pod("deleted")
+	deleted.DeletionTimestamp = new(metav1.Now()) // it waited, and has a finalizer
+	_ = s.handle.Factory.Core().V1().Pods().Informer().GetStore().Add(deleted.DeepCopy())
 	lost.Spec.NodeName, deleted.Spec.NodeName = "n", "n"
 	s.rejectAll("B")
 	asked, answer := make(chan bool, 100), make(chan bool)
@@ -316,6 +318,20 @@ func TestLostNodesLineUp(t *testing.T) {
 	}
 	close(answer)
 	events.Wait()
+}
+
+// The host has no handle if no profile has its plugins.
+func TestEventWithoutPlugins(t *testing.T) {
+	s, bound := newSifted(t, true, 0), hosttest.Pod("bound")
+	s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
+	s.add(1, func(int, *v1.Pod) {})
+	s.rejectAll("B")
+	w := s.SchedulingQueue.(*boundedQueue).way
+	w.cycles.Active.Store(run.NewActiveSet(2, nil))
+	w.world.Handle, bound.Spec.NodeName = nil, "n"
+	if s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, framework.EventAssignedPodDelete, bound, &v1.Node{}, nil); len(s.PodsInActiveQ()) != 1 {
+		t.Error("want the pod moved")
+	}
 }
 
 // Events come at once while pods are tried. Each pod moves for the event that its plugin waits for.

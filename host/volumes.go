@@ -128,8 +128,11 @@ func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
 }
 
 func untranslatable(v *v1.Volume, namespace string) bool {
-	if bytes := diskBytes(v); bytes == 0 || bytes > maxDiskBytes {
-		return bytes > 0
+	switch bytes := diskBytes(v); {
+	case bytes == 0:
+		return false
+	case bytes > maxDiskBytes:
+		return true
 	}
 	_, err := csitranslation.New().TranslateInTreeInlineVolumeToCSI(klog.Logger{}, v, namespace)
 	return err != nil
