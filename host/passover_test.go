@@ -115,6 +115,19 @@ func (g gateFunc) PreEnqueue(ctx context.Context, pod *v1.Pod) *fwk.Status {
 	return (&claims{g.gates(pod)}).PreEnqueue(ctx, pod)
 }
 
+// looking is a queue that notes at which pods and groups it looks for an event.
+type looking struct {
+	upstream.SchedulingQueue
+	at sets.Set[string]
+}
+
+func (q looking) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.ClusterEvent, before, after any, check upstream.PreEnqueueCheck) {
+	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, func(pod *v1.Pod) bool {
+		q.at.Insert(entityName(pod))
+		return check == nil || check(pod)
+	})
+}
+
 func entityName(pod *v1.Pod) string {
 	if queue.InGroup(pod) {
 		return *pod.Spec.SchedulingGroup.PodGroupName
@@ -125,7 +138,7 @@ func entityName(pod *v1.Pod) string {
 // gatehouse is a queue with the gates of a policy and of the plugin Claims.
 type gatehouse struct {
 	*boundedQueue
-	inner  upstream.SchedulingQueue
+	inner  looking
 	host   *Host
 	policy *run.Entry
 	added  int
@@ -154,7 +167,7 @@ func newGatehouse(t *testing.T, policy, other func(*v1.Pod) bool, helps func() b
 	named := func(klog.Logger, any, any) (fwk.PreQueueingHintResult, error) {
 		return fwk.PreQueueingHintResult{Pods: []types.NamespacedName{{Namespace: "default", Name: "c0"}}}, nil
 	}
-	g.inner = upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
+	g.inner = looking{upstream.NewPriorityQueue((&QueueSort{host: h}).Less, handle.Factory,
 		upstream.WithPodLister(handle.Factory.Core().V1().Pods().Lister()),
 		upstream.WithMetricsRecorder(schedulermetrics.NewMetricsAsyncRecorder(1000, time.Second, t.Context().Done())),
 		upstream.WithPodInitialBackoffDuration(0), upstream.WithPodMaxBackoffDuration(0),
@@ -163,9 +176,10 @@ func newGatehouse(t *testing.T, policy, other func(*v1.Pod) bool, helps func() b
 		}}}),
 		upstream.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {
 			Name: gateFunc{Name, byPolicy}, "Claims": gateFunc{"Claims", other},
-		}}))
+		}})), sets.New[string]()}
 	h.world.Handle = waking{handle, g.inner}
-	g.boundedQueue = boundQueue(h, g.inner)
+	g.boundedQueue = boundQueue(h, g.inner.SchedulingQueue)
+	g.SchedulingQueue = g.inner
 	g.inner.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "group"}})
 	return g
 }
@@ -189,12 +203,12 @@ func (g *gatehouse) addCrowd() {
 }
 
 func (g *gatehouse) event(check upstream.PreEnqueueCheck) (lookedAt sets.Set[string]) {
-	lookedAt = sets.New[string]()
+	clear(g.inner.at)
 	g.move(change{event: claimAdded, after: &v1.Node{}, check: func(pod *v1.Pod) bool {
-		lookedAt.Insert(entityName(pod))
+		g.inner.at.Insert(entityName(pod)) // the sieve looks, too
 		return check == nil || check(pod)
 	}})
-	return lookedAt
+	return g.inner.at
 }
 
 // One gated member makes a crowd of a large group. The others are tried if somebody else binds it.
