@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
@@ -52,12 +53,17 @@ func checkUnallocated(claims []*resourceapi.ResourceClaim) error {
 // pairs those of init containers with all others. The claim that it makes can have only half as many.
 const maxExtendedRequests = 2 * resourceapi.DeviceRequestsMaxSize
 
-func checkExtended(pod *v1.Pod, classes fwk.DeviceClassResolver) error {
+// needsDevices says whether a DeviceClass serves a request.
+func needsDevices(name v1.ResourceName, amount resource.Quantity, dra fwk.SharedDRAManager) bool {
+	return !amount.IsZero() && util.IsDRAExtendedResourceName(name) && dra.DeviceClassResolver().GetDeviceClass(name) != nil
+}
+
+func checkExtended(pod *v1.Pod, dra fwk.SharedDRAManager) error {
 	n := 0
 	for _, list := range [2][]v1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
 		for i := range list {
 			for name, amount := range list[i].Resources.Requests {
-				if !amount.IsZero() && util.IsDRAExtendedResourceName(name) && classes.GetDeviceClass(name) != nil {
+				if needsDevices(name, amount, dra) {
 					n++
 				}
 			}

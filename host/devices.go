@@ -57,7 +57,7 @@ func (p *devices) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.P
 	claims := claimsIn(state)
 	err := checkUnallocated(claims)
 	if err == nil && len(claims) > len(claimUIDs(state)) { // the plugin has made one
-		err = checkExtended(pod, p.manager.DeviceClassResolver())
+		err = checkExtended(pod, p.manager)
 	}
 	if err != nil {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())

@@ -10,7 +10,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/host/view"
 )
@@ -49,7 +48,7 @@ func hasDevices(h fwk.Handle, pod *v1.Pod) bool {
 		return dra != nil
 	}
 	for name, amount := range view.PodRequests(pod) {
-		if !amount.IsZero() && util.IsDRAExtendedResourceName(name) && dra.DeviceClassResolver().GetDeviceClass(name) != nil {
+		if needsDevices(name, amount, dra) {
 			return true
 		}
 	}
