@@ -17,6 +17,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
 )
 
@@ -33,6 +34,7 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 
 		shortcut:    locked.New(short),
 		sieve:       sieve,
+		flood:       locked.New(flood{shares: pace.Shares{Most: eventTime, Share: eventShare}}),
 		nominations: locked.New(nominations{held: map[types.UID]*lease{}, ended: map[types.UID]ended{}}),
 		schedules:   func() bool { return h.gate.isOpen() && h.leads() },
 	}
@@ -49,7 +51,8 @@ type boundedQueue struct {
 	events  []eventRow
 	flight  locked.Value[flight]
 
-	lines    sync.Map               // see lineOf; each is locked before shortcut
+	lines    sync.Map // a mutex for the events of each resource; is locked before shortcut
+	flood    locked.Value[flood]
 	shortcut locked.Value[shortcut] // is locked before the queue
 	sieve    *sieve                 // nil without a shortcut
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"sync"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -23,44 +24,44 @@ import (
 // move takes the queue's lock in short turns while there are policies. Many pods that wait for policies alone are passed
 // over: see queue/alone.go. The sieve finds those of the others that the change helps, and these move in batches.
 func (q *boundedQueue) move(c change) {
-	line := q.lineOf(c)
-	line.Lock()
-	defer line.Unlock()
-	crowd := q.desk.Rejections.Crowd(c.check)
-	switch {
-	case crowd == nil && !q.way.cycles.HasPolicies(), framework.ClusterEventIsWildCard(c.event):
+	if !q.way.cycles.HasPolicies() && q.desk.Rejections.Crowd(nil) == nil || framework.ClusterEventIsWildCard(c.event) {
 		q.moveAll(c)
 		return
-	case q.moveNamed(c, nil): // for the pods in flight, so it comes first
+	}
+	line, _ := q.lines.LoadOrStore(c.event.Resource, new(sync.Mutex))
+	line.(*sync.Mutex).Lock() // each event needs memory for all pending pods, and a thousand waiting pods can lose their nodes at once
+	defer line.(*sync.Mutex).Unlock()
+	if q.moveNamed(c, nil) { // for the pods in flight, so it comes first
 		c.event.CustomLabel = c.event.Label() // or it would be printed for each pod
-		end := q.way.lead.take()
-		q.sieve.sift(c, crowd, func(b batch, names []types.NamespacedName) {
-			q.moveNamed(change{logger: c.logger, event: c.event, after: b}, names)
-			q.kept(1)
-		})
-		end()
-	default:
-		if crowd != nil {
-			c.check = crowd.Walks
-		}
-		q.moveAll(c)
+		q.spread(c)
+		return
 	}
+	crowd := q.desk.Rejections.Crowd(c.check)
 	if crowd != nil {
-		q.hear(c, crowd)
+		c.check = crowd.Walks
 	}
+	q.moveAll(c)
+	q.hear(pile{c}, crowd)
 }
 
-// lineOf lets one event per resource move pods at a time, because each needs memory for all pending pods. A thousand
-// waiting pods can lose their nodes at once. Their events have their own line, or new pods would wait behind all.
-func (q *boundedQueue) lineOf(c change) *sync.Mutex {
-	name := c.event.Resource
-	if pod, ok := c.before.(*v1.Pod); ok && c.event == framework.EventAssignedPodDelete && pod.Spec.NodeName != "" && q.way.cycles.HasPolicies() {
-		if !deleted(q.way.pending(pod)) { // else the informer may have sent it
-			name = "lost node"
+// sift moves the pods that a pile helps. After a time, it asks no hints about further changes.
+func (q *boundedQueue) sift(p pile, until time.Time) {
+	crowd, end := q.desk.Rejections.Crowd(p.concerns), q.way.lead.take()
+	q.sieve.sift(p, crowd, until, func(c change, b batch, pods []*v1.Pod) {
+		if len(p) > 1 { // their hints aren't asked about the later changes
+			q.desk.Questions.Doubt(pods...)
 		}
-	}
-	line, _ := q.lines.LoadOrStore(name, new(sync.Mutex))
-	return line.(*sync.Mutex)
+		var names []types.NamespacedName
+		for _, pod := range pods {
+			if _, helped := b[pod.UID]; helped {
+				names = append(names, types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name})
+			}
+		}
+		q.moveNamed(change{logger: c.logger, event: c.event, after: b}, names)
+		q.kept(1)
+	})
+	end()
+	q.hear(p, crowd)
 }
 
 func (q *boundedQueue) moveAll(c change) {
@@ -90,12 +91,17 @@ func (q *boundedQueue) moveNamed(c change, names []types.NamespacedName) (done b
 	return false
 }
 
-func (q *boundedQueue) hear(c change, crowd *queue.Crowd) {
-	q.shortcut.Lock()
-	defer q.shortcut.Unlock() // another move would take pods out of the crowd for a moment
+// hear has the policies asked about a crowd, which may be nil.
+func (q *boundedQueue) hear(p pile, crowd *queue.Crowd) {
 	for _, row := range q.events {
-		if framework.MatchClusterEvents(row.event(), c.event) {
-			q.desk.HearOfAll(crowd, row.name, c.before, c.after, row.interests)
+		if crowd == nil || !framework.MatchClusterEvents(row.event(), p[0].event) {
+			continue
+		}
+		q.shortcut.Lock() // another move would take pods out of the crowd for a moment
+		audiences := crowd.Audiences(row.interests)
+		q.shortcut.Unlock()
+		for _, c := range p {
+			q.desk.HearOfAll(audiences, row.name, c.before, c.after)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func TestPassedOver(t *testing.T) {
 		"rejected by others": {pods: many, others: []string{"Claims"}, event: claimAdded, atOnce: many, later: many},
 		"gated by others":    {pods: many, gated: true, event: claimAdded, atOnce: many, later: many},
 	} {
-		test := func(t *testing.T, object any) {
+		test := func(t *testing.T, object any, piled bool) {
 			e, other := runtest.Entry(runtest.Version(t, "p", "", abi.Filter)), &claims{}
 			h, b, _ := testHost(e)
 			h.gate.release()
@@ -82,7 +82,11 @@ func TestPassedOver(t *testing.T) {
 				other.gates = false
 			}
 			handle.lock.Lock()
-			q.MoveAllToActiveOrBackoffQueue(logger, c.event, object, nil, c.check)
+			if send := func() { q.MoveAllToActiveOrBackoffQueue(logger, c.event, object, nil, c.check) }; piled {
+				inOneRound(q, func() { send(); send() })
+			} else {
+				send()
+			}
 			if got := len(q.PodsInActiveQ()); got != c.atOnce {
 				t.Errorf("want %d pods moved at once, got %d", c.atOnce, got)
 			}
@@ -98,8 +102,9 @@ func TestPassedOver(t *testing.T) {
 				t.Error("want no pod counted that has left the queue")
 			}
 		}
-		inBubble(t, name, func(t *testing.T) { test(t, &v1.Node{}) })
-		inBubble(t, name+", without the shortcut", func(t *testing.T) { test(t, nil) })
+		inBubble(t, name, func(t *testing.T) { test(t, &v1.Node{}, false) })
+		inBubble(t, name+", piled up", func(t *testing.T) { test(t, &v1.Node{}, true) })
+		inBubble(t, name+", without the shortcut", func(t *testing.T) { test(t, nil, false) })
 	}
 }
 
@@ -178,7 +183,7 @@ func newGatehouse(t *testing.T, policy, other func(*v1.Pod) bool, helps func() b
 			Name: gateFunc{Name, byPolicy}, "Claims": gateFunc{"Claims", other},
 		}})), sets.New[string]()}
 	h.world.Handle = waking{handle, g.inner}
-	g.boundedQueue = boundQueue(h, g.inner.SchedulingQueue)
+	g.boundedQueue = eventsHave(boundQueue(h, g.inner.SchedulingQueue), time.Hour)
 	g.SchedulingQueue = g.inner
 	g.inner.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "group"}})
 	return g

@@ -32,7 +32,7 @@ func BenchmarkQueueEvent(b *testing.B) {
 	x.host.cycles.Active.Store(run.NewActiveSet(2, []*run.Entry{e}))
 	x.host.gate.release()
 	queues := [...]upstream.SchedulingQueue{
-		boundQueue(x.host, upstreamQueue(b.Context(), b, x.plugin, order)),
+		eventsHave(boundQueue(x.host, upstreamQueue(b.Context(), b, x.plugin, order)), time.Hour),
 		upstreamQueue(b.Context(), b, x.plugin, order, &claims{gates: true}),
 	}
 	for i := range 20_000 {

@@ -300,7 +300,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	defer stop()
 	timed, logger := &timedQueue{SchedulingQueue: upstreamQueue(ctx, b, x.plugin, order, other)}, klog.Background()
 	boundHints(timed.SchedulingQueue, &x.host.cycles)
-	bounded := boundQueue(x.host, timed.SchedulingQueue)
+	bounded := eventsHave(boundQueue(x.host, timed.SchedulingQueue), time.Hour)
 	bounded.SchedulingQueue = timed
 	turnDown := func(pod *v1.Pod) {
 		x.host.desk.BeginAttempt(pod)

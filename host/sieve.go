@@ -68,50 +68,73 @@ type candidate struct {
 	takes     time.Duration // to move
 }
 
-// sift moves the pods outside the crowd that a change helps. A batch moves in the time of movedAtOnce ordinary
-// pods, except that a group can only move as a whole.
-func (s *sieve) sift(c change, crowd *queue.Crowd, move func(batch, []types.NamespacedName)) {
-	var (
-		b     = batch{}
-		names []types.NamespacedName
-		takes time.Duration
-		since time.Time
-	)
-	for _, e := range lineUp(s.candidates(c, crowd)) {
-		if len(b) > 0 && (takes+e.takes > movedAtOnce*perMove || time.Since(since) >= batchWait) {
-			move(b, names)
-			b, names, takes = batch{}, nil, 0
+// mover moves the pods of a batch. It also gets the other members of their groups.
+type mover func(change, batch, []*v1.Pod)
+
+// sift moves the pods outside the crowd that a pile helps. All that are left move, if the time is over before a further change.
+func (s *sieve) sift(p pile, crowd *queue.Crowd, until time.Time, move mover) {
+	waiting := lineUp(s.candidates(p, crowd))
+	for i, c := range p {
+		helps := func(q question) bool { return s.helps(c, q) }
+		if i > 0 && len(waiting) > 0 && time.Now().After(until) {
+			c.logger.Info("There are too many events for the queueing hints, so pods are tried again", "event", c.event.Label(), "events", len(p), "pods", len(waiting))
+			helps = func(question) bool { return true }
 		}
-		before := len(b)
-		for _, q := range e.questions {
-			if _, known := b[q.pod.UID]; !known && s.helps(c, q) {
-				b[q.pod.UID] = q.hint.PluginName
-				names = append(names, types.NamespacedName{Namespace: q.pod.Namespace, Name: q.pod.Name})
-			}
-		}
-		if len(b) > before {
-			if takes += e.takes; before == 0 {
-				since = time.Now()
-			}
-		}
-	}
-	if len(b) > 0 {
-		move(b, names)
+		waiting = c.moveHelped(waiting, helps, move)
 	}
 }
 
-func (s *sieve) candidates(c change, crowd *queue.Crowd) (all []candidate) {
-	keys := s.keys(c.event, crowd)
+// moveHelped returns the candidates that stay. A batch moves in the time of movedAtOnce ordinary
+// pods, except that a group can only move as a whole.
+func (c change) moveHelped(all []candidate, helps func(question) bool, move mover) (stay []candidate) {
+	var (
+		b     = batch{}
+		pods  []*v1.Pod
+		takes time.Duration
+		since time.Time
+	)
+	stay = all[:0]
+	for _, e := range all {
+		if len(b) > 0 && (takes+e.takes > movedAtOnce*perMove || time.Since(since) >= batchWait) {
+			move(c, b, pods)
+			b, pods, takes = batch{}, nil, 0
+		}
+		before := len(b)
+		for _, q := range e.questions {
+			if _, known := b[q.pod.UID]; !known && helps(q) {
+				b[q.pod.UID] = q.hint.PluginName
+			}
+		}
+		if len(b) == before {
+			stay = append(stay, e)
+			continue
+		}
+		for _, q := range e.questions {
+			pods = append(pods, q.pod)
+		}
+		if takes += e.takes; before == 0 {
+			since = time.Now()
+		}
+	}
+	if len(b) > 0 {
+		move(c, b, pods)
+	}
+	return stay
+}
+
+func (s *sieve) candidates(p pile, crowd *queue.Crowd) (all []candidate) {
+	event := p[0].event
+	keys := s.keys(event, crowd)
 	if len(keys) == 0 {
 		return nil
 	}
-	hints := s.hintsFor(c.event)
+	hints := s.hintsFor(event)
 	for some := range slices.Chunk(keys, readAtOnce) {
 		all = slices.Grow(all, len(some))
 		s.lock.Lock()
 		for _, key := range some {
-			if e := (*s.unschedulable)[key]; e != nil && queue.Hears(e, c.event) { // if it has left, its next attempt sees the change
-				if found := c.candidate(e, hints); len(found.questions) > 0 {
+			if e := (*s.unschedulable)[key]; e != nil && queue.Hears(e, event) { // if it has left, its next attempt sees the change
+				if found := p.candidate(e, hints); len(found.questions) > 0 {
 					all = append(all, found)
 				}
 			}
@@ -167,11 +190,11 @@ func (s *sieve) hintsFor(event fwk.ClusterEvent) profileHints {
 	return all
 }
 
-func (c change) candidate(e framework.QueuedEntityInfo, hints profileHints) candidate {
+func (of pile) candidate(e framework.QueuedEntityInfo, hints profileHints) candidate {
 	var list []question
-	takes, concerned := time.Duration(0), c.check == nil
+	takes, concerned := time.Duration(0), false
 	add := func(p *framework.QueuedPodInfo) bool {
-		concerned = concerned || c.check(p.Pod)
+		concerned = concerned || of.concerns(p.Pod)
 		takes += perMove + claimTime(p.Pod)
 		own := len(list)
 		if len(p.UnschedulablePlugins)+len(p.PendingPlugins) == 0 {

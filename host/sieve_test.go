@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -42,7 +41,7 @@ type sifted struct {
 	upstream.SchedulingQueue
 	t      testing.TB
 	handle *hosttest.Handle
-	hint   func(plugin string, pod *v1.Pod) (fwk.QueueingHint, error)
+	hint   func(plugin string, pod *v1.Pod) (fwk.QueueingHint, error) // the name of the event's object follows that of the plugin
 	gates  func(*v1.Pod) bool
 }
 
@@ -55,10 +54,12 @@ func newSifted(t testing.TB, berth bool, backoff time.Duration) *sifted {
 		for _, p := range plugins {
 			name := string(p)
 			hints = append(hints, &upstream.QueueingHintFunction{PluginName: name, QueueingHintFn: func(_ klog.Logger, pod *v1.Pod, _, after any) (fwk.QueueingHint, error) {
-				if _, ok := after.(*v1.Node); !ok {
+				node, ok := after.(*v1.Node)
+				if !ok {
 					t.Errorf("want the event's object, got %T", after)
+					return fwk.QueueSkip, nil
 				}
-				return s.hint(name, pod)
+				return s.hint(name+node.Name, pod)
 			}})
 		}
 		return hints
@@ -77,7 +78,7 @@ func newSifted(t testing.TB, berth bool, backoff time.Duration) *sifted {
 		h, _, _ := testHost(runtest.Entry(runtest.Version(t, "p", "match: {namespaces: [none]}", abi.Filter)))
 		h.world.Handle = s.handle
 		boundHints(s.SchedulingQueue, &h.cycles)
-		s.SchedulingQueue = boundQueue(h, s.SchedulingQueue)
+		s.SchedulingQueue = eventsHave(boundQueue(h, s.SchedulingQueue), time.Hour)
 	}
 	return s
 }
@@ -126,11 +127,11 @@ func (s *sifted) places() map[string]string {
 	return places
 }
 
-// Random pods, groups, gates and hints end in the same places as in kube-scheduler's own queue.
+// Random pods, groups, gates and hints end in the same places as in kube-scheduler's own queue, also if events are piled up.
 func TestSieveLikeQueue(t *testing.T) {
 	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
 	play := func(t *testing.T, seed uint64, berth bool) (history []map[string]string) {
-		s, step := newSifted(t, berth, time.Hour), 0
+		s, step, events := newSifted(t, berth, time.Hour), 0, 1+int(seed/6)*2
 		dice := func(n int, what string, pod *v1.Pod) int { // whatever the order of calls
 			return rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE(fmt.Append(nil, step, what, pod.Name))))).IntN(n)
 		}
@@ -163,12 +164,21 @@ func TestSieveLikeQueue(t *testing.T) {
 			}
 			inFlight = inFlight[:len(inFlight)/4]
 			check := []upstream.PreEnqueueCheck{func(pod *v1.Pod) bool { return dice(2, "check", pod) == 0 }, nil}[step%2]
-			s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, siftedEvents[(step+int(seed))%len(siftedEvents)], nil, &v1.Node{}, check)
+			send := func() {
+				for i := range events {
+					s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, siftedEvents[(step+int(seed))%len(siftedEvents)], nil, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(i)}}, check)
+				}
+			}
+			if berth && events > 1 {
+				inOneRound(s.SchedulingQueue.(*boundedQueue), send)
+			} else {
+				send()
+			}
 			history = append(history, s.places())
 		}
 		return history
 	}
-	for seed := range uint64(6) {
+	for seed := range uint64(9) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { // in a bubble, the queue would sleep for years after a hint's error
 			if diff := cmp.Diff(play(t, seed, false), play(t, seed, true)); diff != "" {
 				t.Errorf("places after each event (-kube-scheduler +Berth):\n%s", diff)
@@ -285,39 +295,6 @@ func TestTurnsOfEvent(t *testing.T) {
 		}
 		q.way.cycles.Active.Store(run.NewActiveSet(2, nil))
 	}
-}
-
-// Many waiting pods lose their nodes at once. Their events run one by one, and a deletion doesn't wait for them.
-func TestLostNodesLineUp(t *testing.T) {
-	s := newSifted(t, true, 0)
-	s.add(2, func(int, *v1.Pod) {})
-	lost, deleted := s.pop().Pod.DeepCopy(), hosttest.Pod("deleted")
-	deleted.DeletionTimestamp = new(metav1.Now()) // it waited, and has a finalizer
-	_ = s.handle.Factory.Core().V1().Pods().Informer().GetStore().Add(deleted.DeepCopy())
-	lost.Spec.NodeName, deleted.Spec.NodeName = "n", "n"
-	s.rejectAll("B")
-	asked, answer := make(chan bool, 100), make(chan bool)
-	s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) {
-		asked <- true
-		<-answer
-		return fwk.QueueSkip, nil
-	}
-	var events sync.WaitGroup
-	for range cap(asked) {
-		events.Go(func() {
-			s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, framework.EventAssignedPodDelete, lost, &v1.Node{}, nil)
-		})
-	}
-	<-asked
-	for range cap(asked) {
-		s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, framework.EventAssignedPodDelete, deleted, nil, func(*v1.Pod) bool { return false })
-		runtime.Gosched()
-	}
-	if len(asked) > 0 {
-		t.Errorf("want one event at a time, got %d more", len(asked))
-	}
-	close(answer)
-	events.Wait()
 }
 
 // The host has no handle if no profile has its plugins.

@@ -88,25 +88,27 @@ func (c *Crowd) Others(event fwk.ClusterEvent, queue sync.Locker) []string {
 	return keys
 }
 
+// Audiences are the pods of a crowd that each interested policy has turned down.
+type Audiences map[*run.Entry]*audience
+
 // HearOfAll is Hear for pods that the queue has passed over, and isn't called under its lock. None moves at once.
 // A pod that has left the crowd since is tried, and sees what the event is about.
-func (d *Desk) HearOfAll(c *Crowd, name string, before, after any, interests func(*run.Version) bool) {
-	audiences := c.audiences(interests)
+func (d *Desk) HearOfAll(all Audiences, name string, before, after any) {
 	x := d.Hearings.docket.Lock()
 	defer d.Hearings.docket.Unlock()
-	for e, a := range audiences {
+	for e, a := range all {
 		x.summon(d, e.Name, name, before, after).invite(a)
 	}
 }
 
-// audiences are the pods that each interested policy has turned down.
-// New pods of all namespaces reach the queue behind each event, so this time counts, too. [measured: queue_event_vs_gates]
-func (c *Crowd) audiences(interests func(*run.Version) bool) map[*run.Entry]*audience {
+// Audiences lists them for one kind of event.
+// New pods of all namespaces reach the queue behind an event, so this time counts, too. [measured: queue_event_vs_gates]
+func (c *Crowd) Audiences(interests func(*run.Version) bool) Audiences {
 	c.of.records.RLock() // for the pods and their policies
 	defer c.of.records.RUnlock()
 	p := c.of.pool.RLock()
 	defer c.of.pool.RUnlock()
-	all := map[*run.Entry]*audience{}
+	all := Audiences{}
 	var by []*run.Entry // of the last pod, and mostly of the next
 	var theirs []*audience
 	for namespace, pods := range p.alone {

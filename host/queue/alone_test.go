@@ -40,7 +40,7 @@ func TestCrowdFollows(t *testing.T) {
 	} {
 		step.do()
 		crowd := r.Crowd(nil)
-		if passed, heard := !crowd.Walks(pod), crowd.audiences(func(*run.Version) bool { return true })[one] != nil; passed != step.in || heard != step.in {
+		if passed, heard := !crowd.Walks(pod), crowd.Audiences(func(*run.Version) bool { return true })[one] != nil; passed != step.in || heard != step.in {
 			t.Errorf("%s: want the pod and its policy in the crowd: %t, got %t and %t", step.name, step.in, passed, heard)
 		}
 	}

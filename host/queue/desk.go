@@ -85,7 +85,7 @@ func (d *Desk) leave(pod *v1.Pod, forget func(types.UID)) {
 // queue's lock. Activate skips back-off, so it is called once for all single pods of
 // one cause. It locks the queue for no more pods at a time than an event moves.
 func (d *Desk) Activate(pods []*v1.Pod) {
-	d.Questions.doubt(pods...)
+	d.Questions.Doubt(pods...)
 	single, grouped := splitGrouped(d.onePerGroup(pods))
 	slices.SortStableFunc(single, byPriorityAndAge) // the scheduler takes pods between two parts
 	for part := range slices.Chunk(single, MaxMoved) {

@@ -128,8 +128,8 @@ func older(a, b metav1.Object) bool {
 	return err == nil && order < 0
 }
 
-// namespaceOf is that of an event's object, "" if it has none.
-func namespaceOf(before, after any) string {
+// NamespaceOf is that of an event's object, "" if it has none.
+func NamespaceOf(before, after any) string {
 	for _, obj := range []any{after, before} {
 		if m := metaOf(obj); m != nil {
 			return m.GetNamespace()

@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -98,6 +99,7 @@ type docket struct {
 	last    happening           // of summon: all policies share its encoding
 	weights weights
 	changed map[string]time.Time // by policy: when an object that it declared last did
+	since   uint64               // see Backdate; 0 is none
 }
 
 // event is one of which the queue asks.
@@ -149,7 +151,7 @@ func (d *Desk) Hear(by []*run.Entry, pod *v1.Pod, name string, before, after any
 	}
 	if e := x.event; !slices.Equal(by, e.by) {
 		if e.moves(by, pod, interests) {
-			d.Questions.doubt(pod)
+			d.Questions.Doubt(pod)
 			return true
 		}
 		e.by, e.audience = by, nil
@@ -212,13 +214,27 @@ func (h *hearings) changedSince(policy string, since time.Time) bool {
 
 // summon is the hearing in which a policy hears of an event.
 func (x *docket) summon(d *Desk, policy, event string, before, after any) *hearing {
-	r := x.hearing(d, sender{policy: policy, namespace: namespaceOf(before, after)})
+	r := x.hearing(d, sender{policy: policy, namespace: NamespaceOf(before, after)})
 	if !x.last.is(event, before, after) {
 		x.last = happening{event: event, before: before, after: after, size: x.weights.of(before) + x.weights.of(after), arg: new(argument)}
 	}
-	x.last.at = d.Rejections.moment.Add(1)
+	x.last.at = cmp.Or(x.since, d.Moment())
 	r.note(&x.last)
 	return r
+}
+
+// Moment is later than all rejections so far, and not later than the next ones.
+func (d *Desk) Moment() uint64 { return d.Rejections.moment.Add(1) }
+
+// Backdate is for events that happened since a moment, and are heard of only now. A pod may have been turned
+// down between two of them, and need the second although it only takes back the first.
+func (d *Desk) Backdate(since uint64) (end func()) {
+	set := func(moment uint64) {
+		d.Hearings.docket.Lock().since = moment
+		d.Hearings.docket.Unlock()
+	}
+	set(since)
+	return func() { set(0) }
 }
 
 // hearing is the next one for a sender.
@@ -230,7 +246,7 @@ func (x *docket) hearing(d *Desk, of sender) *hearing {
 		}
 		r = &hearing{}
 		x.by[of] = r
-		d.after(hearingDelay, func() { d.convene(of) })
+		d.After(hearingDelay, func() { d.convene(of) })
 	}
 	return r
 }
@@ -296,8 +312,8 @@ func (r *hearing) keep(x *happening, updates []*happening, more bool) {
 	}
 }
 
-// after does something later, unless the host is closed by then.
-func (d *Desk) after(delay time.Duration, do func()) {
+// After does something later, unless the host is closed by then.
+func (d *Desk) After(delay time.Duration, do func()) {
 	time.AfterFunc(delay, func() {
 		if d.world.Closed.Load() {
 			return
@@ -319,7 +335,7 @@ func (d *Desk) convene(of sender) {
 	} else {
 		d.miss(sender{policy: of.policy, apart: of.apart}, d.Hearings.next(of), s)
 	}
-	d.after(hearingDelay, func() { d.convene(of) })
+	d.After(hearingDelay, func() { d.convene(of) })
 }
 
 // decide has the pods tried that a hearing may help.
@@ -340,7 +356,7 @@ func (d *Desk) miss(of sender, r *hearing, over *speaker) {
 	if joined == nil {
 		joined = &hearing{}
 		x.missed[of] = joined
-		d.after(missedDelay, func() {
+		d.After(missedDelay, func() {
 			delete(d.Hearings.docket.Lock().missed, of)
 			d.Hearings.docket.Unlock()
 			d.decide(of, joined, over)
@@ -438,7 +454,7 @@ func (d *Desk) helped(of sender, r *hearing, s *speaker) (helped, unsure []*v1.P
 // helps asks a policy whether an event helps a pod. If it fails, nobody knows. It isn't asked about
 // suspects, nor at all while it has had to be started too often: its instance also serves the gate.
 func (d *Desk) helps(v *run.Version, pod *v1.Pod, x *happening) help {
-	call := suspect{v, namespaceOf(x.before, x.after), pod.Namespace, d.world.Clock()}
+	call := suspect{v, NamespaceOf(x.before, x.after), pod.Namespace, d.world.Clock()}
 	if d.suspects.include(call) || run.Heavy(pod) || v.Aside.Worn() {
 		return mayHelp
 	}

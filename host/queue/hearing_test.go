@@ -42,7 +42,7 @@ func TestHearingByPriority(t *testing.T) {
 			h.desk.Rejections.Gate(pod, e)
 			h.desk.Rejections.WaitsAlone(pod.UID)
 		}
-		h.desk.HearOfAll(&Crowd{of: &h.desk.Rejections}, "node/add", nil, &v1.Node{}, func(*run.Version) bool { return true })
+		h.desk.HearOfAll((&Crowd{of: &h.desk.Rejections}).Audiences(func(*run.Version) bool { return true }), "node/add", nil, &v1.Node{})
 		time.Sleep(time.Minute)
 		if synctest.Wait(); len(w.calls) != 2 || w.calls[1] != "10ms [p0]" {
 			t.Errorf("want the lowest priority last, got %v", w.calls)
@@ -438,7 +438,7 @@ func TestAudiencesApart(t *testing.T) {
 				h.desk.Rejections.WaitsAlone(pod.UID)
 			}
 			if crowd {
-				h.desk.HearOfAll(&Crowd{of: &h.desk.Rejections}, "node/add", nil, node, interests)
+				h.desk.HearOfAll((&Crowd{of: &h.desk.Rejections}).Audiences(interests), "node/add", nil, node)
 			}
 			for i, e := range by {
 				var got audience

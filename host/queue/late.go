@@ -96,7 +96,7 @@ func (d *Desk) AskQueued(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, bool
 		}
 		d.AskLate(Question{V: v, point: p, pod: pod, coming: coming})
 		if coming != nil && d.Questions.doubts.Load() != doubts { // one of them may have looked for this question
-			d.Questions.doubt(pod)
+			d.Questions.Doubt(pod)
 		}
 	}
 	return Answer{}, false
@@ -258,7 +258,7 @@ const (
 // TryAgain brings pods back to the queue, those that were tried a moment ago when
 // their back-off is over: Activate skips it. It isn't called under the queue's lock.
 func (d *Desk) TryAgain(policyName string, pods []*v1.Pod) {
-	d.Questions.doubt(pods...)
+	d.Questions.Doubt(pods...)
 	d.bringBack(policyName, pods)
 }
 

@@ -155,7 +155,7 @@ func TestQueueWalksAway(t *testing.T) {
 			h.world.Clock = func() time.Time {
 				if looks.Add(1) == 2 { // the first is before the call
 					if woken {
-						h.desk.Questions.doubt(pod)
+						h.desk.Questions.Doubt(pod)
 					}
 					time.Sleep(2 * LockWait)
 				}

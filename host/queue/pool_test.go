@@ -55,7 +55,7 @@ func TestHandedBackPodsHear(t *testing.T) {
 		r.Add(pod, e)
 		r.Parked(&framework.QueuedPodInfo{PodInfo: &framework.PodInfo{Pod: pod}}, true)
 	}
-	if got := len(r.Crowd(nil).audiences(func(*run.Version) bool { return true })[e].pods); got != MaxMoved+1 {
+	if got := len(r.Crowd(nil).Audiences(func(*run.Version) bool { return true })[e].pods); got != MaxMoved+1 {
 		t.Errorf("want all pods in the audience, got %d", got)
 	}
 }

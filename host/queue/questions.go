@@ -19,7 +19,7 @@ import (
 // here for each of thousands of pods while it is locked: nobody keeps mu for longer than
 // it takes to look a pod up, and who answers comes here once for many pods.
 type questions struct {
-	doubts atomic.Uint64 // pods that doubt was called for
+	doubts atomic.Uint64 // pods that Doubt was called for
 
 	mu   sync.Mutex
 	book book
@@ -52,7 +52,7 @@ const (
 
 // find looks for the answer about the pod as it is. One that lets the pod pass is kept;
 // any other is given once, since the pod comes again when it may have changed. But a pod of a group
-// also comes with each answer about another of its pods: its own stays until doubt. If others
+// also comes with each answer about another of its pods: its own stays until Doubt. If others
 // of its namespace wait for answers of the version, it is asked about this pod after them.
 func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, standing) {
 	x.mu.Lock()
@@ -80,8 +80,8 @@ func (x *questions) find(v *run.Version, p abi.Point, pod *v1.Pod) (Answer, stan
 	return Answer{}, notAsked
 }
 
-// doubt drops the answers that gate pods, also those on their way: something has happened that may help them.
-func (x *questions) doubt(pods ...*v1.Pod) {
+// Doubt drops the answers that gate pods, also those on their way: something has happened that may help them.
+func (x *questions) Doubt(pods ...*v1.Pod) {
 	for _, pod := range pods {
 		x.doubts.Add(1)
 		x.mu.Lock()

@@ -234,7 +234,7 @@ func TestHearingBetweenTwo(t *testing.T) {
 		e := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint))
 		h, handle := testHost(e)
 		h.desk.Hearings.ask = func(_ *run.Version, pod *v1.Pod, x *happening) help {
-			if time.Sleep(50 * time.Microsecond); pod.Namespace == "evil" || namespaceOf(x.before, x.after) == "evil" {
+			if time.Sleep(50 * time.Microsecond); pod.Namespace == "evil" || NamespaceOf(x.before, x.after) == "evil" {
 				time.Sleep(450 * time.Microsecond)
 			}
 			if metaOf(x.after).GetName() == pod.Namespace {

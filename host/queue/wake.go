@@ -82,7 +82,7 @@ type duePolicy struct {
 func newWaker(d *Desk) *waker {
 	return &waker{
 		activate: func(pods []*v1.Pod) {
-			d.Questions.doubt(pods...)
+			d.Questions.Doubt(pods...)
 			d.activateInTurns(d.onePerGroup(pods))
 		},
 		waiting: d.Rejections.waiting,

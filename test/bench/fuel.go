@@ -26,6 +26,11 @@ func init() {
 			Gotest: &Gotest{Package: "./host", Bench: []string{"Sieve"}, Once: true, Value: Metric("Sieve", "moved", 1, "skipped", "unasked", "gated")},
 		},
 		Row{
+			ID: "queue_flood_vs_native", Unit: "ratio",
+			What:   "time for which new pods wait behind 300 events of one namespace while 5,000 pods wait for other plugins, divided by the time in kube-scheduler",
+			Gotest: &Gotest{Package: "./host", Bench: []string{"Flood"}, Once: true, Value: Metric("Flood", "ratio", 1)},
+		},
+		Row{
 			ID: "queue_event_vs_gates", Unit: "ratio",
 			What:   "time to handle a pod's deletion while 10,000 pods wait for a policy, divided by the time while they have scheduling gates",
 			Gotest: &Gotest{Package: "./host", Bench: []string{"QueueEvent"}, Once: true, Value: Metric("QueueEvent", "ratio", 1)},
