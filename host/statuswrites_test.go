@@ -111,18 +111,20 @@ func TestSlowWriteFails(t *testing.T) {
 	}
 }
 
-// refusingServer answers with an internal error, and counts the requests.
+// refusingServer answers with an error, by default an internal one, and counts the requests.
 type refusingServer struct {
 	takes    time.Duration
 	why      string
+	code     int
 	requests atomic.Int32
 }
 
 func (s *refusingServer) RoundTrip(*http.Request) (*http.Response, error) {
 	s.requests.Add(1)
 	time.Sleep(s.takes)
-	body := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","code":500,"message":%q}`, s.why)
-	return &http.Response{StatusCode: http.StatusInternalServerError, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(body))}, nil
+	code := cmp.Or(s.code, http.StatusInternalServerError)
+	body := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","code":%d,"message":%q}`, code, s.why)
+	return &http.Response{StatusCode: code, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
 // The status of a pod that has no room for it is sent once. The pod then waits for an event.
@@ -174,13 +176,14 @@ func TestBulkyStatus(t *testing.T) {
 		"large":           {writeInCycle / 2, strings.Repeat("x", bulkyObject), true},
 		"large and late":  {2 * writeInCycle, strings.Repeat("x", bulkyObject), true},
 		"no room":         {writeInCycle / 2, "request is too large", true},
+		"invalid":         {writeInCycle / 2, "small", true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			const pods = 50
 			l, before := newStreet(t, strings.Repeat("u", pods)+"b"), 0
 			for p := l.next(); p.Pod.Namespace == "u"; p = l.next() {
 				p.UnschedulablePlugins = sets.New("NodeResourcesFit")
-				_, _ = l.failOn(&refusingServer{takes: c.takes, why: c.answer}, p)
+				_, _ = l.failOn(&refusingServer{takes: c.takes, why: c.answer, code: map[string]int{"invalid": http.StatusUnprocessableEntity}[name]}, p)
 				before++
 			}
 			if before < pods != c.behind {
