@@ -31,6 +31,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 	cycles, held, selectors := &h.cycles, newHeldVolumes(), &claimSelectors{}
 	s.Cache = correctCache(s.Cache, cycles)
 	boundHints(s.SchedulingQueue, cycles)
+	boundGates(s.SchedulingQueue, cycles)
 	for _, f := range s.Profiles {
 		utilruntime.HandleError(f.SharedInformerFactory().Core().V1().Pods().Informer().SetTransform(addable))
 		for _, p := range valueOf[map[string]fwk.Plugin](fieldOf(reflect.ValueOf(f), "pluginsMap")) {

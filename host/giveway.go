@@ -65,7 +65,7 @@ type way struct {
 	lead   lead
 	rouses func(*v1.Pod) bool // some of its policies have to start first
 
-	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack
+	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack, and putBack from seeing stand-ins
 
 	leftovers *leftovers
 	largePods *largePods
@@ -74,7 +74,6 @@ type way struct {
 	vacated   atomic.Pointer[vacated] // last
 	highest   *cache.Expiring         // priority of a namespace's slow attempts; see outranks
 	delays    *cache.Expiring         // by class, until they reach slowPriority
-	efforts   *cache.Expiring         // by namespace; see effort
 	wasters   *cache.Expiring         // namespaces; see mostWasted
 	stallers  *cache.Expiring         // namespaces with a recent stalling attempt
 	bulky     *cache.Expiring         // namespaces with a recent status of a bulkyObject
@@ -100,8 +99,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 		largePods: &h.largePods,
 		times:     locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
-		highest: cache.NewExpiring(), delays: cache.NewExpiring(), efforts: cache.NewExpiring(), wasters: cache.NewExpiring(), stallers: cache.NewExpiring(),
-		bulky: cache.NewExpiring(),
+		highest: cache.NewExpiring(), delays: cache.NewExpiring(), wasters: cache.NewExpiring(), stallers: cache.NewExpiring(), bulky: cache.NewExpiring(),
 	}
 	w.rouses = func(pod *v1.Pod) bool { return h.rouse(h.cycles.Active.Load(), pod.Spec.SchedulerName, pod) != nil }
 	h.requests.way, h.largePods.shares = w, pace.Shares{Most: largeAttempt, Share: run.LargeShare}
@@ -143,6 +141,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		case w.cycles.HasPolicies() && w.largePods.spent(pods):
 			w.tell(pods, "large pods of this namespace have taken too much time")
 		case !w.cycles.HasPolicies() || w.begin(pods):
+			entity.ForEachPodInfo(parseTerms)
 			for _, pod := range pods {
 				w.desk.BeginAttempt(pod) // not in PreFilter, which an earlier plugin can keep the pod from
 			}
@@ -151,7 +150,6 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			w.tell(pods, "scheduling attempts in this namespace are slow")
 		}
 		namespace := entity.GetNamespace()
-		w.countClaims(pods)
 		w.handBack(logger, entity, handedBack[namespace])
 		handedBack[namespace] += len(pods)
 	}

@@ -318,72 +318,23 @@ func TestFewSearchesOfQueue(t *testing.T) {
 	})
 }
 
-// slowQueue takes as long to take a pod back as DynamicResources does, after a wait for its lock.
-type slowQueue struct {
-	upstream.SchedulingQueue
-	wait time.Duration
-}
+// slowQueue takes a pod back after a wait for its lock.
+type slowQueue struct{ upstream.SchedulingQueue }
 
 func (q slowQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, p *framework.QueuedPodInfo, cycle int64) error {
-	claims, statuses := len(p.Pod.Spec.ResourceClaims), len(p.Pod.Status.ResourceClaimStatuses)
-	time.Sleep(q.wait + time.Duration(claims*(250+2*statuses))*time.Nanosecond)
+	time.Sleep(10 * time.Millisecond)
 	return q.SchedulingQueue.AddUnschedulablePodIfNotPresent(logger, p, cycle)
-}
-
-// To hand pods back may take longer than their back-off, and longer than others go first. Urgent pods come in between.
-func TestSlowHandBacks(t *testing.T) {
-	for name, c := range map[string]struct {
-		queued   string
-		statuses int
-		behind   bool // "b" is, too
-	}{
-		"a higher priority":        {queued: strings.Repeat("h", 1300)},
-		"longer than any back-off": {queued: strings.Repeat("a", 2000)}, // beyond mostEffort
-		"claims from templates":    {queued: strings.Repeat("h", 80), statuses: 2000},
-		"others' time runs on":     {queued: strings.Repeat("a", 2000), behind: true},
-	} {
-		inBubble(t, name, func(t *testing.T) {
-			l := newStreet(t, c.queued+"b")
-			l.way.queue = slowQueue{SchedulingQueue: l.way.queue}
-			claims := make([]v1.PodResourceClaim, 20_000)
-			for _, pod := range l.pods[:len(c.queued)] {
-				pod.Spec.ResourceClaims, pod.Status.ResourceClaimStatuses = claims, make([]v1.PodResourceClaimStatus, c.statuses)
-			}
-			if times := l.way.times.Lock(); c.behind {
-				times.namespaces.Owes("b", slowAttempts)
-			}
-			l.way.times.Unlock()
-			urgent := func() {
-				pod := hosttest.Pod(fmt.Sprint("urgent-", time.Now().UnixNano()))
-				pod.Spec.Priority = new(int32(2))
-				l.Add(t.Context(), pod)
-			}
-			begun, timer := time.Now(), time.AfterFunc(time.Hour, urgent)
-			defer timer.Stop()
-			for p := l.next().Pod; p.Namespace != "b"; p = l.next().Pod {
-				if l.Done(p.UID); !strings.HasPrefix(p.Name, "urgent") {
-					time.Sleep(time.Second)
-				}
-				if timer.Reset(200 * time.Millisecond); time.Since(begun) > time.Minute {
-					t.Fatal("want the other namespace within a minute")
-				}
-			}
-		})
-	}
 }
 
 // Another tenant may hold the queue's lock while pods are handed back.
 func TestWaitsForLockArentCharged(t *testing.T) {
 	inBubble(t, "the turn ends", func(t *testing.T) {
 		l := newStreet(t, strings.Repeat("a", 1000)+"b")
-		l.way.queue = slowQueue{l.way.queue, 10 * time.Millisecond}
-		for _, pod := range l.pods {
-			pod.Spec.ResourceClaims = make([]v1.PodResourceClaim, 2)
-		}
+		l.way.queue = slowQueue{l.way.queue}
 		l.Done(l.next().Pod.UID)
 		time.Sleep(slowAttempts + time.Second)
-		if p, effort := l.next().Pod, l.way.effort("a").Used; p.Namespace != "a" || effort >= sameEffort.Seconds() {
-			t.Errorf("want the backlog to go on with little effort counted, got %s and %.1f s", p.Namespace, effort)
+		if p := l.next().Pod; p.Namespace != "a" {
+			t.Errorf("want the backlog to go on, got a pod of %s", p.Namespace)
 		}
 	})
 }

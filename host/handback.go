@@ -16,7 +16,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
 )
 
@@ -50,54 +49,6 @@ const (
 	doublings  = 3
 )
 
-// A pod with thousands of resource claims takes milliseconds in PreEnqueue. The first of many would be back before
-// the last is gone, and nobody else would be tried. So the back-off also doubles with a namespace's effort, which
-// is that time beyond handBackShare. Beyond mostEffort, its pods lose their places.
-// The time is estimated: a clock would also count the wait for the queue's lock, which other tenants cause.
-const (
-	perClaim      = 500 * time.Nanosecond // twice what was measured
-	perStatus     = 5 * time.Nanosecond   // for each claim: those of templates are looked up in the pod's status
-	handBackShare = 0.25
-	sameEffort    = 250 * time.Millisecond
-	mostEffort    = 2 * time.Second
-	effortKept    = 5 * time.Minute
-)
-
-// effort is in seconds.
-func (w *way) effort(namespace string) *pace.Budget {
-	kept, known := w.efforts.Get(namespace)
-	if !known {
-		kept = new(pace.Budget)
-		w.efforts.Set(namespace, kept, effortKept)
-	}
-	b := kept.(*pace.Budget)
-	b.Spent(time.Now(), 0, handBackShare)
-	return b
-}
-
-// claimTime is how long the queue checks the claims of a pod that enters it.
-func claimTime(pod *v1.Pod) time.Duration {
-	return time.Duration(len(pod.Spec.ResourceClaims)) * (perClaim + time.Duration(len(pod.Status.ResourceClaimStatuses))*perStatus)
-}
-
-// countClaims notes the time for pods that are handed back. It isn't a part of the time in which others go first.
-func (w *way) countClaims(pods []*v1.Pod) {
-	var takes time.Duration
-	for _, pod := range pods {
-		takes += claimTime(pod)
-	}
-	if takes == 0 {
-		return
-	}
-	namespace := pods[0].Namespace
-	b, cohort := w.effort(namespace), cohortOf(namespace, w.policies(pods...))
-	b.Used = min(b.Used+takes.Seconds(), 2*mostEffort.Seconds())
-	t := w.times.Lock()
-	defer w.times.Unlock()
-	t.namespaces.Extend(namespace, takes)
-	t.cohorts.Extend(cohort, takes)
-}
-
 // preEnqueue comes first in each plugin's PreEnqueue, since the queue calls these in any order.
 func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
 	if old := p.returning.Load(); old != nil && old.uid == pod.UID {
@@ -129,9 +80,7 @@ func (p *places) returned(group *framework.QueuedPodGroupInfo) {
 // handBack has a pod or a group return soon, without any event. It keeps its nomination and its status.
 // ahead is how many pods of its namespace were handed back just before.
 func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ahead int) {
-	effort := w.effort(entity.GetNamespace()).Used
-	keepPlace := ahead < keptPlaces && effort < mostEffort.Seconds()
-	slower := min(max(ahead/samePace, int(effort/sameEffort.Seconds())), doublings)
+	keepPlace, slower := ahead < keptPlaces, min(ahead/samePace, doublings)
 	var pending []*v1.Pod
 	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
 		if !w.refresh(p) {
@@ -160,9 +109,9 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ah
 // for as long as its owner likes. The queue ignores a deletion meanwhile, and behind a gate the pod would stay for ever.
 // So would a terminating member: an update may have added it already, and its end removes only one copy.
 func (w *way) putBack(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
+	w.deleting.RLock()
+	defer w.deleting.RUnlock()
 	if w.cycles.HasPolicies() {
-		w.deleting.RLock()
-		defer w.deleting.RUnlock()
 		if now := w.stillQueued(pod.Pod); now == nil || deleted(now) && queue.InGroup(now) {
 			w.queue.Done(pod.Pod.UID)
 			return nil

@@ -34,6 +34,7 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 
 		shortcut:    locked.New(short),
 		sieve:       sieve,
+		standIns:    standInsOf(q),
 		flood:       locked.New(flood{shares: pace.Shares{Most: eventTime, Share: eventShare}}),
 		nominations: locked.New(nominations{held: map[types.UID]*lease{}, ended: map[types.UID]ended{}}),
 		schedules:   func() bool { return h.gate.isOpen() && h.leads() },
@@ -55,6 +56,7 @@ type boundedQueue struct {
 	flood    locked.Value[flood]
 	shortcut locked.Value[shortcut] // is locked before the queue
 	sieve    *sieve                 // nil without a shortcut
+	standIns *standIns
 
 	members  sync.Mutex // is locked before nominations, while the member of a group returns or is updated
 	releases releases
@@ -167,7 +169,7 @@ func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
 		after = n.read(q, after)
 	}
 	q.desk.Rejections.Updated(after)
-	q.SchedulingQueue.Update(ctx, before, after)
+	q.handOver(ctx, before, after, func(before, after *v1.Pod) { q.SchedulingQueue.Update(ctx, before, after) })
 	q.kept(1)
 }
 

@@ -115,7 +115,7 @@ func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
 		defer q.nominations.Unlock() // as in Update
 		pod = n.read(q, pod)
 	}
-	q.SchedulingQueue.Add(ctx, pod)
+	q.handOver(ctx, pod, pod, func(_, pod *v1.Pod) { q.SchedulingQueue.Add(ctx, pod) })
 }
 
 // AddNominatedPod is called after each failed attempt.

@@ -222,11 +222,9 @@ func nativeLock(b *testing.B) func() time.Duration {
 	}
 	rejectQueued(b, q, func(*v1.Pod) {})
 	return func() time.Duration {
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		begun, began := threadTime(b), time.Now()
+		took := holdTime(b, nil)
 		q.MoveAllToActiveOrBackoffQueue(klog.Background(), claimAdded, nil, nil, nil)
-		return min(threadTime(b)-begun, time.Since(began))
+		return took()
 	}
 }
 
@@ -247,14 +245,6 @@ func worstHolding(b *testing.B, own *v1.Pod, mixed bool) (at holding) {
 		}
 	}
 	return at
-}
-
-func manyLabels(n int) map[string]string {
-	labels := make(map[string]string, n)
-	for i := range n {
-		labels[fmt.Sprintf("l%05x", i)] = ""
-	}
-	return labels
 }
 
 // lock is for how long the queue is locked for each of some events, in order of size.
@@ -329,13 +319,9 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	timed.begin = func() (end func()) {
 		lock.Lock()
 		rest(h.Resting)
-		waitedBefore := waited(b, x.versions)
-		runtime.LockOSThread()
-		begun, began := threadTime(b), time.Now()
+		took := holdTime(b, x.versions)
 		return func() {
-			worked, passed := threadTime(b)-begun, time.Since(began)
-			runtime.UnlockOSThread()
-			longest = max(longest, min(worked+waited(b, x.versions)-waitedBefore, passed))
+			longest = max(longest, took())
 			rest(false)
 			lock.Unlock()
 		}
@@ -378,6 +364,18 @@ func (q *timedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk
 	end := q.begin()
 	defer end()
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
+}
+
+// holdTime begins to time a turn at the queue's lock.
+func holdTime(b *testing.B, versions []*run.Version) (end func() time.Duration) {
+	waitedBefore := waited(b, versions)
+	runtime.LockOSThread()
+	begun, began := threadTime(b), time.Now()
+	return func() time.Duration {
+		worked, passed := threadTime(b)-begun, time.Since(began)
+		runtime.UnlockOSThread()
+		return min(worked+waited(b, versions)-waitedBefore, passed)
+	}
 }
 
 // waited is for how long the queue has waited for answers.

@@ -23,10 +23,9 @@ import (
 )
 
 const (
-	readAtOnce  = 256                  // pods or groups, in one turn at the queue's lock
-	movedAtOnce = 32                   // pods, in one turn
-	perMove     = 7 * time.Microsecond // for which a pod that moves has this lock [measured]
-	batchWait   = time.Millisecond     // of a helped pod for the hints about later ones
+	readAtOnce  = 256              // pods or groups, in one turn at the queue's lock
+	movedAtOnce = 32               // pods, in one turn
+	batchWait   = time.Millisecond // of a helped pod for the hints about later ones
 )
 
 // headStart is how long the next attempt waits for an event. The first pods in line are back by then, so that
@@ -63,9 +62,9 @@ var anything = &upstream.QueueingHintFunction{}
 type candidate struct {
 	questions []question
 	priority  int32
-	turn      int32         // within its namespace and priority
-	since     int64         // in nanoseconds
-	takes     time.Duration // to move
+	turn      int32 // within its namespace and priority
+	since     int64 // in nanoseconds
+	size      int   // in pods
 }
 
 // mover moves the pods of a batch. It also gets the other members of their groups.
@@ -84,20 +83,19 @@ func (s *sieve) sift(p pile, crowd *queue.Crowd, until time.Time, move mover) {
 	}
 }
 
-// moveHelped returns the candidates that stay. A batch moves in the time of movedAtOnce ordinary
-// pods, except that a group can only move as a whole.
+// moveHelped returns the candidates that stay. A batch has movedAtOnce pods, except that a group can only move as a whole.
 func (c change) moveHelped(all []candidate, helps func(question) bool, move mover) (stay []candidate) {
 	var (
 		b     = batch{}
 		pods  []*v1.Pod
-		takes time.Duration
+		size  int
 		since time.Time
 	)
 	stay = all[:0]
 	for _, e := range all {
-		if len(b) > 0 && (takes+e.takes > movedAtOnce*perMove || time.Since(since) >= batchWait) {
+		if len(b) > 0 && (size+e.size > movedAtOnce || time.Since(since) >= batchWait) {
 			move(c, b, pods)
-			b, pods, takes = batch{}, nil, 0
+			b, pods, size = batch{}, nil, 0
 		}
 		before := len(b)
 		for _, q := range e.questions {
@@ -112,7 +110,7 @@ func (c change) moveHelped(all []candidate, helps func(question) bool, move move
 		for _, q := range e.questions {
 			pods = append(pods, q.pod)
 		}
-		if takes += e.takes; before == 0 {
+		if size += e.size; before == 0 {
 			since = time.Now()
 		}
 	}
@@ -192,10 +190,9 @@ func (s *sieve) hintsFor(event fwk.ClusterEvent) profileHints {
 
 func (of pile) candidate(e framework.QueuedEntityInfo, hints profileHints) candidate {
 	var list []question
-	takes, concerned := time.Duration(0), false
+	concerned := false
 	add := func(p *framework.QueuedPodInfo) bool {
 		concerned = concerned || of.concerns(p.Pod)
-		takes += perMove + claimTime(p.Pod)
 		own := len(list)
 		if len(p.UnschedulablePlugins)+len(p.PendingPlugins) == 0 {
 			list = append(list, question{pod: p.Pod, hint: anything})
@@ -218,7 +215,7 @@ func (of pile) candidate(e framework.QueuedEntityInfo, hints profileHints) candi
 	if !concerned {
 		return candidate{}
 	}
-	return candidate{questions: list, priority: e.GetPriority(), since: e.GetTimestamp().UnixNano(), takes: takes}
+	return candidate{questions: list, priority: e.GetPriority(), since: e.GetTimestamp().UnixNano(), size: e.Size()}
 }
 
 func (s *sieve) helps(c change, q question) bool {

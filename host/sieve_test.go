@@ -200,35 +200,33 @@ func (q afterTurns) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk.
 
 // A scheduler that takes all pods after each batch gets them by priority and age, and each once.
 func TestBatches(t *testing.T) {
-	for name, c := range map[string]struct{ claims, most int }{"ordinary": {0, movedAtOnce}, "many claims": {20_000, 1}} {
-		inBubble(t, name, func(t *testing.T) {
-			const pods = 2*queue.MaxMoved + 1
-			s, claims := newSifted(t, true, 0), make([]v1.PodResourceClaim, c.claims)
-			s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
-			s.add(pods, func(i int, pod *v1.Pod) { pod.Spec.Priority, pod.Spec.ResourceClaims = new(int32(i%3)), claims })
-			var want, got []*framework.QueuedPodInfo
-			for i := range pods {
-				want = append(want, s.pop())
-				s.reject(want[i], "A")
-				time.Sleep(time.Millisecond)
+	inBubble(t, "lone pods", func(t *testing.T) {
+		const pods = 2*queue.MaxMoved + 1
+		s := newSifted(t, true, 0)
+		s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
+		s.add(pods, func(i int, pod *v1.Pod) { pod.Spec.Priority = new(int32(i % 3)) })
+		var want, got []*framework.QueuedPodInfo
+		for i := range pods {
+			want = append(want, s.pop())
+			s.reject(want[i], "A")
+			time.Sleep(time.Millisecond)
+		}
+		q, most := s.SchedulingQueue.(*boundedQueue), 0
+		q.SchedulingQueue = afterTurns{q.SchedulingQueue, func() {
+			for i := range s.PodsInActiveQ() {
+				got, most = append(got, s.pop()), max(most, i+1)
 			}
-			q, most := s.SchedulingQueue.(*boundedQueue), 0
-			q.SchedulingQueue = afterTurns{q.SchedulingQueue, func() {
-				for i := range s.PodsInActiveQ() {
-					got, most = append(got, s.pop()), max(most, i+1)
-				}
-			}}
-			if s.event(); !slices.Equal(want, got) || most != c.most {
-				t.Errorf("want %d pods in order, %d at once; got %d in order: %t, %d at once", pods, c.most, len(got), slices.Equal(want, got), most)
-			}
-			for _, p := range got {
-				s.reject(p, "A")
-			}
-			if again := len(s.PodsInActiveQ()); again > 0 {
-				t.Errorf("want no attempt because of a later batch, got %d", again)
-			}
-		})
-	}
+		}}
+		if s.event(); !slices.Equal(want, got) || most != movedAtOnce {
+			t.Errorf("want %d pods in order, %d at once; got %d in order: %t, %d at once", pods, movedAtOnce, len(got), slices.Equal(want, got), most)
+		}
+		for _, p := range got {
+			s.reject(p, "A")
+		}
+		if again := len(s.PodsInActiveQ()); again > 0 {
+			t.Errorf("want no attempt because of a later batch, got %d", again)
+		}
+	})
 }
 
 // The next attempt is that of the helped pod, although another one is ready and a namespace has many slow hints.

@@ -33,13 +33,6 @@ func (s *Slow) Took(party string, d time.Duration) bool {
 	return s.Owes(party, d)
 }
 
-// Extend notes time in which a party that is behind didn't let others go first.
-func (s *Slow) Extend(party string, d time.Duration) {
-	if until, ok := s.until[party]; ok {
-		s.until[party] = until.Add(d)
-	}
-}
-
 // Owes is Took for a delay of some time ago. To turn the clock back now would keep others behind for longer.
 func (s *Slow) Owes(party string, d time.Duration) bool {
 	if s.by == nil || len(s.by) >= maxRates {

@@ -44,6 +44,7 @@ func TestCorrections(t *testing.T) {
 	t.Run("scores", func(t *testing.T) { correctedScores(t, corrected) })
 	t.Run("volumes", func(t *testing.T) { correctedVolumes(t, corrected) })
 	t.Run("devices", func(t *testing.T) { correctedDevices(t, corrected) })
+	t.Run("gates", func(t *testing.T) { correctedGate(t, corrected) })
 	t.Run("repeated claims", func(t *testing.T) { correctedRepeats(t, corrected) })
 	t.Run("extended resources", func(t *testing.T) { correctedExtended(t, corrected) })
 	t.Run("disks", func(t *testing.T) { correctedDisks(t, corrected) })

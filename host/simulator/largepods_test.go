@@ -147,6 +147,32 @@ func correctedHints(t *testing.T, corrected string) {
 	}
 }
 
+// correctedGate has pods whose last claim is missing, and one with many scheduling gates.
+func correctedGate(t *testing.T, corrected string) {
+	for _, c := range []struct {
+		config string
+		claims int
+		gated  bool
+	}{{corrected, 64, true}, {corrected, 65, false}, {stock, 65, true}} {
+		p, s := pod("p", "1"), of(t, c.config, node("a", "4").Obj())
+		for i := range c.claims - 1 { // which need none
+			name := fmt.Sprint("c", i)
+			p.Spec.ResourceClaims = append(p.Spec.ResourceClaims, v1.PodResourceClaim{Name: name, ResourceClaimTemplateName: &name})
+			p.Status.ResourceClaimStatuses = append(p.Status.ResourceClaimStatuses, v1.PodResourceClaimStatus{Name: name})
+		}
+		p.Spec.ResourceClaims = append(p.Spec.ResourceClaims, v1.PodResourceClaim{Name: "last", ResourceClaimName: new("missing")})
+		q := s.scheduler.SchedulingQueue
+		if q.Add(t.Context(), p.Obj()); c.gated != (len(q.PodsInActiveQ()) == 0) {
+			t.Errorf("%d claims: want the pod gated: %t, got the opposite", c.claims, c.gated)
+		}
+		wantDecision(t, s, p, "missing")
+	}
+	q := of(t, corrected).scheduler.SchedulingQueue
+	if q.Add(t.Context(), pod("p", "1").SchedulingGates(make([]string, 65)).Obj()); len(q.UnschedulablePods()) != 1 {
+		t.Error("want a pod with many scheduling gates to wait")
+	}
+}
+
 // correctedCache has a pod come and go that shares a port and a resource with another.
 func correctedCache(t *testing.T, corrected string) {
 	var l klog.Logger

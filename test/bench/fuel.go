@@ -21,6 +21,11 @@ func init() {
 			Gotest: &Gotest{Package: "./host", Bench: []string{"QueueLock"}, Once: true, Value: Metric("QueueLock", "p99-ms", 1, "alone-p50-ms", "alone-p99-ms", "alone-max-ms", "mixed-p50-ms", "mixed-p99-ms", "mixed-max-ms", "native-p50-ms", "native-p99-ms")},
 		},
 		Row{
+			ID: "queue_lock_own_ms", Unit: "ms", Target: AtMost(5),
+			What:   "longest time in 99 % of cases for which a pending pod's own creation, update or deletion locks the scheduling queue, for the worst pod that a search found",
+			Gotest: &Gotest{Package: "./host", Bench: []string{"OwnLock"}, Once: true, Value: Metric("OwnLock", "p99-ms", 1, "p50-ms", "native-ms")},
+		},
+		Row{
 			ID: "queue_event_vs_native", Unit: "ratio",
 			What:   "time to handle an event that moves 5,000 pods of other plugins, divided by the time in kube-scheduler",
 			Gotest: &Gotest{Package: "./host", Bench: []string{"Sieve"}, Once: true, Value: Metric("Sieve", "moved", 1, "skipped", "unasked", "gated")},
