@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/pace"
+	"github.com/berth-scheduler/berth/host/queue"
 )
 
 // eventsHave sets how much time the events of a namespace have at once. With an hour none is piled up, however slow the machine is.
@@ -133,17 +135,28 @@ func TestRoundTime(t *testing.T) {
 }
 
 // The event of a pod that has lost its node isn't for this pod, and that of a nomination is only for some priorities.
+// Each event also keeps its kind.
 func TestChecksOfPile(t *testing.T) {
 	s := newSifted(t, true, 0)
-	s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
-	s.add(3, func(int, *v1.Pod) {})
-	s.rejectAll("A")
-	inOneRound(s.SchedulingQueue.(*boundedQueue), func() {
-		for _, name := range []string{"p0", "p2"} {
-			s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, claimAdded, nil, &v1.Node{}, func(pod *v1.Pod) bool { return pod.Name == name })
+	s.hint = func(asked string, _ *v1.Pod) (fwk.QueueingHint, error) {
+		if strings.HasSuffix(asked, "helps") {
+			return fwk.Queue, nil
 		}
+		return fwk.QueueSkip, nil
+	}
+	s.add(5, func(i int, pod *v1.Pod) { pod.Spec.Priority = new(int32(i)) })
+	s.reject(s.pop(), "C")
+	s.rejectAll("A")
+	send := func(event fwk.ClusterEvent, about, concerns string) {
+		s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, event, nil, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: about}}, func(pod *v1.Pod) bool { return pod.Name == concerns })
+	}
+	inOneRound(s.SchedulingQueue.(*boundedQueue), func() {
+		send(claimAdded, "helps", "p0")
+		send(claimAdded, "useless", "p1")
+		send(claimAdded, "helps", "p2")
+		send(framework.EventAssignedPodDelete, "helps", "p4")
 	})
-	if diff := cmp.Diff(map[string]string{"p0": "active", "p1": "unschedulable", "p2": "active"}, s.places()); diff != "" {
+	if diff := cmp.Diff(map[string]string{"p0": "active", "p1": "unschedulable", "p2": "active", "p3": "unschedulable", "p4": "active"}, s.places()); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -178,27 +191,34 @@ func TestLostNodesLineUp(t *testing.T) {
 
 // A node is closed and opened again, and both events are piled up. A pod that was rejected between them is tried, though in all nothing has changed.
 func TestRejectedWithinPile(t *testing.T) {
-	x := newCluster(t, settings{wasm: queueingGuest, policies: 1})
-	x.versions[0].Points = [64]bool{abi.Filter: true, abi.QueueingHint: true}
-	x.host.gate.release()
-	q, pod := boundQueue(x.host, upstreamQueue(t.Context(), t, x.plugin, &QueueSort{host: x.host})), hosttest.Pod("between")
-	pod.Spec.SchedulerName = "berth"
-	x.host.world.Handle = waking{knowing(pod), q}
-	go x.host.desk.Waker.Run(t.Context())
-	q.Add(t.Context(), pod)
-	node := func(version, open string) *v1.Node {
-		return &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", ResourceVersion: version, Labels: map[string]string{"open": open}}}
-	}
-	labelled := fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.UpdateNodeLabel}
-	inOneRound(q, func() {
-		q.MoveAllToActiveOrBackoffQueue(klog.Logger{}, labelled, node("1", "yes"), node("2", "no"), nil)
-		rejectQueued(t, q, func(pod *v1.Pod) { x.host.desk.Rejections.Add(pod, x.host.cycles.Active.Load().Entries[0]) })
-		q.MoveAllToActiveOrBackoffQueue(klog.Logger{}, labelled, node("2", "no"), node("3", "yes"), nil)
-	})
-	if err := wait.PollUntilContextTimeout(t.Context(), time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
-		return len(q.PodsInActiveQ()) == 1, nil
-	}); err != nil {
-		t.Error("want the pod tried again")
+	for name, pods := range map[string]int{"one pod": 1, "a crowd": queue.MaxMoved + 1} {
+		t.Run(name, func(t *testing.T) {
+			x := newCluster(t, settings{wasm: queueingGuest, policies: 1})
+			x.versions[0].Points = [64]bool{abi.Filter: true, abi.QueueingHint: true}
+			x.host.gate.release()
+			q := boundQueue(x.host, upstreamQueue(t.Context(), t, x.plugin, &QueueSort{host: x.host}))
+			for i := range pods {
+				pod := hosttest.Pod(fmt.Sprint("p", i))
+				pod.Spec.SchedulerName = "berth"
+				q.Add(t.Context(), pod)
+			}
+			x.host.world.Handle = waking{knowing(q.PodsInActiveQ()...), q}
+			go x.host.desk.Waker.Run(t.Context())
+			node := func(version, open string) *v1.Node {
+				return &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", ResourceVersion: version, Labels: map[string]string{"open": open}}}
+			}
+			labelled := fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.UpdateNodeLabel}
+			inOneRound(q, func() {
+				q.MoveAllToActiveOrBackoffQueue(klog.Logger{}, labelled, node("1", "yes"), node("2", "no"), func(*v1.Pod) bool { return pods == 1 })
+				rejectQueued(t, q, func(pod *v1.Pod) { x.host.desk.Rejections.Add(pod, x.host.cycles.Active.Load().Entries[0]) })
+				q.MoveAllToActiveOrBackoffQueue(klog.Logger{}, labelled, node("2", "no"), node("3", "yes"), nil)
+			})
+			if err := wait.PollUntilContextTimeout(t.Context(), time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+				return len(q.PodsInActiveQ()) == pods, nil
+			}); err != nil {
+				t.Errorf("want %d pods tried again, got %d", pods, len(q.PodsInActiveQ()))
+			}
+		})
 	}
 }
 

@@ -156,6 +156,7 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 // Update leaves such a pod alone, which the queue would take for a new one. The scheduler reads it
 // again before it hands it back.
 func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
+	handOver := q.prepare(ctx, after)
 	if queue.InGroup(after) {
 		q.members.Lock()
 		defer q.members.Unlock()
@@ -169,7 +170,7 @@ func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
 		after = n.read(q, after)
 	}
 	q.desk.Rejections.Updated(after)
-	q.handOver(ctx, before, after, func(before, after *v1.Pod) { q.SchedulingQueue.Update(ctx, before, after) })
+	handOver(before, after, func(before, after *v1.Pod) { q.SchedulingQueue.Update(ctx, before, after) })
 	q.kept(1)
 }
 

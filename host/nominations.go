@@ -110,12 +110,13 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 }
 
 func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
+	handOver := q.prepare(ctx, pod)
 	if pod.Status.NominatedNodeName != "" {
 		n := q.nominations.Lock()
 		defer q.nominations.Unlock() // as in Update
 		pod = n.read(q, pod)
 	}
-	q.handOver(ctx, pod, pod, func(_, pod *v1.Pod) { q.SchedulingQueue.Add(ctx, pod) })
+	handOver(pod, pod, func(_, pod *v1.Pod) { q.SchedulingQueue.Add(ctx, pod) })
 }
 
 // AddNominatedPod is called after each failed attempt.

@@ -24,7 +24,7 @@ import (
 // move takes the queue's lock in short turns while there are policies. Many pods that wait for policies alone are passed
 // over: see queue/alone.go. The sieve finds those of the others that the change helps, and these move in batches.
 func (q *boundedQueue) move(c change) {
-	if !q.way.cycles.HasPolicies() && q.desk.Rejections.Crowd(nil) == nil || framework.ClusterEventIsWildCard(c.event) {
+	if (!q.way.cycles.HasPolicies() && q.desk.Rejections.Crowd(nil) == nil) || framework.ClusterEventIsWildCard(c.event) {
 		q.moveAll(c)
 		return
 	}
@@ -51,11 +51,9 @@ func (q *boundedQueue) sift(p pile, until time.Time) {
 		if len(p) > 1 { // their hints aren't asked about the later changes
 			q.desk.Questions.Doubt(pods...)
 		}
-		var names []types.NamespacedName
-		for _, pod := range pods {
-			if _, helped := b[pod.UID]; helped {
-				names = append(names, types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name})
-			}
+		names := make([]types.NamespacedName, len(pods))
+		for i, pod := range pods {
+			names[i] = types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}
 		}
 		q.moveNamed(change{logger: c.logger, event: c.event, after: b}, names)
 		q.kept(1)
@@ -93,6 +91,7 @@ func (q *boundedQueue) moveNamed(c change, names []types.NamespacedName) (done b
 
 // hear has the policies asked about a crowd, which may be nil.
 func (q *boundedQueue) hear(p pile, crowd *queue.Crowd) {
+	begun := time.Now()
 	for _, row := range q.events {
 		if crowd == nil || !framework.MatchClusterEvents(row.event(), p[0].event) {
 			continue
@@ -100,8 +99,11 @@ func (q *boundedQueue) hear(p pile, crowd *queue.Crowd) {
 		q.shortcut.Lock() // another move would take pods out of the crowd for a moment
 		audiences := crowd.Audiences(row.interests)
 		q.shortcut.Unlock()
-		for _, c := range p {
-			q.desk.HearOfAll(audiences, row.name, c.before, c.after)
+		for i, c := range p {
+			cutShort := i < len(p)-1 && time.Since(begun) > roundTime // each change takes time for each policy
+			if q.desk.HearOfAll(audiences, row.name, c.before, c.after, cutShort); cutShort {
+				break
+			}
 		}
 	}
 }

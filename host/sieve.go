@@ -74,7 +74,9 @@ type mover func(change, batch, []*v1.Pod)
 func (s *sieve) sift(p pile, crowd *queue.Crowd, until time.Time, move mover) {
 	waiting := lineUp(s.candidates(p, crowd))
 	for i, c := range p {
-		helps := func(q question) bool { return s.helps(c, q) }
+		helps := func(q question) bool { // a change concerns a group if it concerns any member
+			return (len(p) == 1 || c.check == nil || queue.InGroup(q.pod) || c.check(q.pod)) && s.helps(c, q)
+		}
 		if i > 0 && len(waiting) > 0 && time.Now().After(until) {
 			c.logger.Info("There are too many events for the queueing hints, so pods are tried again", "event", c.event.Label(), "events", len(p), "pods", len(waiting))
 			helps = func(question) bool { return true }
@@ -188,20 +190,20 @@ func (s *sieve) hintsFor(event fwk.ClusterEvent) profileHints {
 	return all
 }
 
-func (of pile) candidate(e framework.QueuedEntityInfo, hints profileHints) candidate {
+func (p pile) candidate(e framework.QueuedEntityInfo, hints profileHints) candidate {
 	var list []question
 	concerned := false
-	add := func(p *framework.QueuedPodInfo) bool {
-		concerned = concerned || of.concerns(p.Pod)
+	add := func(info *framework.QueuedPodInfo) bool {
+		concerned = concerned || p.concerns(info.Pod)
 		own := len(list)
-		if len(p.UnschedulablePlugins)+len(p.PendingPlugins) == 0 {
-			list = append(list, question{pod: p.Pod, hint: anything})
+		if len(info.UnschedulablePlugins)+len(info.PendingPlugins) == 0 {
+			list = append(list, question{pod: info.Pod, hint: anything})
 		}
-		for _, h := range hints[p.Pod.Spec.SchedulerName] {
-			if p.PendingPlugins.Has(h.PluginName) { // these also end the back-off
-				list = slices.Insert(list, own, question{pod: p.Pod, hint: h})
-			} else if p.UnschedulablePlugins.Has(h.PluginName) {
-				list = append(list, question{pod: p.Pod, hint: h})
+		for _, h := range hints[info.Pod.Spec.SchedulerName] {
+			if info.PendingPlugins.Has(h.PluginName) { // these also end the back-off
+				list = slices.Insert(list, own, question{pod: info.Pod, hint: h})
+			} else if info.UnschedulablePlugins.Has(h.PluginName) {
+				list = append(list, question{pod: info.Pod, hint: h})
 			}
 		}
 		return true

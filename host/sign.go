@@ -38,7 +38,7 @@ const maxSigned = 256 << 10
 // batched. Else the fragment is a hash of all that policies see of the pod, so that
 // only pods which every policy must treat alike share a signature. A policy with
 // sign_pod may tell more pods apart by a key, which becomes another fragment, or
-// refuse; it can't make more pods alike. It runs under the queue's lock, so a pod that
+// refuse; it can't make more pods alike. New pods wait for it, so a pod that
 // takes long to sign isn't signed.
 func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fwk.Status) {
 	var keys []fwk.SignFragment

@@ -20,9 +20,9 @@ import (
 )
 
 // Under its lock, the queue parses the affinity terms of a new pod, compares an updated pod with its last version, and signs both.
-// That takes 0.1 seconds for the most labels, and 2 seconds for the most resources. So all pods are signed beforehand, and the queue gets stand-ins
-// for those with long lists. It asks for the signature before any plugin sees the pod, and then they get the parts that they lack.
-// [measured: queue_lock_own_ms]
+// That takes 0.1 seconds for the most labels, and 2 seconds for the most resources. So all pods are signed beforehand, and the queue
+// gets stand-ins for those with long lists. When it asks for the signature, they get the parts that they lack. Until then, only
+// the plugin for the order of the queue has seen them. [measured: queue_lock_own_ms]
 
 const slowParts = view.AllTerms | view.Containers | view.Lists
 
@@ -62,28 +62,38 @@ func (s *standIns) sign(ctx context.Context, pod *v1.Pod) fwk.PodSignature {
 }
 
 // handOver calls the queue with two versions of a pod, or with their stand-ins. A new pod is its own last version.
-func (q *boundedQueue) handOver(ctx context.Context, before, after *v1.Pod, call func(before, after *v1.Pod)) {
-	if !q.way.cycles.HasPolicies() || after.Spec.NodeName != "" {
-		call(before, after)
-		return
+type handOver func(before, after *v1.Pod, call func(before, after *v1.Pod))
+
+// prepare signs a pod. That can take half a second, so it needs no lock.
+func (q *boundedQueue) prepare(ctx context.Context, pod *v1.Pod) handOver {
+	if !q.way.cycles.HasPolicies() || pod.Spec.NodeName != "" {
+		return asTheyAre
 	}
 	var signature fwk.PodSignature
-	large := isLarge(after)
+	large := isLarge(pod)
 	if !large { // the queue would keep a megabyte for it
-		signature = q.standIns.sign(ctx, after)
+		signature = q.standIns.sign(ctx, pod)
 	}
-	if !large && !slowParts.LongIn(before) && !slowParts.LongIn(after) {
+	return func(before, after *v1.Pod, call func(before, after *v1.Pod)) {
+		if large || slowParts.LongIn(before) || slowParts.LongIn(after) {
+			q.withStandIns(before, after, signature, call)
+			return
+		}
 		q.standIns.waiting.Store(after, func() fwk.PodSignature { return signature })
 		defer q.standIns.waiting.Delete(after)
 		call(before, after)
-		return
 	}
+}
+
+func asTheyAre(before, after *v1.Pod, call func(before, after *v1.Pod)) { call(before, after) }
+
+func (q *boundedQueue) withStandIns(before, after *v1.Pod, signature fwk.PodSignature, call func(before, after *v1.Pod)) {
 	old, now := standIn(before), standIn(after)
 	if before != after && !maps.Equal(before.Labels, after.Labels) {
 		now.Labels = map[string]string{"changed": ""}
 	}
-	if before != after && !sameRequests(&before.Spec, &after.Spec) { // to be taken for both less and more
-		old.Spec.Overhead, now.Spec.Overhead = v1.ResourceList{"less": {}}, v1.ResourceList{"more": {}}
+	if before != after && !sameRequests(&before.Spec, &after.Spec) { // any resize counts as one that may help
+		old.Spec.Overhead = v1.ResourceList{"more": {}}
 	}
 	q.standIns.waiting.Store(now, func() fwk.PodSignature {
 		setSlowParts(old, before)
@@ -98,10 +108,11 @@ func (q *boundedQueue) handOver(ctx context.Context, before, after *v1.Pod, call
 	}
 }
 
-// standIn lacks what takes long. A nominated pod keeps its terms, because the attempts of others read them.
+// standIn lacks what takes long. A nominated pod keeps long terms, too, because the attempts of others read them.
+// If somebody else nominates a pod later, such as the leader, its long terms count only from its next attempt.
 func standIn(pod *v1.Pod) *v1.Pod {
 	s := new(*pod)
-	if setSlowParts(s, &v1.Pod{}); pod.Status.NominatedNodeName != "" {
+	if setSlowParts(s, &v1.Pod{}); pod.Status.NominatedNodeName != "" || !view.AllTerms.LongIn(pod) {
 		s.Spec.Affinity = pod.Spec.Affinity
 	}
 	return s

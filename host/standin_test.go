@@ -13,8 +13,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
+	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
@@ -97,13 +99,14 @@ func (q beforeCalls) Update(ctx context.Context, before, after *v1.Pod) {
 	q.SchedulingQueue.Update(ctx, before, after)
 }
 
-// longPod has more labels than hints read, and an affinity term.
+// longPod has more labels, and a longer affinity term, than hints read.
 func longPod() *v1.Pod {
 	pod := hosttest.Pod("p")
 	pod.Labels = manyLabels(view.MaxHintLists + 1)
 	pod.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{"cpu": resource.MustParse("2")}}}}
+	pod.Spec.InitContainers, pod.Spec.Resources = []v1.Container{{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{"a/b": resource.MustParse("1")}}}}, &v1.ResourceRequirements{Requests: v1.ResourceList{"memory": resource.MustParse("1")}}
 	pod.Spec.Affinity = &v1.Affinity{PodAntiAffinity: &v1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{
-		{TopologyKey: "zone", LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"a": "b"}}},
+		{TopologyKey: "zone", LabelSelector: &metav1.LabelSelector{MatchLabels: manyLabels(view.MaxHintEntries + 1)}},
 	}}}
 	return pod
 }
@@ -155,7 +158,9 @@ func TestStandInsLikeQueue(t *testing.T) {
 		at("unschedulable")
 		w.Activate(klog.Logger{}, map[string]*v1.Pod{"p": after})
 		try()
-		if berth && (w.locked > 0 || slices.ContainsFunc(w.underWay, func(p *v1.Pod) bool { return len(p.Labels) > 1 || p.Spec.Containers != nil || p.Spec.Affinity != nil })) {
+		if berth && (w.locked > 0 || slices.ContainsFunc(w.underWay, func(p *v1.Pod) bool {
+			return len(p.Labels) > 1 || p.Spec.Containers != nil || p.Spec.InitContainers != nil || p.Spec.Resources != nil || p.Spec.Affinity != nil
+		})) {
 			t.Error("want nothing parsed, compared or signed under the queue's lock")
 		}
 		o.Saw = w.saw
@@ -165,11 +170,13 @@ func TestStandInsLikeQueue(t *testing.T) {
 		featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.OpportunisticBatching, batching)
 		for _, place := range []string{"unknown", "active", "in flight", "back-off", "unschedulable"} {
 			for name, change := range map[string]func(*v1.Pod){
-				"annotation":   func(p *v1.Pod) { p.Annotations = map[string]string{"a": "b"} },
-				"label":        func(p *v1.Pod) { p.Labels["l00000"] = "x" },
-				"fewer labels": func(p *v1.Pod) { p.Labels = nil },
-				"toleration":   func(p *v1.Pod) { p.Spec.Tolerations = make([]v1.Toleration, 1) },
-				"requests":     func(p *v1.Pod) { p.Spec.Containers[0].Resources.Requests["cpu"] = resource.MustParse("1") },
+				"annotation":         func(p *v1.Pod) { p.Annotations = map[string]string{"a": "b"} },
+				"label":              func(p *v1.Pod) { p.Labels["l00000"] = "x" },
+				"fewer labels":       func(p *v1.Pod) { p.Labels = nil },
+				"toleration":         func(p *v1.Pod) { p.Spec.Tolerations = make([]v1.Toleration, 1) },
+				"requests":           func(p *v1.Pod) { p.Spec.Containers[0].Resources.Requests["cpu"] = resource.MustParse("1") },
+				"of init containers": func(p *v1.Pod) { p.Spec.InitContainers[0].Resources.Requests = nil },
+				"of the whole pod":   func(p *v1.Pod) { p.Spec.Resources = nil },
 			} {
 				if diff := cmp.Diff(play(t, false, place, change), play(t, true, place, change)); diff != "" {
 					t.Errorf("%s, %s, batching %t (-kube-scheduler +Berth):\n%s", place, name, batching, diff)
@@ -190,5 +197,56 @@ func TestStandInOfNominated(t *testing.T) {
 	}
 	if p, _ := w.GetPod(pod.Name, pod.Namespace, nil); p.PodSignature != nil {
 		t.Error("want no signature")
+	}
+}
+
+// Other pods are signed without the lock, too, and nothing of them is kept. Without a policy, the queue gets all pods as they are.
+func TestWithoutStandIns(t *testing.T) {
+	small := longPod()
+	small.Labels, small.Spec.Affinity = nil, nil
+	w := newWitness(t, true, small)
+	q := w.SchedulingQueue.(*boundedQueue)
+	w.Add(t.Context(), small)
+	e, _ := w.next(klog.Logger{})
+	if p := e.(*framework.QueuedPodInfo); p.Pod != small || p.PodSignature == nil || w.locked > 0 {
+		t.Errorf("want the pod itself, signed without the lock; got signature %q, %d made under the lock", p.PodSignature, w.locked)
+	}
+	w.Update(t.Context(), small, small.DeepCopy()) // in flight, so the queue asks for no signature
+	for range q.standIns.waiting.Range {
+		t.Error("want no pod kept")
+	}
+	q.way.cycles.Active.Store(run.NewActiveSet(2, nil))
+	long := longPod()
+	long.Name, long.UID = "long", "long"
+	if w.Add(t.Context(), long); w.PodsInActiveQ()[0] != long || w.locked != 1 {
+		t.Error("want the pod handled as in kube-scheduler")
+	}
+}
+
+// An attempt has the terms of all members of a group, and no pod returns while a stand-in is incomplete.
+func TestStandInsOfGroup(t *testing.T) {
+	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	w := newWitness(t, true, longPod())
+	q := w.SchedulingQueue.(*boundedQueue)
+	q.SchedulingQueue = beforeCalls{q.SchedulingQueue, func(*v1.Pod) {
+		if q.way.deleting.TryRLock() {
+			t.Fatal("want returning pods to wait")
+		}
+	}}
+	w.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}})
+	for _, name := range []string{"a", "b"} {
+		pod := longPod()
+		pod.Name, pod.UID, pod.Spec.SchedulingGroup = name, types.UID(name), &v1.PodSchedulingGroup{PodGroupName: new("g")}
+		pod.Spec.Affinity = &v1.Affinity{PodAffinity: (*v1.PodAffinity)(pod.Spec.Affinity.PodAntiAffinity)}
+		w.Add(t.Context(), pod)
+	}
+	e, _ := w.next(klog.Logger{})
+	terms := 0
+	e.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+		terms += len(p.RequiredAffinityTerms)
+		return true
+	})
+	if terms != 2 {
+		t.Errorf("want 2 terms, got %d", terms)
 	}
 }

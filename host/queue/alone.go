@@ -92,12 +92,14 @@ func (c *Crowd) Others(event fwk.ClusterEvent, queue sync.Locker) []string {
 type Audiences map[*run.Entry]*audience
 
 // HearOfAll is Hear for pods that the queue has passed over, and isn't called under its lock. None moves at once.
-// A pod that has left the crowd since is tried, and sees what the event is about.
-func (d *Desk) HearOfAll(all Audiences, name string, before, after any) {
+// A pod that has left the crowd since is tried, and sees what the event is about. more says that further events are left out.
+func (d *Desk) HearOfAll(all Audiences, name string, before, after any, more bool) {
 	x := d.Hearings.docket.Lock()
 	defer d.Hearings.docket.Unlock()
 	for e, a := range all {
-		x.summon(d, e.Name, name, before, after).invite(a)
+		r := x.summon(d, e.Name, name, before, after)
+		r.invite(a)
+		r.full = r.full || more
 	}
 }
 

@@ -42,7 +42,7 @@ func TestHearingByPriority(t *testing.T) {
 			h.desk.Rejections.Gate(pod, e)
 			h.desk.Rejections.WaitsAlone(pod.UID)
 		}
-		h.desk.HearOfAll((&Crowd{of: &h.desk.Rejections}).Audiences(func(*run.Version) bool { return true }), "node/add", nil, &v1.Node{})
+		h.desk.HearOfAll((&Crowd{of: &h.desk.Rejections}).Audiences(func(*run.Version) bool { return true }), "node/add", nil, &v1.Node{}, false)
 		time.Sleep(time.Minute)
 		if synctest.Wait(); len(w.calls) != 2 || w.calls[1] != "10ms [p0]" {
 			t.Errorf("want the lowest priority last, got %v", w.calls)
@@ -91,6 +91,9 @@ func TestHearing(t *testing.T) {
 			}
 			update(h, "honest", "y", "x", "y")
 		}, []string{"10ms [y]", "60ms [x]", "110ms [y]"}},
+		"events that are left out": {func(h *host, _ *run.Version) {
+			h.desk.HearOfAll(Audiences{h.cycles.Active.Load().Entries[0]: audienceOf([]*v1.Pod{hosttest.Pod("x")})}, "node/add", nil, node("z"), true)
+		}, []string{"60ms [x]"}},
 		"while it is asked": {func(h *host, _ *run.Version) {
 			event(h, "x", "slow")
 			time.Sleep(hearingDelay + time.Second)
@@ -438,7 +441,7 @@ func TestAudiencesApart(t *testing.T) {
 				h.desk.Rejections.WaitsAlone(pod.UID)
 			}
 			if crowd {
-				h.desk.HearOfAll((&Crowd{of: &h.desk.Rejections}).Audiences(interests), "node/add", nil, node)
+				h.desk.HearOfAll((&Crowd{of: &h.desk.Rejections}).Audiences(interests), "node/add", nil, node, false)
 			}
 			for i, e := range by {
 				var got audience
