@@ -174,6 +174,15 @@ func (v Value) Text() string {
 	return ""
 }
 
+// AppendString appends a string's bytes to b, and nothing for other kinds.
+func (v Value) AppendString(b []byte) []byte {
+	if v.Kind() != String {
+		return b
+	}
+	p := v.payload()
+	return append(b, v.rec[p:p+uint64(v.count())]...)
+}
+
 func (v Value) payloadOf(a, b ValueKind) uint64 {
 	if k := v.Kind(); k == a || k == b {
 		return v.payload()

@@ -221,12 +221,13 @@ func statusOf(answers Object, i int) *Status {
 	if code == abi.Success {
 		return nil
 	}
-	text := ""
-	for r := range a.Get("reasons").All() {
-		if text != "" {
-			text += "; "
+	var room [abi.MaxReasonBytes]byte // others choose the number of reasons, and each allocation takes 2,000 units of fuel
+	text, reasons := room[:0], a.Get("reasons")
+	for i := range reasons.Len() {
+		if len(text) > 0 {
+			text = append(text, "; "...)
 		}
-		text += r.Text()
+		text = reasons.v.At(i).AppendString(text)
 	}
-	return newStatus(code, text)
+	return foreignStatus(code, text)
 }

@@ -124,7 +124,7 @@ func Skip() *Status { return skip }
 // reasons makes garbage, but doesn't fill its memory.
 const maxStatuses = 64
 
-// statuses are the kept ones; unkept those that the call in progress pushed out, and may have
+// statuses are the kept ones; unkept those that the call in progress pushed out or didn't keep, and may have
 // answered with. Both need lock.
 var statuses, unkept []*Status
 
@@ -151,6 +151,22 @@ func chain(code Code, reason string, more *Status) *Status {
 		unkept = append(unkept, statuses[maxStatuses-1])
 		toFront(maxStatuses-1, s)
 	}
+	return s
+}
+
+// foreignStatus is a status with a reason that others gave. It isn't kept: they could have each
+// of theirs compared with all kept ones, up to the last byte.
+func foreignStatus(code Code, reason []byte) *Status {
+	const short = 100 // to compare more bytes with the last reason takes more fuel than a new status
+	lock()
+	defer unlock()
+	if n := len(unkept); n > 0 && len(reason) <= short {
+		if s := unkept[n-1]; s.code == code && s.more == nil && s.reason == string(reason) {
+			return s
+		}
+	}
+	s := &Status{code: code, reason: cut(string(reason), abi.MaxReasonBytes)}
+	unkept = append(unkept, s)
 	return s
 }
 

@@ -36,6 +36,7 @@ const (
 	Given      = 10000 // a pod of a group that is read, or where it would go
 	GivenLabel = 900   // of it
 	GivenByte  = 4     // of that
+	Status     = 6000  // of a node that is read, whatever its reasons are: others give them
 	Missing    = 6000  // of an object that isn't there
 	Refusal    = 50000 // of a read, which the log says
 	Reason     = 1500  // of a verdict

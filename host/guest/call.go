@@ -150,7 +150,8 @@ func (in *Instance) ReadingFuel(c *Call) uint64 {
 		add(c.Nodes[i].len, PaidView)
 	}
 	add(in.podRef.cap, paidPod)
-	if c.Point == abi.QueueingHint || c.Point == abi.AddPod || c.Point == abi.RemovePod { // an object
+	switch c.Point {
+	case abi.QueueingHint, abi.AddPod, abi.RemovePod, abi.PostFilter: // an object, or the reasons that others gave in dry runs
 		add(uint32(len(c.Arg)), paidPod)
 	}
 	more = more * in.opts.Budgets.PerNode / PaidView

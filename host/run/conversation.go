@@ -16,8 +16,8 @@ import (
 )
 
 // What all calls of one conversation may use together: StepFuel times the fuel of one call,
-// and this much time, what the host finds out for it included. The fuel that large views bring
-// doesn't count: tenants decide about their size.
+// and this much time, what the host finds out for it included. The fuel that large views and answers bring
+// doesn't count: tenants and other policies decide about their size.
 const (
 	StepFuel = 100
 	StepTime = 10 * time.Second
@@ -97,7 +97,7 @@ func (q *Conversation) step(call *guest.Call, nodes []fwk.NodeInfo, used *uint64
 		return r, t.fail(err)
 	}
 	call.Nodes, t.intake = refs, &q.kept
-	reading := t.inst.ReadingFuel(&guest.Call{Nodes: refs})
+	reading := t.inst.ReadingFuel(&guest.Call{Point: q.Point, Nodes: refs, Arg: call.Arg})
 	if err := t.call(call); err != nil {
 		return r, t.fail(err)
 	}

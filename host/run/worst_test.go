@@ -300,6 +300,8 @@ func newArena(tb testing.TB, objects int) *arena {
 	x.keys[abi.ReadGroupPods] = []string{"0", "24", "31"} // the last ones are cheaper
 	x.keys[abi.ReadNominated] = []string{"n1", "n1\x00a", "n1\x00none"}
 	x.keys[abi.ReadNodeStatus] = []string{"n1"}
+	reasons := slices.Repeat([]string{strings.Repeat("ä", world.ShownReason)}, world.ShownReasons)
+	c.Statuses = framework.NewNodeToStatus(nil, fwk.NewStatus(fwk.Unschedulable, reasons...))
 	x.reading.Point, x.keys[abi.ReadVictims] = abi.PostFilter, []string{"a", "b", "ns-1", "groups", "none"}
 	preemption := &evictor.Preemption{Policy: v.Name, Pods: []*v1.Pod{hosttest.PodOn("", "preemptor", "p", nil)}}
 	for _, p := range pods {
@@ -413,6 +415,9 @@ func (x *arena) cost(d deed, most uint64) (took time.Duration, spent uint64, fai
 	call := &guest.Call{Point: abi.Permit}
 	if name == "read group_pods" || name == "read assignments" {
 		call.Point = abi.ScorePlacement
+	}
+	if name == "read node_status" || name == "read victims" {
+		call.Point = abi.PostFilter
 	}
 	if x.memory == nil {
 		x.memory = make([]byte, own+ownBytes)

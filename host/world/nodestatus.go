@@ -83,7 +83,10 @@ func readNodeStatus(r *Reading) readAnswer {
 	if _, ok := r.World.Index.Slot(r.part(0)); !ok {
 		return absent
 	}
-	return readAnswer{tree: StatusTree(r.Scene.Statuses.Get(r.part(0)))}
+	if err := r.pay(1, fuel.Status); err != nil {
+		return r.broken(err)
+	}
+	return readAnswer{tree: StatusTree(r.Scene.Statuses.Get(r.part(0))), given: true}
 }
 
 // What a policy is shown of the reasons of a status, which others gave: it asks for

@@ -61,27 +61,30 @@ func testFuel(t *testing.T, e Engine) {
 	})
 }
 
-// testReasonsOfOthers has one policy turn down 60 nodes with as many and as long
-// reasons as it may, and another one that asks for them: it gets answers, cut, and no
-// fault.
+// testReasonsOfOthers has one policy turn down many nodes, and another one that asks why: what
+// works with short reasons works with as many and as long ones as there may be.
 func testReasonsOfOthers(t *testing.T, e Engine) {
+	const nodes = 200
 	w := e.NewWorld(t, Setting{})
-	var nodes []*v1.Node
-	for i := range 60 {
-		nodes = append(nodes, node(fmt.Sprint("n", i), "a", 4))
+	for i := range nodes {
+		w.AddNodes(node(fmt.Sprint("n", i), "a", 4))
 	}
-	w.AddNodes(nodes...)
-	w.Load(
-		Policy{Name: "tries", Module: goGuest(t, spender), Config: "{how: try}", Fields: "order: 900\npermissions: [{action: evict}]"},
-		Policy{Name: "talks", Module: goGuest(t, spender), Config: "{how: talk}", Fields: "order: 1\npermissions: [{action: evict}]"})
-	_, _, s := postFiltered(w, pod("p").Priority(10).Obj(), 0)
-	if !strings.Contains(s.Message(), w.Named("tries")+": answers: 120") {
-		t.Errorf("want 120 answers, got %.300s", describe(s))
-	}
-	for _, cause := range []string{"fuel", "bad_result", "memory"} {
-		if n := w.faults(w.Named("tries"), "post_filter", cause); n != 0 {
-			t.Errorf("want no faults because of what others said, got %v of %s", n, cause)
-		}
+	for _, how := range []string{"say", "talk", "mutter"} {
+		t.Run(how, func(t *testing.T) {
+			fields := "\npermissions: [{action: evict}]\n" + inNamespace(how)
+			name := w.Load(
+				Policy{Name: "tries-" + how, Module: goGuest(t, spender), Config: "{how: try}", Fields: "order: 900" + fields},
+				Policy{Name: how, Module: goGuest(t, spender), Config: "{text: short, how: " + how + "}", Fields: "order: 1" + fields})
+			_, _, s := postFiltered(w, pod("p").Namespace(how).Priority(10).Obj(), 0)
+			if !strings.Contains(s.Message(), fmt.Sprint(name, ": answers: ", 2*nodes)) {
+				t.Errorf("want %d answers, got %.300s", 2*nodes, describe(s))
+			}
+			for _, cause := range []string{"fuel", "bad_result", "memory"} {
+				if n := w.faults(name, "post_filter", cause); n != 0 {
+					t.Errorf("want no faults because of what others said, got %v of %s", n, cause)
+				}
+			}
+		})
 	}
 }
 

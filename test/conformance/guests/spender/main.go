@@ -25,6 +25,7 @@ type spender struct {
 	how, text string
 	sink      int
 	said      [2]*berth.Status
+	muttered  [10]*berth.Status
 }
 
 // Config implements berth.ConfigPlugin.
@@ -43,6 +44,10 @@ func (p *spender) Configured() error {
 			s = s.And(strings.Repeat("y", 990) + strconv.Itoa(j))
 		}
 		p.said[i] = s
+	}
+	long := strings.Repeat("ä", 55)
+	for i := range p.muttered {
+		p.muttered[i] = berth.Unschedulable(long + "a").And(long + "b").And(long + "c").And(long + strconv.Itoa(i))
 	}
 	return nil
 }
@@ -74,6 +79,9 @@ func (p *spender) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.St
 		}
 	case "say":
 		return berth.Unschedulable(p.text)
+	case "mutter": // reasons that fill what others are shown, and differ only at their ends
+		name := node.Name()
+		return p.muttered[int(name[len(name)-1])%len(p.muttered)]
 	case "talk": // as much as it may, and not the same of all nodes
 		name := string([]byte(node.Name()))
 		return p.said[len(name)%len(p.said)]
