@@ -33,7 +33,8 @@ type Info struct {
 	// Problems are what the host refuses it for, a line each.
 	Problems Problems
 
-	woven []byte
+	woven   []byte
+	garbage int64 // bytes that weaving has left
 }
 
 // Inspect reads a module without running it. The error says why the bytes can't
@@ -57,7 +58,7 @@ func Inspect(wasm []byte, limits weave.Limits) (*Info, error) {
 	case err != nil:
 		info.Problems.add("%v", err)
 	default:
-		info.Shape, info.woven = woven.Shape, woven.Wasm
+		info.Shape, info.woven, info.garbage = woven.Shape, woven.Wasm, woven.Garbage
 	}
 	return info, nil
 }

@@ -70,23 +70,6 @@ func Load(ctx context.Context, wasm []byte, opts Options) (*Module, error) {
 	return m, nil
 }
 
-// sharer is an engine whose memory for compiling is shared with what comes before.
-type sharer interface {
-	Share(ctx context.Context, bytes int64) (release func(), err error)
-}
-
-// inspectWithin is Inspect within the memory that compiling may take.
-func inspectWithin(ctx context.Context, wasm []byte, opts Options) (*Info, error) {
-	if s, ok := opts.Engine.(sharer); ok {
-		release, err := s.Share(ctx, weave.Memory(len(wasm)))
-		if err != nil {
-			return nil, err
-		}
-		defer release()
-	}
-	return Inspect(wasm, opts.Limits)
-}
-
 // lineError is an error on one line.
 type lineError struct{ error }
 

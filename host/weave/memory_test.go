@@ -4,13 +4,9 @@ package weave_test
 
 import (
 	"encoding/binary"
-	"fmt"
 	"runtime"
-	"runtime/debug"
-	"runtime/metrics"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/berth-scheduler/berth/host/weave"
 )
@@ -28,17 +24,16 @@ func repeated(code string, perFunction, size int) []byte {
 		"\x0a" + sized(uleb(n)+strings.Repeat(body, n)))
 }
 
-// heap is how many bytes the heap holds. Asking stops no goroutine, as runtime.ReadMemStats does.
-func heap() uint64 {
-	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
+// allocated is how many bytes the process has allocated so far.
+func allocated() int64 {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.TotalAlloc)
 }
 
 // Weaving takes memory in the scheduler's own process: at most so much, whatever the module is
-// made of.
+// made of, and if nothing is collected.
 func TestWeavingMemory(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(20))
 	for _, test := range []struct {
 		name, code  string
 		perFunction int
@@ -51,33 +46,14 @@ func TestWeavingMemory(t *testing.T) {
 		{"growing", "\x41\x00\x40\x00\x1a", 10000},
 		{"detours", "\xa6", 100000},
 	} {
-		for _, part := range []int{1, 3, 14, 64} { // a smaller one may grow more
+		for _, part := range []int{1, 2, 3, 14, 64} { // a smaller one may grow more
 			module := repeated(test.code, test.perFunction, weave.DefaultLimits().ModuleBytes/part)
-			runtime.GC()
-			before := heap()
-			done := make(chan string)
-			go func() {
-				woven, err := weave.Weave(module, weave.DefaultLimits())
-				if err != nil {
-					done <- err.Error()
-					return
-				}
-				done <- fmt.Sprintf("%d MiB", len(woven.Wasm)>>20)
-			}()
-			var peak uint64
-			for said := ""; said == ""; {
-				select {
-				case said = <-done:
-				case <-time.After(time.Millisecond):
-				}
-				now := heap()
-				peak = max(peak, now-min(before, now))
-				if said != "" {
-					t.Logf("%s: %d MiB for a module of %d MiB: %s", test.name, peak>>20, len(module)>>20, said)
-				}
-			}
-			if most := uint64(weave.Memory(len(module))); peak > most {
-				t.Errorf("%s: want at most %d bytes, got %d", test.name, most, peak)
+			before := allocated()
+			_, err := weave.Weave(module, weave.DefaultLimits())
+			took := allocated() - before
+			t.Logf("%s: %d MiB for a module of %d MiB: %v", test.name, took>>20, len(module)>>20, err)
+			if most := weave.Memory(len(module)); took > most {
+				t.Errorf("%s: want at most %d bytes, got %d", test.name, most, took)
 			}
 		}
 	}

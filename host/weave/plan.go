@@ -90,7 +90,8 @@ type planner struct {
 	pending int64
 	ahead   []headPays // by level: the function's entry, the loops around
 	seg     charge
-	copied  int64 // units for what an engine may copy where the current segment begins
+	charges []charge // room for the plan's, which gets a copy
+	copied  int64    // units for what an engine may copy where the current segment begins
 
 	operands operands
 
@@ -109,20 +110,22 @@ func (m *module) plan(i uint32) (*plan, error) {
 	p := planners.Get().(*planner)
 	defer func() {
 		*p = planner{
-			frames: p.frames[:0], loops: p.loops[:0], targets: p.targets[:0], ahead: p.ahead[:0],
+			frames: p.frames[:0], loops: p.loops[:0], targets: p.targets[:0], ahead: p.ahead[:0], charges: p.charges[:0],
 			operands: operands{p.operands.stack[:0], p.operands.blocks[:0]},
 		}
 		planners.Put(p)
 	}()
-	p.m, p.r, p.plan = m, &reader{data: m.bodies[i]}, &plan{}
+	p.m, p.r, p.plan = m, &reader{data: m.bodies[i]}, &plan{charges: p.charges}
 	p.declarations(m.types[m.funcs[i]])
 	p.instructions()
+	p.charges = p.plan.charges
 	if p.r.err == nil {
 		p.r.limit(p.shape())
 	}
 	if err := p.r.err; err != nil {
 		return nil, fmt.Errorf("%s: %w", m.funcName(i), err)
 	}
+	p.plan.charges = slices.Clone(p.charges)
 	return p.plan, nil
 }
 

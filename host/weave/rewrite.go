@@ -2,6 +2,11 @@
 
 package weave
 
+import (
+	"slices"
+	"sync"
+)
+
 // rewriter writes one function anew. Where the fuel is kept depends on the function:
 //
 //   - with loops or bulk instructions, in a local, which is spilled to the
@@ -38,11 +43,15 @@ type label struct {
 	slow  *charge // of a loop with the look outside
 }
 
+// rooms are where functions are written. To grow one for each would leave four times its size as garbage.
+var rooms = sync.Pool{New: func() any { return new(code) }}
+
 func (m *module) rewrite(i uint32, p *plan, a *added) code {
-	body := m.bodies[i]
+	body, room := m.bodies[i], rooms.Get().(*code)
+	defer rooms.Put(room)
 	w := &rewriter{
 		a: a, m: m, p: p, charges: p.charges, selects: p.selects,
-		out:    make(code, 0, len(body)+len(body)/4+64),
+		out:    (*room)[:0],
 		local:  p.keepsLocal(),
 		stack:  p.calls,
 		weight: frameBytes + slotBytes(p.types) + max(2*int64(len(body)), int64(p.shape.Blocks+p.repeats)*slotBytes(p.types)/2) + p.wide,
@@ -54,7 +63,8 @@ func (m *module) rewrite(i uint32, p *plan, a *added) code {
 	w.enter(t.results, m)
 	w.instructions(body)
 	w.leave()
-	return w.out
+	*room = w.out
+	return slices.Clone(w.out)
 }
 
 func (w *rewriter) declarations(body []byte) {
