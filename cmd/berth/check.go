@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
@@ -40,6 +41,9 @@ filter and score with an empty pod and no nodes.
 Each FILE is a policy.yaml, YAML with ConfigMaps, or a module. The module of a
 policy.yaml is in the same folder, or you name it with --module. A DIR holds policy.yaml
 and the module, or folders that do. - is YAML on standard input.
+
+A module alone is checked with the default limits, all permissions that it asks for, and
+no config. If it needs a config, the command warns that it didn't call filter and score.
 
 For each policy without a problem, the command prints a line with the file's name and
 "ok". It prints one line per problem, and the exit code is then 1.`,
@@ -238,7 +242,7 @@ func (c *checker) document(ctx context.Context, where string, doc source.Documen
 }
 
 // module does with a module what the scheduler does before a policy becomes
-// active. Without a policy the defaults hold and nothing is configured.
+// active. Without a policy the defaults hold.
 func (c *checker) module(ctx context.Context, where string, wasm []byte, p *policy.Policy) error {
 	opts := module.Options{Engine: c.engine}
 	if p != nil {
@@ -262,12 +266,36 @@ func (c *checker) module(ctx context.Context, where string, wasm []byte, p *poli
 			return withOutput(err)
 		}
 		name = cmp.Or(p.Name, name)
+	} else if err := c.probe(ctx, where, m, d); err != nil {
+		return withOutput(err)
 	}
 	if err := world.CheckResources(d); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.io.out, "%s: ok: %s, module %s %s, points %s, %s\n", where, name, clip.Printable(d.Name), clip.Printable(d.Version), strings.Join(d.Points, ", "), m.Digest)
 	return nil
+}
+
+// probe tries a module under a policy that grants what it asks for, and has no config.
+func (c *checker) probe(ctx context.Context, where string, m *module.Module, d *abi.Description) error {
+	p, err := policy.ParseNamed([]byte("apiVersion: "+policy.APIVersion+"\nkind: "+policy.Kind), "default")
+	if err != nil {
+		return err
+	}
+	for _, action := range d.Intents {
+		p.Permissions = append(p.Permissions, policy.Permission{Action: action})
+	}
+	for _, r := range d.Resources {
+		p.Permissions = append(p.Permissions, policy.Permission{Resource: r.Name})
+	}
+	for _, name := range d.DataSets {
+		p.DataSets = append(p.DataSets, policy.DataSet{Name: name})
+	}
+	if err = m.Try(ctx, d, p); errors.As(err, new(module.ConfigError)) {
+		c.warn(where, "filter and score weren't called, because the module needs a config. Check it with a policy.yaml: "+clip.OneLine(err.Error()))
+		return nil
+	}
+	return err
 }
 
 // withOutput adds to a fault where the author's code panicked or, if the guest

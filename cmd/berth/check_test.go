@@ -87,6 +87,17 @@ func TestCheckProbe(t *testing.T) {
 	}
 }
 
+// A module alone is probed too, with all that it asks for.
+func TestCheckProbeAlone(t *testing.T) {
+	const wat = "../../test/conformance/wat/"
+	if r := berth(t, "", "check", wat+"filter-refuses.wasm").want(t, exitProblem); !strings.Contains(r.out, ": probe: filter: ") {
+		t.Errorf("want the probe's fault, got %s", r.out)
+	}
+	for _, name := range []string{"intent-ungranted.wasm", "resource-ungranted.wasm"} {
+		berth(t, "", "check", wat+name).want(t, exitOK)
+	}
+}
+
 func TestCheckManifests(t *testing.T) {
 	if _, problem := labels(); problem != "" {
 		t.Fatal(problem)
@@ -168,6 +179,7 @@ func TestCheckFiles(t *testing.T) {
 		dir + ": ok: zones, module labels v1.0.0, points filter, DIGEST",
 		dir + ": ok: zones, module labels v1.0.0, points filter, DIGEST",
 		filepath.Join(dir, "policy.yaml") + ": ok: zones, module labels v1.0.0, points filter, DIGEST",
+		module + ": warning: filter and score weren't called, because the module needs a config. Check it with a policy.yaml: config.key: missing",
 		module + ": ok: labels, module labels v1.0.0, points filter, DIGEST",
 		empty + ": want policy.yaml, got no files",
 		"no-such-file: open no-such-file: no such file or directory",
