@@ -152,6 +152,7 @@ type pointRun struct {
 	pod   *v1.Pod
 	state *framework.CycleState
 	nodes []fwk.NodeInfo
+	other *v1.Pod // of add_pod and remove_pod
 }
 
 // newRun begins an attempt for a pod whose record needs another alloc.
@@ -161,7 +162,7 @@ func (w *World) newRun(ns, name string) *pointRun {
 		w.Fatal(err)
 	}
 	p := pod(name).Namespace(ns).UID(ns+"-"+name).Annotation("long", strings.Repeat("x", 200<<10)).Obj()
-	return &pointRun{w, p, framework.NewCycleState(), nodes}
+	return &pointRun{w, p, framework.NewCycleState(), nodes, pod("other").Node("n1").Obj()}
 }
 
 // at runs a point at the node n1 and describes its status.
@@ -169,7 +170,7 @@ func (r *pointRun) at(p abi.Point) string {
 	ctx, b, fw := r.w.ctx, r.w.plugin(), r.w.framework(r.pod)
 	const on = "n1"
 	first := r.nodes[slices.IndexFunc(r.nodes, func(ni fwk.NodeInfo) bool { return ni.Node().Name == on })]
-	other, err := framework.NewPodInfo(pod("other").Node(on).Obj())
+	other, err := framework.NewPodInfo(r.other)
 	if err != nil {
 		r.w.Fatal(err)
 	}

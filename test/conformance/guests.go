@@ -48,6 +48,7 @@ const (
 	strictBudgets  = "strict-budgets" // examples/strict-budgets
 	toleration     = "toleration"     // examples/preemption-toleration
 	witness        = "witness"
+	witnessCustom  = "witness-custom" // normalizes its scores itself
 	brittle        = "brittle"
 	brittlePure    = "brittle-pure"
 	hoarder        = "hoarder"
@@ -79,6 +80,7 @@ var builds = map[string]func() ([]byte, error){
 	strictBudgets:  buildPackage("examples/strict-budgets", ""),
 	toleration:     buildPackage("examples/preemption-toleration", ""),
 	witness:        buildOnce("witness", ""),
+	witnessCustom:  buildOnce("witness", "-X main.normalize=custom"),
 	brittle:        buildOnce("brittle", ""),
 	brittlePure:    buildOnce("brittle", "-X main.pure=yes"),
 	hoarder:        buildOnce("hoarder", ""),

@@ -99,7 +99,7 @@ var burdens = []struct {
 	hides bool
 }{
 	{"declared objects", "One namespace has many or large objects", func(w *World, objects dynamic.Interface) {
-		incomplete := metrics.Limits.WithLabelValues(w.Named("witness"), metrics.LimitRead)
+		incomplete := metrics.Limits.WithLabelValues(w.Named("victim"), metrics.LimitRead)
 		before, long := counter(w, incomplete), strings.Repeat("x", 1_400_000)
 		for i := range 50 {
 			if _, err := objects.Resource(odds).Namespace("tenant").Create(w.ctx, odd("tenant", fmt.Sprint("o", i), long), metav1.CreateOptions{}); err != nil {
@@ -158,17 +158,23 @@ func numbered(prefix string, n int) map[string]string {
 
 // attemptPoints are the points of an attempt, in an order in which one run can pass them.
 var attemptPoints = []abi.Point{
-	abi.PreEnqueue, abi.PreFilter, abi.AddPod, abi.RemovePod, abi.Filter, abi.PostFilter, abi.PreScore, abi.Score,
+	abi.PreEnqueue, abi.PreFilter, abi.AddPod, abi.RemovePod, abi.Filter, abi.PostFilter, abi.PreScore, abi.Score, abi.NormalizeScore,
 	abi.Reserve, abi.Permit, abi.PreBindPreFlight, abi.PreBind, abi.Bind, abi.PostBind, abi.Unreserve,
 }
 
 // otherPoints are the others at which testTenant asks policies, and groupPoints those of a
-// pod group. An event is a case of its own, and normalize_score is about numbers.
+// pod group. Events need a scheduler that runs.
 var (
 	otherPoints = []abi.Point{abi.QueueKey, abi.SignPod}
 	groupPoints = []abi.Point{abi.GeneratePlacements, abi.ScorePlacement, abi.NormalizePlacementScore, abi.PodGroupPostFilter}
-	tenantCases = map[abi.Point]func(*testing.T, Engine){abi.QueueingHint: testLargeEvents, abi.NormalizeScore: testScoreRange}
+	tenantCases = map[abi.Point]func(*testing.T, Engine){abi.QueueingHint: tenantEvents}
 )
+
+// witnesses are the policies of testTenant, each for a namespace of its name.
+var witnesses = []struct{ name, guest, failurePolicy string }{
+	{"victim", witness, "Fail"},
+	{"lenient", witnessCustom, "Ignore"},
+}
 
 // queued has the plugins of the queue look at a pod, as when it is created.
 func (w *World) queued(p *v1.Pod) string {
@@ -220,6 +226,18 @@ func (w *World) scoreOf(namespace, node string) (sum int64) {
 	return sum
 }
 
+// faultless wants no fault of a policy, at any point.
+func (w *World) faultless(t *testing.T, policy string) {
+	t.Helper()
+	for _, i := range points.Table() {
+		for _, cause := range []string{"trap", "fuel", "memory", "bad_result", "lost_state"} {
+			if n := w.faults(policy, i.Point.String(), cause); n != 0 {
+				t.Errorf("%s: %s: want no fault, got %v of cause %s", policy, i.Point, n, cause)
+			}
+		}
+	}
+}
+
 // testTenant has objects of a tenant with too much of something, on a node and to be
 // scheduled. At no point does it change what others get, or count as the policy's fault.
 func testTenant(t *testing.T, e Engine) {
@@ -229,87 +247,124 @@ func testTenant(t *testing.T, e Engine) {
 			t.Errorf("%s: want a tenant's objects played, here or elsewhere", i.Point)
 		}
 	}
+	for point, run := range tenantCases {
+		t.Run(point.String(), func(t *testing.T) { run(t, e) })
+	}
 	gates(t, features.GenericWorkload, features.TopologyAwareWorkloadScheduling)
-	declared := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{odds: "OddList"}, odd("victim", "own", ""))
+	policies := []Policy{
+		{Name: "zones", Module: goGuest(t, placer), Config: "{nodes: [n1, n2]}", Fields: "permissions: [{action: evict}]\n" + inNamespace("groups")},
+		{Name: "signer", Module: goGuest(t, signer), Fields: inNamespace("signed")},
+	}
+	var own []runtime.Object
+	for _, x := range witnesses {
+		fields := "permissions: [{resource: example.com/v1/odds}, {action: bind}]\nfailurePolicy: " + x.failurePolicy + "\n" + inNamespace(x.name)
+		policies, own = append(policies, Policy{Name: x.name, Module: goGuest(t, x.guest), Fields: fields}), append(own, odd(x.name, "own", ""))
+	}
+	declared := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{odds: "OddList"}, own...)
 	w := e.NewWorld(t, Setting{Gang: true, Generator: host.PlacementName, Sort: true, Options: host.Options{Dynamic: declared}})
 	w.AddNodes(node("n1", "a", 4), node("n2", "b", 4))
-	name := w.Load(
-		Policy{Name: "witness", Module: goGuest(t, witness), Fields: "permissions: [{resource: example.com/v1/odds}, {action: bind}]\n" + inNamespace("victim")},
-		Policy{Name: "zones", Module: goGuest(t, placer), Config: "{nodes: [n1, n2]}", Fields: "permissions: [{action: evict}]\n" + inNamespace("groups")},
-		Policy{Name: "signer", Module: goGuest(t, signer), Fields: inNamespace("signed")},
-	)
+	w.Load(policies...)
+	name := w.Named("victim")
 	w.Eventually("the start gate opens", w.gateOpen) // else pre_enqueue asks nobody
-	attemptOf := func(run *pointRun) map[string]string {
-		w.Refresh()
-		said := map[string]string{"queue_key": w.queued(run.pod)}
-		for _, p := range attemptPoints {
-			said[p.String()] = run.at(p)
+	// attempts has what each witness says at each point, of a run that somebody changed.
+	attempts := func(pod string, change func(*pointRun)) map[string]map[string]string {
+		all := map[string]map[string]string{}
+		for _, x := range witnesses {
+			w.Refresh()
+			run := w.newRun(x.name, pod)
+			change(run)
+			said := map[string]string{"queue_key": w.queued(run.pod)}
+			for _, p := range attemptPoints {
+				if said[p.String()] = run.at(p); p == abi.Filter {
+					n2, _ := w.snapshot.Get("n2")
+					said["filter with nominated pods"] = describe(w.framework(run.pod).RunFilterPluginsWithNominatedPods(w.ctx, run.state, run.pod, n2))
+				}
+			}
+			all[x.name] = said
 		}
-		return said
+		return all
 	}
-	attempt := func(pod string) map[string]string { w.Refresh(); return attemptOf(w.newRun("victim", pod)) }
-	unchanged := func(*v1.Pod) {}
+	unchanged, usual := func(*v1.Pod) {}, func(*pointRun) {}
 	wantGroup := w.groupAttempt(unchanged, nil)
-	want, instances := attempt("before"), w.instances(name)
-	if !strings.HasSuffix(want["post_filter"], ": seen") {
-		t.Fatalf("want nodes shown in post_filter, got %q", want["post_filter"])
+	want, instances := attempts("before", usual), map[string]float64{}
+	for _, x := range witnesses {
+		if got := want[x.name]["post_filter"]; !strings.HasSuffix(got, ": seen") {
+			t.Fatalf("%s: want nodes shown in post_filter, got %q", x.name, got)
+		}
+		instances[x.name] = w.instances(w.Named(x.name))
+	}
+	if w.calls(w.Named("lenient"), "normalize_score") == 0 {
+		t.Fatal("want a policy asked at normalize_score, got none")
 	}
 	quiet := func(t *testing.T) {
 		t.Helper()
-		if diff := cmp.Diff(want, attempt("p")); diff != "" {
+		if diff := cmp.Diff(want, attempts("p", usual)); diff != "" {
 			t.Errorf("another pod: want the same as before (-), got (+):\n%s", diff)
 		}
 		if diff := cmp.Diff(wantGroup, w.groupAttempt(unchanged, nil)); diff != "" {
 			t.Errorf("another group: want the same as before (-), got (+):\n%s", diff)
 		}
-		for _, p := range asked {
-			for _, cause := range []string{"trap", "fuel", "memory", "bad_result", "lost_state"} {
-				for _, policy := range []string{name, w.Named("zones"), w.Named("signer")} {
-					if n := w.faults(policy, p.String(), cause); n != 0 {
-						t.Errorf("%s: %s: want no fault, got %v of cause %s", policy, p, n, cause)
-					}
-				}
-			}
+		for _, p := range policies {
+			w.faultless(t, w.Named(p.Name))
 		}
-		if n := w.instances(name) - instances; n != 0 {
-			t.Errorf("want the first instances all the time, got %v more", n)
+		for policy, before := range instances {
+			if n := w.instances(w.Named(policy)) - before; n != 0 {
+				t.Errorf("%s: want the first instances all the time, got %v more", policy, n)
+			}
 		}
 	}
 	for _, x := range excesses {
 		t.Run(x.name, func(t *testing.T) {
-			for i := range 3 {
-				p := pod(fmt.Sprintf("%s-%d", strings.ReplaceAll(x.name, " ", "-"), i)).Namespace("tenant").Node("n1").Obj()
+			large := func(name, node string) *v1.Pod {
+				p := pod(strings.ReplaceAll(x.name, " ", "-") + "-" + name).Namespace("tenant").Node(node).Obj()
 				x.of(p)
-				w.AddPods(p)
+				return p
 			}
+			placed := large("0", "n1")
+			w.AddPods(placed, large("1", "n1"), large("2", "n1"))
 			quiet(t)
+			nominated := large("nominated", "")
+			w.Nominate(nominated, "n2")
+			added := w.calls(name, "add_pod")
+			if diff := cmp.Diff(want, attempts("p", func(r *pointRun) { r.other = placed })); diff != "" {
+				t.Errorf("added, removed and nominated: want the same as without (-), got (+):\n%s", diff)
+			}
+			if n := w.calls(name, "add_pod") - added; n != 2 {
+				t.Errorf("want the placed and the nominated pod added, got %v calls", n)
+			}
+			w.Scheduler.SchedulingQueue.DeleteNominatedPodIfExists(nominated)
 			if diff := cmp.Diff(wantGroup, w.groupAttempt(x.of, nil)); diff != "" {
 				t.Errorf("in a pod group: want the same as without (-), got (+):\n%s", diff)
 			}
 			signed := pod("own").Namespace("signed").Obj()
 			x.of(signed)
 			w.framework(signed).SignPod(w.ctx, signed)
-			run := w.newRun("victim", "own") // what the policy matches
-			own := run.pod
-			x.of(own)
 			if x.name != "labels" { // which alone can be too many to be shown
-				if diff := cmp.Diff(want, attemptOf(run)); diff != "" {
+				if diff := cmp.Diff(want, attempts("own", func(r *pointRun) { x.of(r.pod) })); diff != "" {
 					t.Errorf("its own attempt: want the same as without (-), got (+):\n%s", diff)
 				}
 				quiet(t)
 				return
 			}
+			own, ignored := w.newRun("victim", "own").pod, w.newRun("lenient", "own") // what the policies match
+			x.of(own)
+			x.of(ignored.pod)
 			for range 6 { // five faults in a row would be a quarantine
 				a := w.Evaluate(own)
 				if lacks := holds(a.PreFilter, "UnschedulableAndUnresolvable: ", name, `pod "own" is too large for the policy: want at most `, " entries, got "); lacks != nil {
 					t.Errorf("want the pod refused by name, got %+v", a.Outcome())
 				}
+				if a := w.Evaluate(ignored.pod); len(a.feasible) != 2 || a.Score != "" {
+					t.Errorf("with Ignore: want the pod to fit both nodes, got %+v", a.Outcome())
+				}
 			}
 			quiet(t)
 		})
 	}
-	if got := w.scoreOf("victim", "n2"); got == 0 {
-		t.Error("want a score for the node without pods, got 0")
+	for _, x := range witnesses {
+		if got := w.scoreOf(x.name, "n2"); got == 0 {
+			t.Errorf("%s: want a score for the node without pods, got 0", x.name)
+		}
 	}
 	t.Run("labels of a pod group", func(t *testing.T) {
 		if diff := cmp.Diff(wantGroup, w.groupAttempt(unchanged, numbered("l", 118_000))); diff != "" {
@@ -328,14 +383,46 @@ func testTenant(t *testing.T, e Engine) {
 			}
 			x.of(w, declared)
 			if x.hides { // as those behind it do
-				want["filter"] = "Unschedulable: " + name + ": node n1: the node's data exceeds the policy's limit of 1 MiB"
-				if got := w.scoreOf("victim", "n1"); got != 0 { // the policy would prefer a node on which it sees no pods
-					t.Errorf("want the lowest score for the node, got %d", got)
+				want["victim"]["filter"] = "Unschedulable: " + name + ": node n1: the node's data exceeds the policy's limit of 1 MiB"
+				for _, x := range witnesses {
+					if got := w.scoreOf(x.name, "n1"); got != 0 { // the policy would prefer a node on which it sees no pods
+						t.Errorf("%s: want the lowest score for the node, got %d", x.name, got)
+					}
 				}
 			}
 			quiet(t)
 		})
 	}
+}
+
+// tenantEvents has a tenant create each kind of large pod, and a large node come, while pods of others wait for events.
+func tenantEvents(t *testing.T, e Engine) {
+	const pending = 5
+	w, policy, _ := e.waitingFor(t, pending, 1)
+	event := func(what string, create func()) {
+		before := w.calls(policy, "queueing_hint")
+		create()
+		w.Eventually("the policy is asked about "+what, func() bool { return w.calls(policy, "queueing_hint") >= before+pending })
+	}
+	tried := w.calls(policy, "filter")
+	for i, x := range excesses {
+		p := pod(fmt.Sprint("large-", i)).Namespace("tenant").Node("n1").Obj()
+		x.of(p)
+		event(x.name, func() { w.Create(p) })
+	}
+	if n := w.calls(policy, "filter") - tried; n != 0 {
+		t.Errorf("want no pod tried for events that don't help, got %v calls of filter", n)
+	}
+	n := node("n3", "c", 4)
+	n.Labels, n.Annotations = numbered("l", 80_000), numbered("a", 43_000)
+	event("a node", func() {
+		if _, err := w.Client.CoreV1().Nodes().Create(w.ctx, n, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	})
+	w.Create(pod("db").Namespace("tenant").Label("db", "").Node("n2").Obj())
+	w.Bound(pod("p-0").Namespace("team").Obj())
+	w.faultless(t, policy)
 }
 
 // testTenantFaults has a tenant that knows pods on which a policy fails. The policy is

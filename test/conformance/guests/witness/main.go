@@ -15,9 +15,16 @@ const odds = "example.com/v1/odds"
 
 var missing = berth.Unschedulable("an object of the pod's namespace is missing")
 
+// normalize is set by the linker.
+var normalize string
+
 func main() {}
 
 func init() {
+	plugin, builtIn := any(&witness{}), berth.NormalizeReversed
+	if normalize == "custom" {
+		plugin, builtIn = &custom{}, ""
+	}
 	berth.Register(&berth.Policy{
 		Name:    "witness",
 		Version: "1",
@@ -26,8 +33,8 @@ func init() {
 			berth.NodeLabels, berth.NodeAnnotations, berth.NodeResources, berth.NodePorts, berth.NodePods, berth.NodePVCs, berth.NodePodAffinity,
 		},
 		Resources: []berth.Resource{{Name: odds}},
-		Normalize: berth.NormalizeReversed,
-	}, &witness{})
+		Normalize: builtIn,
+	}, plugin)
 }
 
 // witness counts what it sees, so that nothing of it is left out.
@@ -157,6 +164,18 @@ func (w *witness) PreScoreEnd(*berth.Cycle, berth.Pod) *berth.Status { return ni
 // Score prefers nodes with few pods.
 func (w *witness) Score(c *berth.Cycle, p berth.Pod, n berth.Node) (int64, *berth.Status) {
 	return int64(w.node(n)), w.read(c, p)
+}
+
+// custom is a witness that reverses its scores itself.
+type custom struct{ witness }
+
+// NormalizeScore implements berth.NormalizeScorePlugin.
+func (w *custom) NormalizeScore(c *berth.Cycle, p berth.Pod, scores []int64) *berth.Status {
+	w.pod(p)
+	for i, pods := range scores {
+		scores[i] = 100 / (1 + pods)
+	}
+	return w.read(c, p)
 }
 
 // Reserve implements berth.ReservePlugin.
