@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/kubernetes/pkg/features"
 )
 
 // exampleGang is examples/gang for some namespaces, with the limits that policies
@@ -56,6 +57,30 @@ func largeGang(t testing.TB, e Engine, size, nodes int) {
 			t.Errorf("want no fault, got %v of %s", n, cause)
 		}
 	}
+}
+
+// testLargePodGroup has the example place the 1,000 pods of a PodGroup, with the limits that policies have by default.
+func testLargePodGroup(t *testing.T, e Engine) {
+	const size, nodes = 1000, 40
+	gates(t, features.GenericWorkload)
+	objs := []runtime.Object{gang("large", size)}
+	for i := range nodes {
+		objs = append(objs, node(fmt.Sprint("n", i), "a", size/nodes))
+	}
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Sort: true, Gang: true, Objects: objs})
+	name := w.Load(exampleGang(t, ""))
+	pods := make([]*v1.Pod, size)
+	for i := range pods {
+		pods[i] = jobPod("default", i).PodGroupName("large").Req(cpus(1)).Obj()
+	}
+	w.Create(pods...)
+	for _, p := range pods {
+		w.Bound(p)
+	}
+	if n := w.calls(name, "pre_filter"); n < size {
+		t.Errorf("want the policy asked about each pod, got %v calls of pre_filter", n)
+	}
+	w.faultless(t, name)
 }
 
 // testHalfGangs has gangs that never come whole, and a pod with more labels than a

@@ -48,6 +48,7 @@ var cases = []struct {
 	{"A rejection by the host", testUnsettled},
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},
+	{"Large gang as a pod group", testLargePodGroup},
 	{"Half gangs", testHalfGangs},
 	{"Deleted pods with nominations", testGhosts},
 	{"Several", testSeveral},
