@@ -74,6 +74,7 @@ const (
 	gaveUp  = "gave up"  // the gang that gave its nodes back a moment ago
 	paused  = "paused/"  // and the gang: it lets others go first
 	gathers = "gathers/" // and the gang: a pod was nominated just now, so victims may not be terminating yet
+	trails  = "trails/"  // and the gang: see trail
 	evicted = "evicted/" // and the gang: whether it has evicted in this try, if this policy has nominated its pods
 	patient = "patient/" // and the gang: it began to evict less than longestWait ago
 	rests   = "rests/"   // and the gang: nobody evicts for it
@@ -167,6 +168,7 @@ type attempt struct {
 	soon   int64    // the same without pods that end soon; 0 unless the pod is nominated
 	most   int64    // the same without pods that may be evicted
 	hosts  []string // nodes with pods of other gangs that have a lower priority
+	others jobs     // these pods, once a search has needed them
 
 	history
 	permitted bool // the pod has come as far as Permit
@@ -431,6 +433,7 @@ const longestRest = 5 * berth.Minute
 // rest keeps a gang that has evicted in vain from evicting, twice as long each time. A gang
 // that can never start would otherwise evict after each pause.
 func (p *gang) rest(c *berth.Cycle, name string) {
+	c.Forget(trails + name) // the nodes that it gives back are free
 	did := hasEvicted(c, name)
 	if c.Forget(evicted + name); !did {
 		return

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
@@ -10,14 +11,17 @@ import (
 
 // nominate finds a node for a pod, with victims only if none is free. It is nil if there is no node.
 func (p *gang) nominate(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) *berth.Nomination {
-	best := berth.Nomination{Node: freeNode(c, pod, a)}
-	if best.Node == "" {
-		best = p.choose(c, a, p.jobsOf(c, pod.Priority(), a))
+	var best berth.Nomination
+	gap := 2 * moment
+	if a.size > largeGang {
+		best, gap = p.follow(c, pod, a), longestGap
+	} else if best.Node = freeNode(c, pod, a, candidates(c, anywhere)); best.Node == "" {
+		best, _ = p.choose(c, pod, a, candidates(c, anywhere), nil, noTrail)
 	}
 	if best.Node == "" {
 		return nil
 	}
-	c.Store(gathers+a.name, true, 2*moment)
+	c.Store(gathers+a.name, true, gap)
 	evicts := len(best.Victims) > 0
 	if evicts && !hasEvicted(c.Cycle, a.name) {
 		c.Store(patient+a.name, true, longestWait)
@@ -67,22 +71,44 @@ func (h history) lingers(c *berth.Cycle, pod berth.NodePod) bool {
 	return endsLate(c, pod) && (!h.patient || pod.Deletion() < c.Now())
 }
 
+// anywhere lets the SDK choose where candidates begin.
+const anywhere = -1
+
+// candidates ranges over the candidates from a place on. Each inlined copy would add kilobytes to the module.
+//
+//go:noinline
+func candidates(c *berth.PostFilterCycle, from int64) iter.Seq[berth.Node] {
+	if from == anywhere {
+		return c.Candidates()
+	}
+	return c.CandidatesFrom(int(from))
+}
+
 // freeNode is a node that has room for a pod whose gang lacks room, or "". Without it, each
 // pod would evict while the victims of the first one end. Only a dry run counts nominated pods.
-func freeNode(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) string {
+func freeNode(c *berth.PostFilterCycle, pod berth.Pod, a *attempt, nodes iter.Seq[berth.Node]) string {
 	if a.room == 0 || !a.lacksRoom() {
 		return ""
 	}
 	var trials []berth.Trial
-	for node := range c.Candidates() {
+	for node := range nodes {
 		if suits(pod, node) && fits(pod, node, nil) > 0 {
 			trials = append(trials, berth.Trial{Node: clone(node.Name())})
 		}
-	}
-	for some := range slices.Chunk(trials, 16) { // mostly the first has room
-		if i := slices.Index(c.DryRun(some), nil); i >= 0 {
-			return some[i].Node
+		if len(trials) == 16 { // mostly the first has room
+			if name := firstFit(c, trials); name != "" {
+				return name
+			}
+			trials = trials[:0]
 		}
+	}
+	return firstFit(c, trials)
+}
+
+// firstFit is the node of the first trial that succeeds, or "".
+func firstFit(c *berth.PostFilterCycle, trials []berth.Trial) string {
+	if i := slices.Index(c.DryRun(trials), nil); i >= 0 {
+		return trials[i].Node
 	}
 	return ""
 }
@@ -113,31 +139,40 @@ func (p *gang) jobsOf(c *berth.PostFilterCycle, priority int32, a *attempt) jobs
 // maxCompared is how many victims one search compares. A large gang can come up on each node.
 const maxCompared = 100 * berth.MaxVictims
 
-// choose finds the node where the victims and their gangs hurt least.
-func (p *gang) choose(c *berth.PostFilterCycle, a *attempt, others jobs) (best berth.Nomination) {
+// choose finds the node where the victims and their gangs hurt least, or the first that the trail accepts.
+// It also returns how many nodes came before that one. With nil, all pods are eligible.
+//
+//go:noinline
+func (p *gang) choose(
+	c *berth.PostFilterCycle, pod berth.Pod, a *attempt, nodes iter.Seq[berth.Node], eligible func(berth.NodePod) bool, t trail,
+) (best berth.Nomination, before int64) {
 	var all []berth.Victim
-	compared := 0
-	for node := range c.Candidates() {
+	compared, seen := 0, int64(0)
+	for node := range nodes {
+		seen++
 		name := clone(node.Name())
 		gangs := map[string]job{} // by UID
 		victims, s := c.SelectVictims(node, func(other berth.NodePod) bool {
 			if j := p.jobOf(other); j.name != 0 { // also if it is terminating: an earlier preemption may have left the rest
 				gangs[clone(other.UID())] = j
 			}
-			return !a.wary || !endsLate(c.Cycle, other)
+			return (eligible == nil || eligible(other)) && (!a.wary || !endsLate(c.Cycle, other))
 		})
 		if s != nil {
 			continue
 		}
-		all = others.whole(append(all[:0], victims...), gangs)
-		if len(all) <= berth.MaxVictims && (best.Node == "" || berth.PickNode([][]berth.Victim{best.Victims, all}) == 1) {
-			best.Node, best.Victims = name, append(best.Victims[:0], all...)
+		if a.others == nil {
+			a.others = p.jobsOf(c, pod.Priority(), a)
 		}
-		if compared += len(all); compared > maxCompared {
+		all = a.others.whole(append(all[:0], victims...), gangs)
+		if len(all) <= berth.MaxVictims && (best.Node == "" || berth.PickNode([][]berth.Victim{best.Victims, all}) == 1) {
+			best.Node, best.Victims, before = name, append(best.Victims[:0], all...), seen-1
+		}
+		if compared += len(all); compared > maxCompared || t.accepts(best) {
 			break
 		}
 	}
-	return best
+	return best, before
 }
 
 // whole adds the rest of the gangs of victims, until they are too many.

@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -81,6 +82,42 @@ func testLargePodGroup(t *testing.T, e Engine) {
 		t.Errorf("want the policy asked about each pod, got %v calls of pre_filter", n)
 	}
 	w.faultless(t, name)
+}
+
+// testPreemptingGang has a gang evict for half of its pods, on a cluster with more victims than that. If each pod
+// compared all nodes, a gang of 1,000 would use up its namespace's time for preemption and not start.
+func testPreemptingGang(t *testing.T, e Engine) {
+	const size, nodes = 160, 80
+	var objs []runtime.Object
+	for i := range nodes {
+		host := fmt.Sprintf("n%04d", i)
+		objs = append(objs, node(host, "a", 3))
+		for k := range 2 {
+			victim := pod(fmt.Sprint("low-", i, "-", k)).Priority(-2)
+			if i%2 == 1 {
+				victim = pod(fmt.Sprint("bystander-", i, "-", k)).Priority(-1)
+			}
+			objs = append(objs, victim.Namespace("batch").Node(host).Req(cpus(1)).Obj())
+		}
+	}
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Sort: true, Objects: objs})
+	name := w.Load(Policy{Name: "gang", Module: goGuest(t, gangs), Fields: shippedFor(t, "gang")})
+	pods := workers("default", "large", size, size)
+	for _, p := range pods {
+		p.Labels["policy"] = "gang"
+	}
+	w.Create(pods...)
+	for _, p := range pods {
+		w.Bound(p)
+	}
+	for victim := range w.evicted() {
+		if !strings.HasPrefix(victim, "low-") {
+			t.Errorf("want only pods of the lowest priority evicted, got %s", victim)
+		}
+	}
+	if got, most := w.calls(name, "post_filter"), 30.0*size; got > most { // each question is a call. Comparing all nodes takes 70 per pod
+		t.Errorf("want at most %v calls of post_filter, got %v", most, got)
+	}
 }
 
 // testHalfGangs has gangs that never come whole, and a pod with more labels than a

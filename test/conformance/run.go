@@ -49,6 +49,7 @@ var cases = []struct {
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},
 	{"Large gang as a pod group", testLargePodGroup},
+	{"Large gang that preempts", testPreemptingGang},
 	{"Half gangs", testHalfGangs},
 	{"Deleted pods with nominations", testGhosts},
 	{"Several", testSeveral},
