@@ -3,11 +3,7 @@
 // Gang places groups of pods as a whole or not at all.
 package main
 
-import (
-	"strconv"
-
-	"github.com/berth-scheduler/berth/guest-sdk/berth"
-)
+import "github.com/berth-scheduler/berth/guest-sdk/berth"
 
 var policy = berth.Policy{
 	Name:    "gang",
@@ -108,9 +104,7 @@ func (p *gang) identity(pod berth.Pod) string {
 func (p *gang) begin(c *berth.Cycle, pod berth.Pod, name string) (*attempt, *berth.Status) {
 	a := &attempt{name: name, namespace: pod.Namespace(), label: name[len(pod.Namespace().String())+1:]}
 	text, sized := pod.Label(p.sizeLabel)
-	if n, err := strconv.ParseUint(text.String(), 10, 31); err == nil {
-		a.size = int64(n)
-	}
+	a.size = number(text.String())
 	named := pod.HasLabel(p.nameLabel)
 	if named && sized {
 		return a, nil
@@ -123,6 +117,16 @@ func (p *gang) begin(c *berth.Cycle, pod berth.Pod, name string) (*attempt, *ber
 		a.placed = group.Get("placed").Int()
 	}
 	return a, s
+}
+
+// number reads decimal digits. It is 0 for other texts, and from 2^31 on. (Package strconv would add much to the module.)
+func number(text string) (n int64) {
+	for _, digit := range []byte(text) {
+		if n = 10*n + int64(digit-'0'); digit < '0' || digit > '9' || n >= 1<<31 {
+			return 0
+		}
+	}
+	return n
 }
 
 // PreEnqueue notes when a gang's first pod came.

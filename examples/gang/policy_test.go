@@ -480,3 +480,11 @@ func TestLoans(t *testing.T) {
 		}
 	}
 }
+
+func TestNumber(t *testing.T) {
+	for text, want := range map[string]int64{"": 0, "8": 8, "0100": 100, "2147483647": 1<<31 - 1, "2147483648": 0, "-1": 0, "+1": 0, "1e3": 0, "1_0": 0} {
+		if got := number(text); got != want {
+			t.Errorf("%q: want %d, got %d", text, want, got)
+		}
+	}
+}

@@ -3,7 +3,6 @@
 package berth
 
 import (
-	"strconv"
 	"unsafe"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -108,18 +107,34 @@ func canonical(id ID) bool {
 
 // compare is the sign of a - b, 0 where one isn't a whole number.
 func compare(a, b ID) int {
-	x, err := strconv.ParseInt(a.String(), 10, 64)
-	if err != nil {
-		return 0
-	}
-	y, err := strconv.ParseInt(b.String(), 10, 64)
+	x, isX := wholeNumber(a.String())
+	y, isY := wholeNumber(b.String())
 	switch {
-	case err != nil || x == y:
+	case !isX || !isY || x == y:
 		return 0
 	case x < y:
 		return -1
 	}
 	return 1
+}
+
+// wholeNumber is strconv.ParseInt for base 10. The errors of that function would add much to a module.
+func wholeNumber(s string) (int64, bool) {
+	negative := s != "" && s[0] == '-'
+	if negative || s != "" && s[0] == '+' {
+		s = s[1:]
+	}
+	var n uint64
+	for i := range len(s) {
+		if s[i] < '0' || s[i] > '9' || n > 1<<63/10 {
+			return 0, false
+		}
+		n = 10*n + uint64(s[i]-'0')
+	}
+	if negative {
+		return -int64(n), s != "" && n <= 1<<63
+	}
+	return int64(n), s != "" && n < 1<<63
 }
 
 // Tolerates says whether one of the pod's tolerations covers a taint. It reads
