@@ -26,6 +26,7 @@ import (
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // eventsHave sets how much time the events of a namespace have at once. With an hour none is piled up, however slow the machine is.
@@ -195,6 +196,7 @@ func TestRejectedWithinPile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			x := newCluster(t, settings{wasm: queueingGuest, policies: 1})
 			x.versions[0].Points = [64]bool{abi.Filter: true, abi.QueueingHint: true}
+			x.host.cycles.Active.Store(run.NewActiveSet(2, x.host.cycles.Active.Load().Entries))
 			x.host.gate.release()
 			q := boundQueue(x.host, upstreamQueue(t.Context(), t, x.plugin, &QueueSort{host: x.host}))
 			for i := range pods {
