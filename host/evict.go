@@ -4,6 +4,7 @@ package host
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -110,7 +111,12 @@ func permissionFor(c *world.Client, intents []guest.Intent) func() error {
 	actions := slices.DeleteFunc([]string{abi.IntentEvict, abi.IntentReclaim}, func(action string) bool {
 		return !slices.ContainsFunc(intents, func(in guest.Intent) bool { return in.Kind == action })
 	})
-	return func() error { return c.MayDo(actions...) }
+	return func() error {
+		if c.Off() { // one answer can name thousands of victims
+			return errors.New("the policy was turned off or deleted")
+		}
+		return c.MayDo(actions...)
+	}
 }
 
 // protection says how disruption budgets protect a victim, "" if they don't.

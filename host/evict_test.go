@@ -186,4 +186,12 @@ func TestPermissionFor(t *testing.T) {
 			t.Errorf("%s: want it permitted %t, got %v", action, want, err)
 		}
 	}
+	for name, turnOff := range map[string]func(*world.Client){"suspended": func(c *world.Client) { c.Suspended.Store(true) }, "deleted": (*world.Client).Orphan} {
+		c := &world.Client{}
+		permitted := permissionFor(c, []guest.Intent{{Kind: abi.IntentEvict}})
+		before := permitted()
+		if turnOff(c); before != nil || permitted() == nil {
+			t.Errorf("%s: want evictions to end with it, got %v before and %v after", name, before, permitted())
+		}
+	}
 }
