@@ -95,6 +95,7 @@ var callLimits = []limit{
 	{"time of kube-scheduler's queueing hints for the pods of one namespace, in a burst. After that, they get 20 seconds per minute. All namespaces together get 3 seconds, and then 40 seconds per minute. Beyond this, pods are tried again.", hintTime, "", "", "hintShare", "host/sieve_test.go TestShareOfHints"},
 	{"resource claims of a pod that the queue checks. If a later claim in the list is missing, the pod's attempt fails.", maxGated, "", "", "gates", "host/simulator/corrections_test.go TestCorrections"},
 	{"time for which kube-scheduler's preemption skips a pod whose status can't be patched", stuckFor, "", "", "ancient", "test/e2e/stuck_test.go TestStuckVictims"},
+	{"bytes of all reasons of an answer with the code `error`. The rest is cut off.", run.MaxErrorText, "", "", "MaxErrorText", "host/run/cyclepolicy_test.go TestErrorText"},
 	{"time for which new pods wait behind the events of one namespace, in a burst. After that, it is 6 seconds per minute. All namespaces together get 0.3 seconds, and then 12 seconds per minute. Further events are handled in the background.", eventTime, "", "", "eventShare", "host/flood_test.go TestFlood"},
 	{"time for the queueing hints about events that are handled together in the background. The remaining pods are tried again.", roundTime, "", "", "roundTime", "host/flood_test.go TestRoundTime"},
 	{"longest time for which the next attempt waits for the pods that an event returns to the queue", headStart, "", "", "headStart", "host/sieve_test.go TestHeadStart"},

@@ -4,6 +4,7 @@ package run
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/answers"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -230,5 +232,13 @@ func Status(v guest.Verdict) *fwk.Status {
 	if v.Code == abi.Success {
 		return nil
 	}
+	if v.Code == abi.Error {
+		if text := strings.Join(v.Reasons, ", "); len(text) > MaxErrorText {
+			return fwk.NewStatus(fwk.Error, clip.Dotted(text, MaxErrorText))
+		}
+	}
 	return fwk.NewStatus(fwk.Code(v.Code), v.Reasons[:len(v.Reasons):len(v.Reasons)]...)
 }
+
+// MaxErrorText is in bytes. The scheduler logs the error of each attempt, whatever the policy's limit on log lines is.
+const MaxErrorText = 512

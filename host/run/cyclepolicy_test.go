@@ -17,6 +17,22 @@ import (
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
+func TestErrorText(t *testing.T) {
+	long := []string{strings.Repeat("a", MaxErrorText), "b"}
+	for _, c := range []struct {
+		verdict guest.Verdict
+		want    string
+	}{
+		{guest.Verdict{Code: abi.Error, Reasons: []string{"a", "b"}}, "a, b"},
+		{guest.Verdict{Code: abi.Error, Reasons: long}, long[0] + "..."},
+		{guest.Verdict{Code: abi.Unschedulable, Reasons: long}, long[0] + ", b"},
+	} {
+		if got := Status(c.verdict); got.Message() != c.want || abi.Code(got.Code()) != c.verdict.Code {
+			t.Errorf("want %v with %q, got %v", c.verdict.Code, c.want, got)
+		}
+	}
+}
+
 // kube-scheduler's preemption joins the errors of all nodes, in a time that grows with the square of their number.
 func TestReasonsOfChanges(t *testing.T) {
 	x := neighbourhood(t, "Fail")
