@@ -79,7 +79,7 @@ var Points = []PointInfo{
 	{AddPod, "add_pod", []Phase{Whole}, NoItem, []Code{Success, Error}, "updates cycle state as if a pod were on a node"},
 	{RemovePod, "remove_pod", []Phase{Whole}, NoItem, []Code{Success, Error}, "updates cycle state as if a pod had left a node"},
 	{Filter, "filter", []Phase{Whole}, VerdictItem, []Code{Success, Unschedulable, UnschedulableAndUnresolvable, Error}, "says whether a pod fits nodes"},
-	{PostFilter, "post_filter", []Phase{Begin, Step}, NoItem, []Code{Success, Unschedulable, UnschedulableAndUnresolvable, Error}, "tries to make an unschedulable pod schedulable"},
+	{PostFilter, "post_filter", []Phase{Begin, Step}, NoItem, []Code{Success, Skip, Unschedulable, UnschedulableAndUnresolvable, Error}, "tries to make an unschedulable pod schedulable"},
 	{PreScore, "pre_score", []Phase{Whole, Begin, Chunk, End}, VerdictItem, []Code{Success, Skip, Error}, "prepares scoring of the nodes that passed"},
 	{Score, "score", []Phase{Whole}, ScoreItem, []Code{Success, Error}, "ranks nodes"},
 	{NormalizeScore, "normalize_score", []Phase{Whole}, NoItem, []Code{Success, Error}, "maps raw scores to 0..100"},

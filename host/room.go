@@ -106,6 +106,7 @@ func (r *room) make(t roomTalk) roomEnd {
 			}
 		case verdict.Code == abi.Success:
 			return roomEnd{plan: plan, status: r.begin(plan, verdict)}
+		case verdict.Code == abi.Skip: // no refusal, or each change of the policy's data would have the pod tried again
 		case r.hurried && verdict.Code != abi.Error: // or tenants could have the next plugin evict
 			why := cp.Name + ": there was no time to look for victims on all nodes, so the pod is tried again"
 			return roomEnd{status: r.cs.Refuse(cp, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)), final: true}

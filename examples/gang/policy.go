@@ -350,8 +350,10 @@ func (a *attempt) expectsRoom(c *berth.Cycle) bool {
 // any the pods of this gang that have a node give it back.
 func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
 	a, ok := berth.StateOf[*attempt](c.Cycle)
-	if !ok {
-		return nil, noHelp // the pod isn't in a gang, or it isn't its turn
+	if !ok && p.identity(pod) == "" {
+		return nil, berth.Skip()
+	} else if !ok {
+		return nil, noHelp // it isn't its turn
 	}
 	if s := c.MayPreempt(); s != nil {
 		return nil, s

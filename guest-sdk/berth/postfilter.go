@@ -15,7 +15,8 @@ type PostFilterPlugin interface {
 	// (Each question ends a call of the module, so nothing that it holds blocks
 	// the scheduler.) It nominates the pod to a node and names the victims, or
 	// returns Unschedulable, and the next plugin tries; after
-	// UnschedulableAndUnresolvable none does. There is no state if another plugin
+	// UnschedulableAndUnresolvable none does. Return Skip for a pod that you never help, or
+	// each change of your stored values has it tried again. There is no state if another plugin
 	// or policy rejected the pod before PreFilter, or if PreFilterNode did, so check
 	// StateOf's ok.
 	PostFilter(c *PostFilterCycle, pod Pod) (*Nomination, *Status)

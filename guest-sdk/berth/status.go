@@ -117,7 +117,7 @@ var skip = &Status{code: abi.Skip}
 // Skip says that a policy has nothing to say: from PreFilter that AddPod,
 // RemovePod and Filter needn't be called for this pod (Score is), from PreScore that
 // Score needn't, from PreFilterNode that the node is left out, from PreBindPreFlight that
-// PreBind needn't, from Bind that another binder shall.
+// PreBind needn't, from Bind that another binder shall, from PostFilter that it never helps this pod.
 func Skip() *Status { return skip }
 
 // maxStatuses bounds how many statuses are kept: a policy that puts names into

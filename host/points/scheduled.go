@@ -71,7 +71,8 @@ func scheduled() []Info {
 			Parallel: onePod,
 			Codes: []Code{
 				{abi.Success, "The chosen pods are evicted, and the pod gets the node when it is free. If a PodDisruptionBudget or a priority forbids this, the answer counts as unschedulable."},
-				{abi.Unschedulable, "The next policy is called, and then the scheduler's own preemption."},
+				{abi.Skip, "The policy has nothing to do with this pod. The next policy is called, and then the scheduler's own preemption."},
+				{abi.Unschedulable, "The next policy is called, and then the scheduler's own preemption. The pod is tried again when the policy's stored values or resources change."},
 				{abi.UnschedulableAndUnresolvable, "Nothing is evicted. The scheduler's own preemption isn't called."},
 				{abi.Error, asFailure},
 			},

@@ -120,6 +120,25 @@ func testPreemptingGang(t *testing.T, e Engine) {
 	}
 }
 
+// testGangsBystander has a pod in no gang that fits no node. The gangs of others change the example's stored values, which is no reason to try it again.
+func testGangsBystander(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Sort: true, Objects: objects(node("n1", "a", 64))})
+	name := w.Load(Policy{Name: "gang", Module: goGuest(t, gangs), Fields: shippedFor(t, "gang")})
+	w.Create(pod("bystander").Namespace("other").Label("policy", "gang").Req(cpus(100)).Obj())
+	w.rejected(1)
+	for i := range 10 {
+		pods := workers("default", fmt.Sprint("g", i), 2, 2)
+		for _, p := range pods {
+			p.Labels["policy"] = "gang"
+		}
+		w.Create(pods...)
+		w.Bound(pods[1])
+	}
+	if n := w.calls(name, "post_filter"); n != 1 {
+		t.Errorf("want one attempt of the bystander, got %v", n)
+	}
+}
+
 // testHalfGangs has gangs that never come whole, and a pod with more labels than a
 // record holds that waits for another policy's sake: neither keeps another tenant's
 // gang from being placed, or tears it apart.

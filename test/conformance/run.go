@@ -50,6 +50,7 @@ var cases = []struct {
 	{"Large gang", testLargeGang},
 	{"Large gang as a pod group", testLargePodGroup},
 	{"Large gang that preempts", testPreemptingGang},
+	{"Bystander of gangs", testGangsBystander},
 	{"Half gangs", testHalfGangs},
 	{"Deleted pods with nominations", testGhosts},
 	{"Several", testSeveral},
