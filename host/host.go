@@ -99,8 +99,8 @@ type Host struct {
 	commit     commit
 	requests   requests
 	evictor    *evictor.Evictor
-	making     pace.Turns // that all policies took to make room; for the scheduling goroutine
-	searches   sync.Map   // unfinished, by the UID of the pod
+	making     pace.Cohorts // that all policies took to make room; for the scheduling goroutine
+	searches   sync.Map     // unfinished, by the UID of the pod
 	keys       sortKeys
 	places     places
 	largePods  largePods

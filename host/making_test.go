@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -36,12 +37,12 @@ func TestMakesRoomLater(t *testing.T) {
 		v, pod := runtest.Version(t, "p", "", abi.PostFilter), hosttest.Pod("x")
 		h, _, _ := testHost(runtest.Entry(v))
 		cp := &run.CyclePolicy{Version: v, Entry: runtest.Entry(v)}
-		if s := h.makesRoomLater(cp, pod); s != nil {
+		if s := h.makesRoomLater(cp, pod, "p"); s != nil {
 			t.Fatalf("want it asked, got %v", s)
 		}
 		const over = time.Second
 		h.making.Took(pod.Namespace, time.Now(), run.StepTime+over)
-		s := h.makesRoomLater(cp, pod)
+		s := h.makesRoomLater(cp, pod, "p")
 		if s.Code() != fwk.UnschedulableAndUnresolvable || !strings.HasPrefix(s.Message(), "p: is asked again later") {
 			t.Errorf("want the pod told why, got %v", s)
 		}
@@ -51,14 +52,64 @@ func TestMakesRoomLater(t *testing.T) {
 		}
 		other := hosttest.Pod("other")
 		other.Namespace = "other"
-		if s := h.makesRoomLater(cp, other); s != nil {
+		if s := h.makesRoomLater(cp, other, "p"); s != nil {
 			t.Errorf("want it asked for another namespace, got %v", s)
 		}
 		time.Sleep(wait)
-		if s := h.makesRoomLater(cp, pod); s != nil {
+		if s := h.makesRoomLater(cp, pod, "p"); s != nil {
 			t.Errorf("want it asked again, got %v", s)
 		}
 	})
+}
+
+// A slow policy with many pods doesn't keep the time from a pod that it doesn't match. That also
+// holds if it has pods in so many namespaces that they take turns.
+func TestMakesRoomForOtherPolicies(t *testing.T) {
+	for _, namespaces := range [][]string{{"default"}, {"default", "b", "c", "d"}} {
+		synctest.Test(t, func(t *testing.T) {
+			slow, quick := runtest.Version(t, "slow", "", abi.PostFilter), runtest.Version(t, "quick", "", abi.PostFilter)
+			h, b, _ := testHost(runtest.Entry(slow), runtest.Entry(quick))
+			asked := func(v *run.Version, pod *v1.Pod, takes time.Duration) bool {
+				h.desk.Waker.CancelLater(pod.UID)
+				cs := h.cycles.Begin(framework.NewCycleState(), "berth", pod, nil)
+				defer cs.End()
+				all := cs.Policies
+				defer func() { cs.Policies = all }()
+				cs.Policies = slices.DeleteFunc(slices.Clone(all), func(cp *run.CyclePolicy) bool { return cp.Version != v })
+				r := b.newRoom(t.Context(), cs, abi.PostFilter)
+				r.stop(nil) // so the attempt ends after its search
+				return !r.make(slowTalk{takes: takes}).later
+			}
+			pod, due := hosttest.Pod("x"), time.Now().Add(2*time.Minute)
+			end := due.Add(3 * time.Minute)
+			for i := 0; time.Now().Before(end); i++ {
+				time.Sleep(50 * time.Millisecond)
+				other := hosttest.Pod(fmt.Sprint("slow-", i))
+				other.Namespace = namespaces[i%len(namespaces)]
+				if asked(slow, other, 5*time.Second); time.Now().Before(due) {
+					continue
+				}
+				if asked(quick, pod, 0) {
+					return
+				}
+				if due = h.desk.Waker.Agenda.Pods[pod.UID].Later; due.IsZero() {
+					break
+				}
+			}
+			t.Errorf("%v: want a search for the pod of the other policy, got none", namespaces)
+		})
+	}
+}
+
+// slowTalk takes time, and asks nobody.
+type slowTalk struct {
+	roomTalk
+	takes time.Duration
+}
+
+func (s slowTalk) conversation(*run.CyclePolicy) (run.Conversation, error) {
+	time.Sleep(s.takes)
+	return run.Conversation{}, guest.Unfit(context.Canceled)
 }
 
 type slowHandle struct{ fwk.Handle }

@@ -17,6 +17,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -72,11 +73,11 @@ type roomEnd struct {
 func (r *room) make(t roomTalk) roomEnd {
 	makes := func(cp *run.CyclePolicy) bool { return cp.Version != nil && cp.Points[r.point] }
 	if first := slices.IndexFunc(r.cs.Policies, makes); first >= 0 {
-		cp := r.cs.Policies[first]
-		if wait := r.host.makesRoomLater(cp, r.cs.About()); wait != nil {
+		cp, cohort := r.cs.Policies[first], r.cohort()
+		if wait := r.host.makesRoomLater(cp, r.cs.About(), cohort); wait != nil {
 			return roomEnd{status: r.cs.Refuse(cp, wait), later: true} // which costs nothing, or many such attempts would use up everybody's time
 		}
-		defer r.host.making.TookSince(r.cs.About().Namespace, time.Now()) // with the check of victims: tenants write the budgets
+		defer r.host.making.TookFor(r.cs.About().Namespace, cohort, time.Now()) // with the check of victims: tenants write the budgets
 	}
 	var reasons []string
 	refusing := r.host.evictor.Refusing(r.cs.Subjects())
@@ -214,18 +215,32 @@ func (r *room) begin(plan *evictor.Preemption, verdict guest.Verdict) *fwk.Statu
 	return status
 }
 
+// cohort is whose time the search takes within the namespace. It names the
+// policies that make no room, too: their filters can slow down the dry runs.
+func (r *room) cohort() string {
+	names := make([]string, len(r.cs.Policies))
+	for i, cp := range r.cs.Policies {
+		names[i] = cp.Name
+	}
+	return cohortOf(r.cs.About().Namespace, names)
+}
+
 // makesRoomLater is why a policy isn't asked now to make room for pods of a namespace, nil if
 // it is. They are tried again when it may be asked. Only an attempt's first policy waits: else
 // it could use up the time in each attempt, and the later ones would never be asked.
 //
 // The wait ends the chain with failurePolicy Ignore, too. Otherwise tenants could use up the time
 // to have DefaultPreemption evict the pods that a policy protects.
-func (h *Host) makesRoomLater(cp *run.CyclePolicy, pod *v1.Pod) *fwk.Status {
-	wait := h.making.Take(pod.Namespace, time.Now())
+func (h *Host) makesRoomLater(cp *run.CyclePolicy, pod *v1.Pod, cohort string) *fwk.Status {
+	wait, punctual := h.making.TakeFor(pod.Namespace, cohort, time.Now())
 	if wait == 0 {
 		return nil
 	}
-	h.desk.WakeSpaced(wait, pod)
+	if punctual && !queue.InGroup(pod) { // behind the many pods of another cohort, it would miss its turn
+		h.desk.WakeAfter(wait, pod)
+	} else {
+		h.desk.WakeSpaced(wait, pod)
+	}
 	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, cp.Name+": is asked again later, because policies took too much time to make room for pods")
 }
 
