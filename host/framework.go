@@ -65,6 +65,8 @@ func (q *boundedQueue) tidying(c cache.Cache, handle scheduler.FailureHandlerFn)
 			if q.desk.Excuse(p.Pod.UID, run.Foreign(status)) && !q.way.writes.has(p.Pod) {
 				change = nil // any error would end the nomination, for which the pod may have evicted others
 			}
+		}
+		if q.way.cycles.HadPolicies() {
 			switch now := q.way.current(p.Pod); {
 			case now == nil: // if it was deleted after it got a node, its group would keep it for ever
 				c.RemovePodGroupMember(p.Pod)

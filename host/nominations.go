@@ -19,6 +19,7 @@ import (
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/queue"
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // A nomination keeps room from other pods until an attempt of its pod or a higher priority ends it. Policies nominate pods
@@ -27,6 +28,7 @@ import (
 //
 // That is also kept in memory, because the owner can make the pod too large for a patch of its status.
 // It holds for all pods once there is any policy, because the owner can change a pod's labels after its nomination.
+// It still holds after the last policy is gone, because nominations stay, and an attempt under way can add one.
 const (
 	nominationLease = time.Minute      // without an attempt
 	lastCall        = 10 * time.Second // of that time, in which the pod is activated: a gate may answer late
@@ -43,6 +45,7 @@ type nominations struct {
 	unshown  []*v1.Pod // whose nominations ended before their status showed them: the scheduler wakes nobody for these
 	shown    []*v1.Pod // whose nominations an attempt ended: it wakes others only if the patch of the status succeeds
 	sweeping bool
+	set      *run.ActiveSet // at the last sweep
 }
 
 // lease is a nomination that holds.
@@ -71,14 +74,14 @@ func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
 	}
 	n.held[pod.UID] = &lease{pod: pod, node: node, since: time.Now()}
 	if !n.sweeping {
-		n.sweeping = true
+		n.sweeping, n.set = true, q.way.cycles.Active.Load()
 		time.AfterFunc(sweepEvery, q.sweep)
 	}
 }
 
 // drop ends a pod's lease, for a nomination to the next node or to none.
 func (n *nominations) drop(q *boundedQueue, pod *v1.Pod, next string) {
-	if held := n.held[pod.UID]; held != nil && held.node != next && held.node != pod.Status.NominatedNodeName && q.way.cycles.HasPolicies() {
+	if held := n.held[pod.UID]; held != nil && held.node != next && held.node != pod.Status.NominatedNodeName && q.way.cycles.HadPolicies() {
 		n.unshown = append(n.unshown, held.shownIn(pod))
 	}
 	delete(n.held, pod.UID)
@@ -95,7 +98,7 @@ func (l *lease) shownIn(pod *v1.Pod) *v1.Pod {
 func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 	switch node := pod.Status.NominatedNodeName; node {
 	case "":
-		if q.way.cycles.HasPolicies() { // the queue wouldn't while the pod is handed back
+		if q.way.cycles.HadPolicies() { // the queue wouldn't while the pod is handed back
 			q.SchedulingQueue.DeleteNominatedPodIfExists(pod)
 		}
 		delete(n.held, pod.UID)
@@ -130,12 +133,12 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	} else if e := n.ended[pod.UID]; node == e.lost || node == e.node {
 		node = ""
 	}
-	if held := n.held[pod.UID]; held != nil && held.node == written && node != written && q.way.cycles.HasPolicies() {
+	if held := n.held[pod.UID]; held != nil && held.node == written && node != written && q.way.cycles.HadPolicies() {
 		n.shown = append(n.shown, pod)
 	}
 	if n.drop(q, pod, node); node != "" {
 		n.hold(q, pod, node)
-	} else if written != "" && q.way.cycles.HasPolicies() && q.way.pending(pod) != nil { // else no Delete follows
+	} else if written != "" && q.way.cycles.HadPolicies() && q.way.pending(pod) != nil { // else no Delete follows
 		n.ended[pod.UID] = ended{node: written, lost: n.ended[pod.UID].lost}
 	}
 	q.SchedulingQueue.AddNominatedPod(logger, info, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: node})
@@ -209,6 +212,8 @@ func (q *boundedQueue) sweep() {
 	defer q.nominations.Unlock()
 	if n.sweeping = len(n.held)+len(n.unshown)+len(n.shown) > 0 && !q.way.world.Closed.Load(); n.sweeping {
 		time.AfterFunc(sweepEvery, q.sweep)
+	} else {
+		n.set = nil // which would keep its versions in memory
 	}
 }
 
@@ -232,12 +237,13 @@ func (q *boundedQueue) clearStatus(pod *v1.Pod) {
 	}
 }
 
-// overdue ends the nominations that have lapsed. It returns the pods whose last call is due, and those whose nominations have ended.
+// overdue ends the nominations that have lapsed. It returns the pods that are due for an attempt, and those whose nominations have ended.
 func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
-	applies := q.way.cycles.HasPolicies() && q.schedules()
+	applies := q.way.cycles.HadPolicies() && q.schedules()
 	n := q.nominations.Lock()
 	defer q.nominations.Unlock()
 	var inLine sets.Set[types.UID]
+	turnedOff := n.turnedOff(q.way.cycles.Active.Load())
 	for uid, held := range n.held {
 		now, idle := q.way.pending(held.pod), time.Since(held.since)
 		if held.called && inLine == nil {
@@ -259,6 +265,8 @@ func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
 		case !held.called && idle >= nominationLease-lastCall:
 			held.since, held.called = time.Now().Add(lastCall-nominationLease), true
 			due = append(due, now)
+		case turnedOff:
+			due = append(due, now)
 		}
 	}
 	for _, pod := range n.shown {
@@ -268,6 +276,15 @@ func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
 	}
 	unshown, n.unshown, n.shown = n.unshown, nil, nil
 	return due, lapsed, unshown
+}
+
+// turnedOff says whether a policy was suspended or deleted since the last sweep. It may have nominated any of the pods.
+func (n *nominations) turnedOff(set *run.ActiveSet) bool {
+	before := n.set
+	n.set = set
+	return before != set && slices.ContainsFunc(before.Entries, func(e *run.Entry) bool {
+		return !e.Suspend && !slices.ContainsFunc(set.Entries, func(now *run.Entry) bool { return now.Name == e.Name && !now.Suspend })
+	})
 }
 
 // inLine are the pods that get an attempt without any further event.

@@ -81,7 +81,10 @@ func TestNominationLapses(t *testing.T) {
 		}},
 		"a standby":            {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.gates[Name].(*Berth).host.SetLeading(false) }},
 		"policies are loading": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.gates[Name].(*Berth).host.gate.open.Store(false) }},
-		"no policy":            {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.way.cycles.Active.Store(&run.ActiveSet{}) }},
+		"the last policy is gone": {edit: gate, gatedFor: time.Hour, after: nominationLease + 2*sweepEvery, lapses: true, set: func(l *street) {
+			l.way.cycles.Swap(run.NewActiveSet(2, nil))
+		}},
+		"no policy": {edit: gate, gatedFor: time.Hour, after: long, set: func(l *street) { l.way.cycles.Active.Store(&run.ActiveSet{}) }},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "ab")
@@ -107,6 +110,40 @@ func TestNominationLapses(t *testing.T) {
 			defer l.nominations.Unlock()
 			if n := l.nominations.Lock(); len(n.held)+len(n.ended) > 0 {
 				t.Error("want nothing kept of a pod that is gone")
+			}
+		})
+	}
+}
+
+// No policy has rejected a pod that it nominates. If the pod doesn't preempt, kube-scheduler never ends its nomination.
+func TestNominationEndsWithPolicy(t *testing.T) {
+	for name, c := range map[string]struct {
+		left func(p, q run.Entry) []*run.Entry
+		ends bool
+	}{
+		"all are deleted":  {func(_, _ run.Entry) []*run.Entry { return nil }, true},
+		"one is deleted":   {func(_, q run.Entry) []*run.Entry { return []*run.Entry{&q} }, true},
+		"one is suspended": {func(p, q run.Entry) []*run.Entry { p.Suspend = true; return []*run.Entry{&p, &q} }, true},
+		"all stay":         {func(p, q run.Entry) []*run.Entry { return []*run.Entry{&p, &q} }, false},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "a")
+			l.reject(nominate("n"))
+			l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName, pod.Spec.PreemptionPolicy = "n", new(v1.PreemptNever) })
+			before := l.way.cycles.Active.Load().Entries
+			l.way.cycles.Swap(run.NewActiveSet(2, c.left(*before[0], *before[1])))
+			if time.Sleep(2 * sweepEvery); l.inLine().Has(l.pods[0].UID) != c.ends {
+				t.Fatalf("want the pod tried again: %t, got the opposite", c.ends)
+			}
+			if !c.ends {
+				return
+			}
+			fail := l.tidying(nil, func(_ context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, change *fwk.NominatingInfo, _ time.Time) {
+				l.AddNominatedPod(klog.Background(), p.PodInfo, change)
+			})
+			fail(t.Context(), nil, l.next(), fwk.NewStatus(fwk.Unschedulable), nil, time.Now())
+			if l.edit(func(*v1.Pod) {}); l.nominated() {
+				t.Error("want the nomination ended")
 			}
 		})
 	}

@@ -135,6 +135,7 @@ func (cs *CycleState) Clone() fwk.StateData {
 type Cycles struct {
 	world  *world.World
 	Active atomic.Pointer[ActiveSet]
+	had    atomic.Bool // policies in an earlier set
 	// Refused is told that a policy turned down the pod of a cycle; over, that a cycle has
 	// ended.
 	Refused func(c *Cycle, cp *CyclePolicy)
@@ -178,6 +179,9 @@ func (x *Cycles) Init(w *world.World, refused func(c *Cycle, cp *CyclePolicy), o
 
 // Swap has another set of policies decide from now on.
 func (x *Cycles) Swap(set *ActiveSet) {
+	if x.HasPolicies() {
+		x.had.Store(true)
+	}
 	x.Active.Store(set)
 	x.last.forget()
 	x.joints.forget()
@@ -478,3 +482,6 @@ func (c *Cycle) Refuse(cp *CyclePolicy, status *fwk.Status) *fwk.Status {
 
 // HasPolicies says whether there is any policy, whichever pods it matches.
 func (x *Cycles) HasPolicies() bool { return len(x.Active.Load().Entries) > 0 }
+
+// HadPolicies says whether there is any policy, or was one since the scheduler started.
+func (x *Cycles) HadPolicies() bool { return x.HasPolicies() || x.had.Load() }
