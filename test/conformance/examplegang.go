@@ -120,22 +120,23 @@ func testPreemptingGang(t *testing.T, e Engine) {
 	}
 }
 
-// testGangsBystander has a pod in no gang that fits no node. The gangs of others change the example's stored values, which is no reason to try it again.
+// testGangsBystander has a pod in no gang that fits no node. Another tenant's gang times out and pauses again and again. The
+// example's stored values expire each time, which is no reason to try that pod.
 func testGangsBystander(t *testing.T, e Engine) {
-	w := e.NewWorld(t, Setting{Run: true, Fit: true, Sort: true, Objects: objects(node("n1", "a", 64))})
-	name := w.Load(Policy{Name: "gang", Module: goGuest(t, gangs), Fields: shippedFor(t, "gang")})
-	w.Create(pod("bystander").Namespace("other").Label("policy", "gang").Req(cpus(100)).Obj())
+	w := e.NewWorld(t, Setting{Run: true, Affinities: true, Objects: objects(node("n1", "a", 8))})
+	name := w.Load(exampleGang(t, "{timeoutSeconds: 1, pauseSeconds: 1}"))
+	w.Create(pod("bystander").Namespace("other").Label("policy", "gang").NodeSelector(map[string]string{"no": "node"}).Obj())
 	w.rejected(1)
-	for i := range 10 {
-		pods := workers("default", fmt.Sprint("g", i), 2, 2)
-		for _, p := range pods {
-			p.Labels["policy"] = "gang"
-		}
-		w.Create(pods...)
-		w.Bound(pods[1])
+	half := workers("tenant", "half", 2, 1)[0]
+	half.Labels["policy"] = "gang"
+	w.Create(half)
+	attemptsAfter := func(tries float64) int {
+		w.Eventually("the gang's next try", func() bool { return w.calls(name, "permit") >= tries })
+		return w.Events.count("bystander: FailedScheduling")
 	}
-	if n := w.calls(name, "post_filter"); n != 1 {
-		t.Errorf("want one attempt of the bystander, got %v", n)
+	before := attemptsAfter(2) // the loading of the policy may have had it tried, too
+	if after := attemptsAfter(4); after != before || w.calls(name, "post_filter") == 0 {
+		t.Errorf("want the policy asked, and no further attempt of the bystander, got %d", after-before)
 	}
 }
 
