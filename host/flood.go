@@ -89,7 +89,8 @@ func (q *boundedQueue) workOff() bool {
 	if q.flood.Unlock(); len(piles) == 0 {
 		return false
 	}
-	defer q.desk.Backdate(since)()
+	end := q.desk.Backdate(since)
+	defer end()
 	for _, p := range piles {
 		q.sift(p, until)
 	}

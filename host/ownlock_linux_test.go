@@ -117,17 +117,20 @@ func (q *timedOwn) timed() (end func()) {
 }
 
 func (q *timedOwn) Add(ctx context.Context, pod *v1.Pod) {
-	defer q.timed()()
+	end := q.timed()
+	defer end()
 	q.SchedulingQueue.Add(ctx, pod)
 }
 
 func (q *timedOwn) Update(ctx context.Context, before, after *v1.Pod) {
-	defer q.timed()()
+	end := q.timed()
+	defer end()
 	q.SchedulingQueue.Update(ctx, before, after)
 }
 
 func (q *timedOwn) Delete(logger klog.Logger, pod *v1.Pod) {
-	defer q.timed()()
+	end := q.timed()
+	defer end()
 	q.SchedulingQueue.Delete(logger, pod)
 }
 
