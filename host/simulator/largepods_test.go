@@ -165,7 +165,9 @@ func correctedGate(t *testing.T, corrected string) {
 		if q.Add(t.Context(), p.Obj()); c.gated != (len(q.PodsInActiveQ()) == 0) {
 			t.Errorf("%d claims: want the pod gated: %t, got the opposite", c.claims, c.gated)
 		}
-		wantDecision(t, s, p, "missing")
+		if _, status, _ := s.scheduler.Profiles[v1.DefaultSchedulerName].RunPreFilterPlugins(t.Context(), framework.NewCycleState(), p.Obj()); !strings.Contains(status.Message(), "missing") {
+			t.Errorf("%d claims: want an attempt to find the missing claim, got %v", c.claims, status)
+		}
 	}
 	q := of(t, corrected).scheduler.SchedulingQueue
 	if q.Add(t.Context(), pod("p", "1").SchedulingGates(make([]string, 65)).Obj()); len(q.UnschedulablePods()) != 1 {
