@@ -3,8 +3,6 @@
 package main
 
 import (
-	"maps"
-
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 )
 
@@ -84,7 +82,11 @@ func (p *elastic) load(c *berth.Cycle, own string) *berth.Status {
 		name := lists.Key(i)
 		p.stored[name], order = lists.At(i).Int(), append(order, name)
 	}
-	maps.DeleteFunc(p.known, func(namespace string, _ int64) bool { return p.stored[namespace] == 0 })
+	for namespace := range p.known {
+		if p.stored[namespace] == 0 {
+			delete(p.known, namespace)
+		}
+	}
 	left, resources := maxLoaded, map[string]berth.ID{}
 	for _, name := range order {
 		if left <= 0 || p.stored[name] <= p.known[name] {

@@ -3,7 +3,6 @@
 package berth
 
 import (
-	"strconv"
 	"unsafe"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -144,7 +143,7 @@ func IntBetween(lo, hi int64) Type[int64] {
 			return err
 		}
 		if n := *(*int64)(into); n < lo || n > hi {
-			return &ConfigError{Text: "want " + strconv.FormatInt(lo, 10) + " to " + strconv.FormatInt(hi, 10) + ", got " + strconv.FormatInt(n, 10)}
+			return &ConfigError{Text: "want " + digitsOf(lo) + " to " + digitsOf(hi) + ", got " + digitsOf(n)}
 		}
 		return nil
 	}, assign[int64], writeInt}}
@@ -181,7 +180,7 @@ func listOf(of *erased, stride uintptr, alloc func(into unsafe.Pointer, n int) u
 		first := alloc(into, v.Len())
 		for i := range v.Len() {
 			if err := of.read(v.At(i), unsafe.Add(first, uintptr(i)*stride)); err != nil {
-				return inside("["+strconv.Itoa(i)+"]", err)
+				return inside("["+digitsOf(int64(i))+"]", err)
 			}
 		}
 		return nil
@@ -254,4 +253,19 @@ func objectOf(sample Properties, properties func(unsafe.Pointer) Properties, ass
 		}
 		return readObject(properties(into), v)
 	}, assign, writeNone}
+}
+
+// digitsOf is strconv.FormatInt for base 10, which would make each module larger.
+func digitsOf(n int64) string {
+	sign, rest := "", uint64(n)
+	if n < 0 {
+		sign, rest = "-", -rest
+	}
+	var digits [20]byte
+	for i := len(digits) - 1; ; i-- {
+		digits[i] = '0' + byte(rest%10)
+		if rest /= 10; rest == 0 {
+			return sign + string(digits[i:])
+		}
+	}
 }

@@ -4,7 +4,6 @@ package berth
 
 import (
 	"iter"
-	"strconv"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -49,7 +48,7 @@ func (g Group) Pods() iter.Seq[GroupPod] {
 // list reads a list of the host's that comes in parts.
 func (c *Cycle) list(what abi.Read, name string, yield func(Object) bool) {
 	for at := 0; ; {
-		part, s := c.read(what, name, here, strconv.Itoa(at))
+		part, s := c.read(what, name, here, digitsOf(int64(at)))
 		if s != nil {
 			panic("berth: " + name + ": " + s.Reason())
 		}

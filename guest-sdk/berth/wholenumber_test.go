@@ -20,3 +20,11 @@ func TestWholeNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestDigitsOf(t *testing.T) {
+	for _, n := range []int64{0, 9, 10, -1, -10, 1<<63 - 1, -1 << 63} {
+		if got, want := digitsOf(n), strconv.FormatInt(n, 10); got != want {
+			t.Errorf("want %s, got %s", want, got)
+		}
+	}
+}
