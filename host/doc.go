@@ -45,7 +45,7 @@
 //   - What no plugin can do: framework.go wraps the profiles, inflight.go, passover.go, released.go, wholegroup.go and nominations.go the queue,
 //     and requests.go the client. recalls.go ends the wait of a pod whose requests or claims change.
 //     sieve.go asks the hints of all plugins without the queue's lock, and flood.go gives the events of each namespace a share of the time.
-//     standin.go keeps the queue from going through a pending pod's long lists under that lock.
+//     standin.go keeps the queue from going through a pending pod's long lists under that lock, and churn.go through a large group for each member.
 //     claims.go keeps pods from holding devices that they can't use, and allocations.go from taking those of others.
 //     searchdata.go frees what other plugins keep for a pod that waits, and largeclaims.go bounds the rest.
 //     claimwrites.go has pods take turns at a shared claim. corrections.go lists the parts of kube-scheduler whose errors Berth corrects.

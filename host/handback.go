@@ -26,8 +26,9 @@ import (
 // fixed and the pod is in no heap. A group keeps its time only without a back-off, so it is gated instead.
 type places struct {
 	returning atomic.Pointer[place]
-	resting   *cache.Expiring // UIDs of the pods of groups
-	failures  *cache.Expiring // by group: what its back-off grows with, which the queue resets then
+	entering  atomic.Pointer[fwk.EntityKey] // a large group: see churn.go
+	resting   *cache.Expiring               // UIDs of the pods of groups
+	failures  *cache.Expiring               // by group: what its back-off grows with, which the queue resets then
 }
 
 type place struct {
@@ -63,6 +64,9 @@ func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
 func (p *places) rests(pod *v1.Pod) bool {
 	if !queue.InGroup(pod) {
 		return false
+	}
+	if group := p.entering.Load(); group != nil && *group == fwk.PodGroupKey(pod.Namespace, *pod.Spec.SchedulingGroup.PodGroupName) {
+		return true
 	}
 	_, rests := p.resting.Get(pod.UID)
 	return rests

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -36,6 +37,7 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 		sieve:       sieve,
 		standIns:    standInsOf(q),
 		flood:       locked.New(flood{shares: pace.Shares{Most: eventTime, Share: eventShare}}),
+		churn:       locked.New(churn{shares: pace.Shares{Most: eventTime, Share: eventShare}, aside: sets.New[fwk.EntityKey]()}),
 		nominations: locked.New(nominations{held: map[types.UID]*lease{}, ended: map[types.UID]ended{}}),
 		schedules:   func() bool { return h.gate.isOpen() && h.leads() },
 	}
@@ -59,6 +61,8 @@ type boundedQueue struct {
 	standIns *standIns
 
 	members  sync.Mutex // is locked before nominations, while the member of a group returns or is updated
+	churn    locked.Value[churn]
+	groups   fwk.PodGroupManager // the scheduler's cache; nil without a scheduler
 	releases releases
 
 	nominations locked.Value[nominations] // is locked before the queue
@@ -130,6 +134,7 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 	if queue.InGroup(pod.Pod) {
 		q.members.Lock()
 		defer q.members.Unlock()
+		defer q.memberChanged(pod.Pod, time.Now())
 		if q.hasEnded(pod.Pod.UID) {
 			q.way.refresh(pod)
 		}
@@ -160,6 +165,7 @@ func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
 	if queue.InGroup(after) {
 		q.members.Lock()
 		defer q.members.Unlock()
+		defer q.memberChanged(after, time.Now())
 	}
 	if q.hasEnded(after.UID) {
 		return

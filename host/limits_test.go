@@ -97,6 +97,7 @@ var callLimits = []limit{
 	{"time for which kube-scheduler's preemption skips a pod whose status can't be patched", stuckFor, "", "", "ancient", "test/e2e/stuck_test.go TestStuckVictims"},
 	{"bytes of all reasons of an answer with the code `error`. The rest is cut off.", run.MaxErrorText, "", "", "MaxErrorText", "host/run/cyclepolicy_test.go TestErrorText"},
 	{"time for which new pods wait behind the events of one namespace, in a burst. After that, it is 6 seconds per minute. All namespaces together get 0.3 seconds, and then 12 seconds per minute. Further events are handled in the background.", eventTime, "", "", "eventShare", "host/flood_test.go TestFlood"},
+	{"pods of a PodGroup, above which it is large. Changes to a namespace's large groups can lock the queue for 0.1 seconds in a burst, and then for 6 seconds per minute. Beyond that, a group that changes isn't tried for a second or more.", largeGroup, "", "", "", "host/churn_test.go TestChurn"},
 	{"time for the queueing hints about events that are handled together in the background. The remaining pods are tried again.", roundTime, "", "", "roundTime", "host/flood_test.go TestRoundTime"},
 	{"longest time for which the next attempt waits for the pods that an event returns to the queue", headStart, "", "", "headStart", "host/sieve_test.go TestHeadStart"},
 	{"pods that an event moves before it unlocks the queue for a moment. A PodGroup moves as a whole.", movedAtOnce, "", "", "movedAtOnce", "host/sieve_test.go TestBatches"},

@@ -114,6 +114,7 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 
 func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
 	handOver := q.prepare(ctx, pod)
+	defer q.memberChanged(pod, time.Now())
 	if pod.Status.NominatedNodeName != "" {
 		n := q.nominations.Lock()
 		defer q.nominations.Unlock() // as in Update
@@ -179,6 +180,7 @@ func (q *boundedQueue) DeleteNominatedPodIfExists(pod *v1.Pod) {
 }
 
 func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
+	defer q.memberChanged(pod, time.Now())
 	n := q.nominations.Lock()
 	n.drop(q, pod, "")
 	delete(n.ended, pod.UID)

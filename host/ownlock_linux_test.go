@@ -151,7 +151,7 @@ func (q *timedOwn) life(front upstream.SchedulingQueue, before, after *v1.Pod) t
 }
 
 // defaultScheduler has kube-scheduler's default plugins, and Berth if there is a host.
-func defaultScheduler(b *testing.B, h *Host) (front upstream.SchedulingQueue, timed *timedOwn) {
+func defaultScheduler(b *testing.B, h *Host) (*scheduler.Scheduler, *timedOwn) {
 	c, err := latest.Default()
 	if err != nil {
 		b.Fatal(err)
@@ -172,12 +172,14 @@ func defaultScheduler(b *testing.B, h *Host) (front upstream.SchedulingQueue, ti
 	if err != nil {
 		b.Fatal(err)
 	}
-	if timed = (&timedOwn{SchedulingQueue: s.SchedulingQueue, b: b}); h == nil {
-		return timed, timed
+	timed := &timedOwn{SchedulingQueue: s.SchedulingQueue, b: b}
+	if h == nil {
+		s.SchedulingQueue = timed
+		return s, timed
 	}
 	Wrap(h, s)
 	s.SchedulingQueue.(*boundedQueue).SchedulingQueue = timed
-	return s.SchedulingQueue, timed
+	return s, timed
 }
 
 // BenchmarkOwnLock searches for the pending pod whose own events hold the queue's lock for longest. It tries each list at its
@@ -205,7 +207,7 @@ func BenchmarkOwnLock(b *testing.B) {
 				for _, set := range actives {
 					life := func() time.Duration {
 						x.host.cycles.Active.Store(set)
-						return ours.life(berth, before, after)
+						return ours.life(berth.SchedulingQueue, before, after)
 					}
 					if took := min(life(), life(), life()); took > worst {
 						worst, again = took, life
@@ -213,7 +215,7 @@ func BenchmarkOwnLock(b *testing.B) {
 					}
 				}
 				if entries == largestPod && list == "labels" {
-					native = theirs.life(stock, before, after)
+					native = theirs.life(stock.SchedulingQueue, before, after)
 				}
 			}
 		}

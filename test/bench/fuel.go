@@ -26,6 +26,11 @@ func init() {
 			Gotest: &Gotest{Package: "./host", Bench: []string{"OwnLock"}, Once: true, Value: Metric("OwnLock", "p99-ms", 1, "p50-ms", "native-ms")},
 		},
 		Row{
+			ID: "queue_group_vs_native", Unit: "ratio",
+			What:   "time for which the scheduling queue is locked if a PodGroup is created after its 1,000 pods, divided by the time in kube-scheduler",
+			Gotest: &Gotest{Package: "./host", Bench: []string{"GroupLock"}, Once: true, Value: Metric("GroupLock", "ratio", 1, "longest-ms", "native-ms", "members-ratio")},
+		},
+		Row{
 			ID: "queue_event_vs_native", Unit: "ratio",
 			What:   "time to handle an event that moves 5,000 pods of other plugins, divided by the time in kube-scheduler",
 			Gotest: &Gotest{Package: "./host", Bench: []string{"Sieve"}, Once: true, Value: Metric("Sieve", "moved", 1, "skipped", "unasked", "gated")},
