@@ -65,7 +65,7 @@ type way struct {
 	lead   lead
 	rouses func(*v1.Pod) bool // some of its policies have to start first
 
-	deleting sync.RWMutex // keeps the queue's Delete from coming between the two steps of putBack, and putBack from seeing stand-ins
+	putBacks sync.RWMutex // is read by each, so that none overlaps with the queue's Delete or sees an incomplete stand-in
 
 	leftovers *leftovers
 	largePods *largePods

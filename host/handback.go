@@ -113,8 +113,8 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ah
 // for as long as its owner likes. The queue ignores a deletion meanwhile, and behind a gate the pod would stay for ever.
 // So would a terminating member: an update may have added it already, and its end removes only one copy.
 func (w *way) putBack(logger klog.Logger, pod *framework.QueuedPodInfo, cycle int64) error {
-	w.deleting.RLock()
-	defer w.deleting.RUnlock()
+	w.putBacks.RLock()
+	defer w.putBacks.RUnlock()
 	if w.cycles.HasPolicies() {
 		if now := w.stillQueued(pod.Pod); now == nil || deleted(now) && queue.InGroup(now) {
 			w.queue.Done(pod.Pod.UID)

@@ -161,7 +161,7 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 // Update leaves such a pod alone, which the queue would take for a new one. The scheduler reads it
 // again before it hands it back.
 func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
-	handOver := q.prepare(ctx, after)
+	p := q.prepare(ctx, after)
 	if queue.InGroup(after) {
 		q.members.Lock()
 		defer q.members.Unlock()
@@ -176,7 +176,7 @@ func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
 		after = n.read(q, after)
 	}
 	q.desk.Rejections.Updated(after)
-	handOver(before, after, func(before, after *v1.Pod) { q.SchedulingQueue.Update(ctx, before, after) })
+	q.handOver(p, before, after, func(before, after *v1.Pod) { q.SchedulingQueue.Update(ctx, before, after) })
 	q.kept(1)
 }
 

@@ -300,8 +300,8 @@ func TestDeletedAtTheLastMoment(t *testing.T) {
 					l.Delete(klog.Background(), l.pods[0])
 					deleted <- struct{}{}
 				}()
-				for len(deleted) == 0 && l.way.deleting.TryRLock() { // until it is done, or waits
-					l.way.deleting.RUnlock()
+				for len(deleted) == 0 && l.way.putBacks.TryRLock() { // until it is done, or waits
+					l.way.putBacks.RUnlock()
 					runtime.Gosched()
 				}
 			}}

@@ -113,14 +113,14 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 }
 
 func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
-	handOver := q.prepare(ctx, pod)
+	p := q.prepare(ctx, pod)
 	defer q.memberChanged(pod, time.Now())
 	if pod.Status.NominatedNodeName != "" {
 		n := q.nominations.Lock()
 		defer q.nominations.Unlock() // as in Update
 		pod = n.read(q, pod)
 	}
-	handOver(pod, pod, func(_, pod *v1.Pod) { q.SchedulingQueue.Add(ctx, pod) })
+	q.handOver(p, pod, pod, func(_, pod *v1.Pod) { q.SchedulingQueue.Add(ctx, pod) })
 }
 
 // AddNominatedPod is called after each failed attempt.
@@ -185,8 +185,8 @@ func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 	n.drop(q, pod, "")
 	delete(n.ended, pod.UID)
 	q.nominations.Unlock()
-	q.way.deleting.Lock()
-	defer q.way.deleting.Unlock()
+	q.way.putBacks.Lock()
+	defer q.way.putBacks.Unlock()
 	q.SchedulingQueue.Delete(logger, pod)
 	q.desk.Dequeued(pod)
 }

@@ -61,31 +61,36 @@ func (s *standIns) sign(ctx context.Context, pod *v1.Pod) fwk.PodSignature {
 	return nil
 }
 
-// handOver calls the queue with two versions of a pod, or with their stand-ins. A new pod is its own last version.
-type handOver func(before, after *v1.Pod, call func(before, after *v1.Pod))
+// prepared is what the queue would find out about a pod under its lock. It is empty if the queue gets the pod as it is.
+type prepared struct {
+	signed, large bool
+	signature     fwk.PodSignature
+}
 
 // prepare signs a pod. That can take half a second, so it needs no lock.
-func (q *boundedQueue) prepare(ctx context.Context, pod *v1.Pod) handOver {
-	if !q.way.cycles.HasPolicies() || pod.Spec.NodeName != "" {
-		return asTheyAre
+func (q *boundedQueue) prepare(ctx context.Context, pod *v1.Pod) prepared {
+	switch {
+	case !q.way.cycles.HasPolicies() || pod.Spec.NodeName != "":
+		return prepared{}
+	case isLarge(pod): // the queue would keep a megabyte for its signature
+		return prepared{signed: true, large: true}
 	}
-	var signature fwk.PodSignature
-	large := isLarge(pod)
-	if !large { // the queue would keep a megabyte for it
-		signature = q.standIns.sign(ctx, pod)
-	}
-	return func(before, after *v1.Pod, call func(before, after *v1.Pod)) {
-		if large || slowParts.LongIn(before) || slowParts.LongIn(after) {
-			q.withStandIns(before, after, signature, call)
-			return
-		}
-		q.standIns.waiting.Store(after, func() fwk.PodSignature { return signature })
+	return prepared{signed: true, signature: q.standIns.sign(ctx, pod)}
+}
+
+// handOver calls the queue with two versions of a pod, or with their stand-ins. A new pod is its own last version.
+func (q *boundedQueue) handOver(p prepared, before, after *v1.Pod, call func(before, after *v1.Pod)) {
+	switch {
+	case !p.signed:
+		call(before, after)
+	case p.large || slowParts.LongIn(before) || slowParts.LongIn(after):
+		q.withStandIns(before, after, p.signature, call)
+	default:
+		q.standIns.waiting.Store(after, func() fwk.PodSignature { return p.signature })
 		defer q.standIns.waiting.Delete(after)
 		call(before, after)
 	}
 }
-
-func asTheyAre(before, after *v1.Pod, call func(before, after *v1.Pod)) { call(before, after) }
 
 func (q *boundedQueue) withStandIns(before, after *v1.Pod, signature fwk.PodSignature, call func(before, after *v1.Pod)) {
 	old, now := standIn(before), standIn(after)
@@ -100,8 +105,8 @@ func (q *boundedQueue) withStandIns(before, after *v1.Pod, signature fwk.PodSign
 		setSlowParts(now, after)
 		return signature
 	})
-	q.way.deleting.Lock() // a pod that is being tried isn't signed, and its hints get the stand-ins when it returns
-	defer q.way.deleting.Unlock()
+	q.way.putBacks.Lock() // a pod that is being tried isn't signed, and its hints get the stand-ins when it returns
+	defer q.way.putBacks.Unlock()
 	call(old, now)
 	if complete, left := q.standIns.waiting.LoadAndDelete(now); left {
 		complete.(func() fwk.PodSignature)()

@@ -229,7 +229,7 @@ func TestStandInsOfGroup(t *testing.T) {
 	w := newWitness(t, true, longPod())
 	q := w.SchedulingQueue.(*boundedQueue)
 	q.SchedulingQueue = beforeCalls{q.SchedulingQueue, func(*v1.Pod) {
-		if q.way.deleting.TryRLock() {
+		if q.way.putBacks.TryRLock() {
 			t.Fatal("want returning pods to wait")
 		}
 	}}
