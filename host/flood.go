@@ -37,9 +37,12 @@ type flood struct {
 // pile is changes of one kind, oldest first.
 type pile []change
 
-// concerns says whether any of the changes concerns a pod.
+// checkedChanges is the longest pile whose checks are made under a lock, for each pending pod.
+const checkedChanges = 4
+
+// concerns is false if it is known that none of the changes concerns a pod.
 func (p pile) concerns(pod *v1.Pod) bool {
-	return slices.ContainsFunc(p, func(c change) bool { return c.check == nil || c.check(pod) })
+	return len(p) > checkedChanges || slices.ContainsFunc(p, func(c change) bool { return c.check == nil || c.check(pod) })
 }
 
 // spread moves the pods that a change helps: now if its namespace has time left, and else in the next round.

@@ -256,3 +256,26 @@ func awaitRounds(q *boundedQueue) {
 		q.flood.RUnlock()
 	}
 }
+
+// The checks of a long pile are made without the queue's lock.
+func TestChecksOfLongPile(t *testing.T) {
+	s := newSifted(t, true, time.Hour)
+	s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
+	s.add(3, func(int, *v1.Pod) {})
+	s.rejectAll("A")
+	q := s.SchedulingQueue.(*boundedQueue)
+	inOneRound(q, func() {
+		for range checkedChanges + 1 {
+			s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, claimAdded, nil, &v1.Node{}, func(pod *v1.Pod) bool {
+				if !q.sieve.lock.(*sync.RWMutex).TryLock() {
+					t.Fatal("want no check under the queue's lock")
+				}
+				q.sieve.lock.Unlock()
+				return pod.Name == "p1"
+			})
+		}
+	})
+	if got := s.places(); len(s.UnschedulablePods()) != 2 || got["p1"] == "unschedulable" {
+		t.Errorf("want only p1 moved, got %v", got)
+	}
+}
