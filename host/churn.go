@@ -22,7 +22,7 @@ import (
 // So a large group is gated while it enters, and checked once afterwards. Its members' changes have the same share of the time
 // as a namespace's events. Beyond it the group is set aside: the queue is told that the PodGroup is gone, and then only lists its pods.
 
-// largeGroup is the number of pods above which this applies.
+// largeGroup is the number of pods above which this applies. Their statuses are also written beside the attempts: see statuswrites.go.
 const largeGroup = 32
 
 // churn is the large groups that change. It is locked before the queue.

@@ -136,6 +136,8 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		case slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
 		case w.writes.full(entity.GetNamespace()):
 			w.tell(pods, "the API server is slow to update pods of this namespace")
+		case w.writes.behind(pods):
+			w.tell(pods[:1], "the pods of another large group in this namespace are still being updated")
 		case w.piledUp(pods):
 			w.tell(pods, "deleted pods of this namespace are still being cleaned up")
 		case w.cycles.HasPolicies() && w.largePods.spent(pods):

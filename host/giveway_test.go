@@ -777,7 +777,7 @@ func TestOneWritePerPod(t *testing.T) {
 			f, state, p := l.wrap(permitting{}), framework.NewCycleState(), l.next()
 			f.RunPermitPlugins(t.Context(), state, p.Pod, "n")
 			f.RunReservePluginsUnreserve(t.Context(), state, p.Pod, "n")
-			fail := l.way.writes.around(func(context.Context, framework.Framework, *framework.QueuedPodInfo, *fwk.Status, *fwk.NominatingInfo, time.Time) {
+			fail := l.way.writing(func(context.Context, framework.Framework, *framework.QueuedPodInfo, *fwk.Status, *fwk.NominatingInfo, time.Time) {
 				_ = l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle())
 				time.Sleep(time.Minute)
 			})

@@ -77,6 +77,9 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 }
 
 func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
+	if wait, ok := r.Context().Value(beforeWrite{}).(func()); ok {
+		wait()
+	}
 	if w, ok := r.Context().Value(claimWriterKey{}).(*claimWriter); ok {
 		if to := q.targetOf(r); to.resource == "resourceclaims" && to.name != "" {
 			return w.send(r, to, q.inTurn)

@@ -22,11 +22,12 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// statusWrites are those for pods that have failed after Permit, and slow ones. Such a pod is back in the queue before its status is
-// written. If it were tried meanwhile, a policy could pile up requests without end, and a newer one could overtake this one.
+// statusWrites are those for pods that have failed after Permit or in a large group, and slow ones. Such a pod is back in the queue before
+// its status is written. If it were tried meanwhile, a policy could pile up requests without end, and a newer one could overtake this one.
 type statusWrites struct {
 	pods sync.Map // by UID
 	slow sync.Map // namespaces by UID; at most one is added per writeInCycle
+	last sync.Map // by namespace: a channel that is closed when the last member of its large group is written
 }
 
 // expect is called before the scheduler's handler is, or when a write turns out to be slow.
@@ -37,16 +38,63 @@ func (s *statusWrites) has(pod *v1.Pod) bool {
 	return ok
 }
 
-// around notes when the scheduler's handler has written a status.
-func (s *statusWrites) around(handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
+// writing notes when the scheduler's handler has written a status.
+func (w *way) writing(handle scheduler.FailureHandlerFn) scheduler.FailureHandlerFn {
 	return func(ctx context.Context, f framework.Framework, p *framework.QueuedPodInfo, status *fwk.Status, nominating *fwk.NominatingInfo, start time.Time) {
-		if s.has(p.Pod) {
-			defer s.pods.Delete(p.Pod.UID)
-		} else {
-			ctx = pace.InLane(ctx, cycleLane)
+		write := func(ctx context.Context) {
+			handle(context.WithValue(ctx, failedPod{}, p.Pod.UID), f, p, status, nominating, start)
 		}
-		handle(context.WithValue(ctx, failedPod{}, p.Pod.UID), f, p, status, nominating, start)
+		switch {
+		case w.writes.has(p.Pod):
+			defer w.writes.pods.Delete(p.Pod.UID)
+			write(ctx)
+		case w.triesLargeGroup():
+			w.writes.inTurn(ctx, p.Pod, write)
+		default:
+			write(pace.InLane(ctx, cycleLane))
+		}
 	}
+}
+
+func (w *way) triesLargeGroup() bool {
+	defer w.times.Unlock()
+	return len(w.times.Lock().pods) > largeGroup
+}
+
+// beforeWrite is the key of a func that the handler's requests call first.
+type beforeWrite struct{}
+
+// inTurn returns when the handler has done all but the request, which then follows that of the member before.
+// [measured] At 50 requests per second, the statuses of 3,000 members kept all other pods waiting for a minute.
+func (s *statusWrites) inTurn(ctx context.Context, pod *v1.Pod, write func(context.Context)) {
+	handedBack, written, waits := make(chan struct{}), make(chan struct{}), false
+	go func() {
+		write(context.WithValue(ctx, beforeWrite{}, sync.OnceFunc(func() {
+			waits = true
+			s.expect(pod)
+			earlier, follows := s.last.Swap(pod.Namespace, written)
+			if close(handedBack); follows {
+				<-earlier.(chan struct{})
+			}
+		})))
+		if !waits {
+			close(handedBack)
+			return
+		}
+		s.last.CompareAndDelete(pod.Namespace, written)
+		s.pods.Delete(pod.UID)
+		close(written)
+	}()
+	<-handedBack
+}
+
+// behind says whether a large group has to wait for the writes of another. These keep their pods in memory, also deleted ones.
+func (s *statusWrites) behind(pods []*v1.Pod) bool {
+	if len(pods) <= largeGroup {
+		return false
+	}
+	_, busy := s.last.Load(pods[0].Namespace)
+	return busy
 }
 
 // writeInCycle is how long all pods wait for the status of one. [measured] The API server took 4 seconds for a pod with many variables.

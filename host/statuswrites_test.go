@@ -59,7 +59,7 @@ func (l *street) failOn(server http.RoundTripper, p *framework.QueuedPodInfo) (t
 	j.next, j.way = server, l.way
 	cycle, end := context.WithCancel(j.ctx)
 	defer end()
-	l.way.writes.around(func(ctx context.Context, _ framework.Framework, _ *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+	l.way.writing(func(ctx context.Context, _ framework.Framework, _ *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
 		l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
 		j.ctx = ctx
 		_, took, err = j.send(http.MethodPatch, "/api/v1/namespaces/"+p.Pod.Namespace+"/pods/"+p.Pod.Name+"/status")
@@ -150,7 +150,7 @@ func TestStatusWithoutRoom(t *testing.T) {
 			p, begun := l.next(), time.Now()
 			go l.desk.Waker.Run(t.Context())
 			p.UnschedulablePlugins = sets.New("NodeResourcesFit")
-			l.way.writes.around(func(ctx context.Context, _ framework.Framework, _ *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+			l.way.writing(func(ctx context.Context, _ framework.Framework, _ *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
 				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
 				_ = util.PatchPodStatus(ctx, client, p.Pod.Name, p.Pod.Namespace, nil, &v1.PodStatus{Message: "no node"})
 			})(t.Context(), nil, p, nil, nil, time.Now())
@@ -272,7 +272,7 @@ func TestMembersCountUntilHandedBack(t *testing.T) {
 				l.must(l.store.Add(pod))
 				l.Add(t.Context(), pod)
 			}
-			handle := l.way.writes.around(l.tidying(nil, func(_ context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+			handle := l.way.writing(l.tidying(nil, func(_ context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
 				time.Sleep(c.parses)
 				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
 				time.Sleep(c.writes)
@@ -293,6 +293,83 @@ func TestMembersCountUntilHandedBack(t *testing.T) {
 				t.Errorf("want the other namespace early %t, got it after %d groups", c.behind, before)
 			}
 			time.Sleep(time.Minute)
+		})
+	}
+}
+
+// oneByOne is a slowServer that wants one request at a time.
+type oneByOne struct {
+	t          *testing.T
+	open, done atomic.Int32
+}
+
+func (s *oneByOne) RoundTrip(r *http.Request) (*http.Response, error) {
+	if s.open.Add(1) > 1 {
+		s.t.Error("want one request at a time")
+	}
+	defer s.open.Add(-1)
+	defer s.done.Add(1)
+	return slowServer{writeInCycle / 2, http.StatusOK}.RoundTrip(r)
+}
+
+// Nobody waits for the statuses of a large group, except the large groups of its namespace.
+func TestStatusesOfLargeGroup(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	const large, all = largeGroup + 1, (largeGroup + 1) * writeInCycle / 2
+	for name, c := range map[string]struct {
+		members      int
+		unchanged    bool          // the statuses, so the handler sends nothing
+		others, same time.Duration // when the attempts of others begin, and those of large groups
+	}{
+		"large":     {members: large, same: all},
+		"small":     {members: largeGroup, others: all - writeInCycle/2, same: all - writeInCycle/2},
+		"unchanged": {members: large, unchanged: true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l, server := newStreet(t, "uuub"), &oneByOne{t: t}
+			for group, members := range []int{c.members, large} {
+				for i := range members - 1 {
+					pod := l.pods[group].DeepCopy()
+					pod.Name, pod.UID = fmt.Sprint(pod.Name, "-", i), types.UID(fmt.Sprint(pod.Name, "-", i))
+					l.must(l.store.Add(pod))
+					l.Add(t.Context(), pod)
+				}
+			}
+			j := l.limited()
+			j.next, j.way, j.lanes.Rate = server, l.way, flowcontrol.NewFakeAlwaysRateLimiter()
+			handle := l.way.writing(func(ctx context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+				p.UnschedulablePlugins = sets.New("NodeResourcesFit")
+				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+				if !c.unchanged {
+					_, _, _ = jammed{j.requests, ctx, j.body}.send(http.MethodPatch, "/api/v1/namespaces/u/pods/"+p.Pod.Name+"/status")
+				}
+			})
+			end := func(group framework.QueuedEntityInfo) {
+				l.must(l.AddAttemptedPodGroupIfNeeded(klog.Background(), group.(*framework.QueuedPodGroupInfo), l.SchedulingCycle(), fwk.NewStatus(fwk.Unschedulable)))
+			}
+			first, err := l.way.next(klog.Background())
+			l.must(err)
+			begun := time.Now()
+			first.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+				handle(t.Context(), nil, p, fwk.NewStatus(fwk.Unschedulable), nil, begun)
+				return true
+			})
+			end(first)
+			for range l.pods {
+				group, err := l.way.next(klog.Background())
+				l.must(err)
+				want, rest := c.others, time.Millisecond
+				if name := group.GetName(); name == "p0" || name == "p1" {
+					want, rest = c.same, 8*groupRest // the first also has a back-off
+				}
+				if got := time.Since(begun); got < want || got > want+rest {
+					t.Errorf("group %s: want its attempt after %s, got %s", group.GetName(), want, got)
+				}
+				if group.GetName() == "p0" && (group.Size() != c.members || !c.unchanged && int(server.done.Load()) != c.members) {
+					t.Errorf("want %d members with their statuses, got %d with %d", c.members, group.Size(), server.done.Load())
+				}
+				end(group)
+			}
 		})
 	}
 }
