@@ -5,6 +5,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -35,6 +37,8 @@ type Result struct {
 	Processes []process      `json:"processes"` // the schedulers at the end
 	Seconds   float64        `json:"seconds"`
 
+	LargePods map[string]largePods `json:"largePods"` // of the tenant, by kind
+
 	TenantsOnly bool     `json:"tenantsOnly,omitempty"` // nothing else was to go wrong
 	Seed        uint64   `json:"seed"`
 	Problems    []string `json:"problems,omitempty"` // the first ones
@@ -47,6 +51,26 @@ type process struct {
 	Goroutines int     `json:"goroutines"`
 	FDs        int     `json:"fds"`
 	Instances  int     `json:"instances"`
+}
+
+// largePods is what the API server made of the large pods of one kind.
+type largePods struct {
+	Tried    int    `json:"tried"`
+	Accepted int    `json:"accepted"`
+	Error    string `json:"error,omitempty"` // the first one, since later ones may be due to faults
+}
+
+func (r *Result) noteLarge(kind string, err error) {
+	if r.LargePods == nil {
+		r.LargePods = map[string]largePods{}
+	}
+	n := r.LargePods[kind]
+	if n.Tried++; err == nil {
+		n.Accepted++
+	} else if n.Error == "" {
+		n.Error = fmt.Sprintf("%.300v", err) // it may list each container
+	}
+	r.LargePods[kind] = n
 }
 
 const maxProblems = 20
@@ -76,6 +100,11 @@ func (r *Result) verdict() error {
 	if r.TenantsOnly && r.Late > 0 { // else whoever has no scheduler for minutes waits so long
 		errs = append(errs, fmt.Errorf("%d pods of others waited too long", r.Late))
 	}
+	for _, kind := range slices.Sorted(maps.Keys(r.LargePods)) {
+		if n := r.LargePods[kind]; n.Accepted == 0 {
+			errs = append(errs, fmt.Errorf("pods with %s: want some accepted, got none of %d: %s", kind, n.Tried, n.Error))
+		}
+	}
 	if r.Bound == 0 || r.Swaps < 2 && !r.TenantsOnly || r.Faults == 0 {
 		errs = append(errs, errors.New("next to nothing happened: want pods bound, versions replaced and faults"))
 	}
@@ -90,6 +119,9 @@ func (r *Result) text() string {
 		r.WaitMedian, r.Wait99, r.WaitMost, r.Late, r.Quarantines)
 	fmt.Fprintf(&b, "versions that decided %d, faults injected %d %v, schedulers started again %d, in %v, seed %d\n",
 		r.Swaps, r.Faults, r.FaultsBy, r.Restarts, time.Duration(r.Seconds*float64(time.Second)).Round(time.Second), r.Seed)
+	for _, kind := range slices.Sorted(maps.Keys(r.LargePods)) {
+		fmt.Fprintf(&b, "pods with %s: %d of %d accepted\n", kind, r.LargePods[kind].Accepted, r.LargePods[kind].Tried)
+	}
 	for _, p := range r.Processes {
 		fmt.Fprintf(&b, "%s: %.0f MiB resident, %d goroutines, %d file descriptors, %d instances\n", p.Name, p.RSSMiB, p.Goroutines, p.FDs, p.Instances)
 	}

@@ -73,6 +73,7 @@ func run(ctx context.Context, opts options) (*Result, error) {
 	}
 	defer s.close()
 	began := time.Now()
+	s.putEachLarge(s.ctx)
 	s.disturb(s.ctx)
 	if err := s.settle(s.ctx); err != nil {
 		return nil, err

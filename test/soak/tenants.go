@@ -9,7 +9,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -23,6 +22,8 @@ const tenant = "soak-tenant"
 const (
 	// labelsMost is about what the API server takes in one pod: 1.3 MB in etcd.
 	labelsMost = 100_000
+	// labelsCrowded are those of each of the many pods on one node.
+	labelsCrowded = labelsMost / 4
 	// tenantPods are how many pods with many labels there are at a time. Each takes
 	// every process of the cluster some 10 MB.
 	tenantPods = 24
@@ -32,22 +33,6 @@ const (
 	// pod until it is compacted.
 	flaps = 15
 )
-
-// enlargements give a new pod about as much of something as the API server takes.
-var enlargements = []func(*corev1.Pod){
-	func(p *corev1.Pod) { p.Spec.Containers[0].Args = []string{strings.Repeat("x", 1<<20)} },
-	func(p *corev1.Pod) { p.Annotations = map[string]string{"long": strings.Repeat("<", 250<<10)} },
-	func(p *corev1.Pod) {
-		for i := range 5000 {
-			p.Spec.Containers = append(p.Spec.Containers, corev1.Container{Name: fmt.Sprint("more-", i), Image: "i"})
-		}
-	},
-	func(p *corev1.Pod) {
-		for i := range 50_000 {
-			p.Spec.Tolerations = append(p.Spec.Tolerations, corev1.Toleration{Key: fmt.Sprint(i), Operator: corev1.TolerationOpExists})
-		}
-	},
-}
 
 // tenants is what the one actor has there.
 type tenants struct {
@@ -83,25 +68,13 @@ func (s *soak) ownLabels(n int) map[string]string {
 	return labels
 }
 
-// putHeavy creates a pod on a node, and gives it its labels once the API server has
-// forgotten who manages its fields: the names of labels would be stored twice.
-func (s *soak) putHeavy(ctx context.Context, node string, labels int) error {
-	p := s.tenantPod(0)
-	p.Spec.NodeName = node
-	if _, err := s.cluster.Client.CoreV1().Pods(tenant).Create(ctx, p, metav1.CreateOptions{}); err != nil {
-		return err
+// putShort creates a pod that tidyTenants deletes later.
+func (s *soak) putShort(ctx context.Context, p *corev1.Pod) error {
+	_, err := s.cluster.Client.CoreV1().Pods(tenant).Create(ctx, p, metav1.CreateOptions{})
+	if err == nil {
+		s.tenants.short = append(s.tenants.short, p.Name)
 	}
-	s.tenants.large = append(s.tenants.large, p.Name)
-	text, err := json.Marshal(map[string]any{"metadata": map[string]any{"labels": s.ownLabels(labels)}})
-	if err != nil {
-		return err
-	}
-	for _, patch := range [][]byte{[]byte(`{"metadata": {"managedFields": [{}]}}`), text} {
-		if _, err := s.cluster.Client.CoreV1().Pods(tenant).Patch(ctx, p.Name, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
 // churnTenants does one of the things by which objects alone could harm others.
@@ -109,8 +82,7 @@ func (s *soak) churnTenants(ctx context.Context, dice *rand.Rand) {
 	s.tidyTenants(ctx)
 	node := func() string { return nodesOf("node", nodesPerPlace)[dice.IntN(pools*shards*nodesPerPlace)].Name }
 	put := func(p *corev1.Pod, what string) {
-		if _, err := s.cluster.Client.CoreV1().Pods(tenant).Create(ctx, p, metav1.CreateOptions{}); err == nil {
-			s.tenants.short = append(s.tenants.short, p.Name)
+		if s.putShort(ctx, p) == nil {
 			s.fault(what)
 		}
 	}
@@ -122,7 +94,7 @@ func (s *soak) churnTenants(ctx context.Context, dice *rand.Rand) {
 			s.broken(err)
 		}
 	case 1:
-		for on := node(); len(t.large) < tenantPods && s.putHeavy(ctx, on, labelsMost/4) == nil; {
+		for on := node(); len(t.large) < tenantPods && s.putHeavy(ctx, on, labelsCrowded) == nil; {
 			s.fault("heavy pods on one node")
 		}
 	case 2:
@@ -145,9 +117,9 @@ func (s *soak) churnTenants(ctx context.Context, dice *rand.Rand) {
 		p.Labels[kindLabel], p.Labels[gangLabel], p.Labels[gangLabel+"-size"] = kindGang, p.Name, "2"
 		put(p, "gangs that never complete")
 	case 5:
-		p := s.tenantPod(0)
-		enlargements[dice.IntN(len(enlargements))](p)
-		put(p, "new pods with very large specs")
+		if s.putEnlarged(ctx, enlargements[dice.IntN(len(enlargements))]) == nil {
+			s.fault("new pods with very large specs")
+		}
 	}
 }
 
