@@ -6,7 +6,9 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -105,6 +107,78 @@ func TestPassedOver(t *testing.T) {
 		inBubble(t, name, func(t *testing.T) { test(t, &v1.Node{}, false) })
 		inBubble(t, name+", piled up", func(t *testing.T) { test(t, &v1.Node{}, true) })
 		inBubble(t, name+", without the shortcut", func(t *testing.T) { test(t, nil, false) })
+	}
+}
+
+// A pod moves for the first change of a pile, and nobody asks its hints about the others. They may have outdated a late answer that gates it.
+func TestPileDoubtsAnswers(t *testing.T) {
+	for events, wantKept := range map[int]bool{1: true, 2: false} {
+		t.Run(fmt.Sprint(events), func(t *testing.T) {
+			x, s := newCluster(t, settings{wasm: queueingGuest, fields: "config: {gate: true}\n"}), newSifted(t, false, 0)
+			x.host.world.Handle = s.handle
+			q := boundQueue(x.host, s.SchedulingQueue)
+			s.SchedulingQueue, s.hint = q, func(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
+			s.add(1, func(_ int, pod *v1.Pod) {
+				pod.Labels = map[string]string{"gated": strings.Repeat("x", run.HeavyText+1)} // so the answer is always late
+			})
+			pod := s.PodsInActiveQ()[0]
+			s.rejectAll("A")
+			x.host.desk.AskQueued(x.versions[0], abi.PreEnqueue, pod)
+			x.host.world.Closing.Wait()
+			inOneRound(q, func() {
+				for range events {
+					s.event()
+				}
+			})
+			if _, kept := x.host.desk.AskQueued(x.versions[0], abi.PreEnqueue, pod); kept != wantKept || len(s.PodsInActiveQ()) != 1 {
+				t.Errorf("want the pod moved and the answer kept %t, got %v and %t", wantKept, s.places(), kept)
+			}
+		})
+	}
+}
+
+// seenNode notes when somebody asks whose it is, as a hearing does.
+type seenNode struct {
+	*v1.Node
+	seen atomic.Bool
+}
+
+func (n *seenNode) GetNamespace() string {
+	n.seen.Store(true)
+	return ""
+}
+
+// When the time for a pile is over, policies don't hear of its further changes. The crowd is tried instead.
+func TestHearingCutShort(t *testing.T) {
+	const crowd = queue.MaxMoved + 1
+	for takes, c := range map[time.Duration]struct {
+		heard bool // the second change
+		tried int
+	}{roundTime / 2: {true, 0}, 2 * roundTime: {false, crowd}} {
+		inBubble(t, takes.String(), func(t *testing.T) {
+			x := newCluster(t, settings{wasm: queueingGuest})
+			x.versions[0].Points = [64]bool{abi.Filter: true, abi.QueueingHint: true}
+			entries := x.host.cycles.Active.Load().Entries
+			x.host.cycles.Active.Store(run.NewActiveSet(2, entries))
+			x.host.gate.release()
+			q := boundQueue(x.host, upstreamQueue(t.Context(), t, x.plugin, &QueueSort{host: x.host}))
+			for i := range crowd {
+				pod := hosttest.Pod(fmt.Sprint("p", i))
+				pod.Spec.SchedulerName = "berth"
+				q.Add(t.Context(), pod)
+			}
+			x.host.world.Handle = waking{knowing(q.PodsInActiveQ()...), q}
+			rejectQueued(t, q, func(pod *v1.Pod) { x.host.desk.Rejections.Add(pod, entries[0]) })
+			labelled, second := fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.UpdateNodeLabel}, &seenNode{Node: &v1.Node{}}
+			slow := sync.OnceFunc(func() { time.Sleep(takes) }) // when the crowd is listed
+			p := pile{{event: labelled, after: &v1.Node{}}, {event: labelled, after: second}}
+			q.hear(p, q.desk.Rejections.Crowd(func(*v1.Pod) bool { slow(); return true }))
+			go x.host.desk.Waker.Run(t.Context())
+			time.Sleep(time.Minute)
+			if heard, tried := second.seen.Load(), len(q.PodsInActiveQ()); heard != c.heard || tried != c.tried {
+				t.Errorf("want the second change heard of %t and %d pods tried, got %t and %d", c.heard, c.tried, heard, tried)
+			}
+		})
 	}
 }
 
