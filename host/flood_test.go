@@ -135,6 +135,34 @@ func TestRoundTime(t *testing.T) {
 	})
 }
 
+// A longer round has a longer rest, but events that are piled up meanwhile wait for roundTime at most.
+func TestRoundRest(t *testing.T) {
+	for takes, want := range map[time.Duration]time.Duration{roundTime / 10: roundRest * roundTime / 10, 2 * roundTime: roundTime} {
+		inBubble(t, takes.String(), func(t *testing.T) {
+			s := newSifted(t, true, 0)
+			eventsHave(s.SchedulingQueue.(*boundedQueue), 0)
+			s.hint = func(string, *v1.Pod) (fwk.QueueingHint, error) {
+				time.Sleep(takes)
+				return fwk.QueueSkip, nil
+			}
+			s.add(1, func(int, *v1.Pod) {})
+			s.rejectAll("A")
+			var rest atomic.Int64
+			ends := time.Now().Add(takes)
+			s.event()
+			synctest.Wait() // the first round is under way
+			s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, claimAdded, nil, &v1.Node{}, func(*v1.Pod) bool {
+				rest.Store(int64(time.Since(ends)))
+				return false
+			})
+			time.Sleep(time.Minute)
+			if got := time.Duration(rest.Load()); got != want {
+				t.Errorf("want a rest of %s, got %s", want, got)
+			}
+		})
+	}
+}
+
 // The event of a pod that has lost its node isn't for this pod, and that of a nomination is only for some priorities.
 // Each event also keeps its kind.
 func TestChecksOfPile(t *testing.T) {
