@@ -82,7 +82,7 @@ func (p *elastic) load(c *berth.Cycle, own string) *berth.Status {
 		name := lists.Key(i)
 		p.stored[name], order = lists.At(i).Int(), append(order, name)
 	}
-	for namespace := range p.known {
+	for namespace := range p.known { // maps.DeleteFunc would make the module larger
 		if p.stored[namespace] == 0 {
 			delete(p.known, namespace)
 		}
