@@ -162,8 +162,6 @@ func cohortOf(namespace string, policies []string) string {
 	return namespace + " " + strings.Join(policies, " ")
 }
 
-func (w *way) cohort(pod *v1.Pod) string { return cohortOf(pod.Namespace, w.matching(pod)) }
-
 // ranking is who goes first: among namespaces, or among the cohorts of each.
 type ranking struct {
 	pace.Slow

@@ -86,7 +86,7 @@ func (w *way) piledUp(pods []*v1.Pod) bool {
 
 // passPermit notes a pod that goes on beside the next attempt. It may have been deleted during its own.
 func (f *wrapped) passPermit(pod *v1.Pod) {
-	f.way.leftovers.begin(pod.UID, f.way.cohort(pod))
+	f.way.leftovers.begin(pod.UID, cohortOf(pod.Namespace, f.way.matching(pod)))
 	now := f.way.current(pod)
 	if now == nil {
 		f.way.leftovers.gone(pod.UID)

@@ -217,6 +217,7 @@ func (r *room) begin(plan *evictor.Preemption, verdict guest.Verdict) *fwk.Statu
 
 // cohort is whose time the search takes within the namespace. It names the
 // policies that make no room, too: their filters can slow down the dry runs.
+// They come from the cycle and not from way.matching, since a group has only the policies that match all its members.
 func (r *room) cohort() string {
 	names := make([]string, len(r.cs.Policies))
 	for i, cp := range r.cs.Policies {
