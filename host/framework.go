@@ -50,7 +50,6 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}
 				h.requests.preemptInTurn(p.Executor)
-				passOverStuck(p, &h.cycles)
 				q.preemptions = append(q.preemptions, p)
 			}
 		}
