@@ -40,20 +40,28 @@ func (p *quickPorts) Filter(ctx context.Context, state fwk.CycleState, pod *v1.P
 	return nil
 }
 
+// portsTaken goes through the shorter list at each address, so a pod doesn't pay for the many ports of another.
 func portsTaken(wanted []v1.ContainerPort, used fwk.HostPortInfo) bool {
-	anywhere := fwk.HostPortInfo{}
-	for _, ports := range used {
-		for p := range ports {
-			anywhere.Add(fwk.DefaultBindAllHostIP, p.Protocol, p.Port)
+	everywhere := fwk.HostPortInfo{}
+	for _, p := range wanted {
+		if p.HostIP == "" || p.HostIP == fwk.DefaultBindAllHostIP {
+			everywhere.Add(fwk.DefaultBindAllHostIP, string(p.Protocol), p.HostPort)
+		} else if used.CheckConflict(p.HostIP, string(p.Protocol), p.HostPort) {
+			return true
 		}
 	}
-	return slices.ContainsFunc(wanted, func(p v1.ContainerPort) bool {
-		among := used
-		if p.HostIP == "" || p.HostIP == fwk.DefaultBindAllHostIP {
-			among = anywhere
+	for _, many := range used {
+		few := everywhere[fwk.DefaultBindAllHostIP]
+		if len(few) > len(many) {
+			few, many = many, few
 		}
-		return among.CheckConflict(p.HostIP, string(p.Protocol), p.HostPort)
-	})
+		for p := range few {
+			if _, taken := many[p]; taken {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (p *ownNamespace) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {

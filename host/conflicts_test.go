@@ -91,3 +91,14 @@ func TestLongMonitor(t *testing.T) {
 		t.Errorf("want no conflict, got %v", status)
 	}
 }
+
+// The ports of a node aren't copied for each pod that is tried there.
+func TestPortsOfOthers(t *testing.T) {
+	used := fwk.HostPortInfo{}
+	for i := range int32(30_000) {
+		used.Add(fmt.Sprint("10.0.0.", i%9), "", 20_000+i)
+	}
+	if n := testing.AllocsPerRun(3, func() { portsTaken([]v1.ContainerPort{{HostPort: 80}}, used) }); n > 10 {
+		t.Errorf("want few allocations, got %v", n)
+	}
+}
