@@ -18,7 +18,7 @@ const (
 	// halfLife is how fast use is forgotten. At a fixed rate, as in a Budget, all
 	// cohorts of a namespace that seldom has its turn would look the same.
 	halfLife = time.Minute
-	// leastUse is what a turn counts at least, or a cohort with instant ones would always go first.
+	// leastUse is what a turn counts at least while another cohort waits, or a cohort with instant ones would always go first.
 	leastUse = 100 * time.Millisecond
 )
 
@@ -63,7 +63,14 @@ func (c *Cohorts) TakeFor(namespace, name string, now time.Time) (wait time.Dura
 // TookFor is TookSince for a cohort.
 func (c *Cohorts) TookFor(namespace, name string, begun time.Time) {
 	c.TookSince(namespace, begun)
-	c.cohort(namespace, name, time.Now()).used += max(time.Since(begun), leastUse).Seconds()
+	now := time.Now()
+	own, took := c.cohort(namespace, name, now), now.Sub(begun)
+	for _, other := range c.in[namespace] {
+		if other != own && other.due.Add(CohortTime).After(now) {
+			took = max(took, leastUse)
+		}
+	}
+	own.used += took.Seconds()
 }
 
 // cohort returns one that is up to date.

@@ -53,3 +53,30 @@ func TestCohortStaysAway(t *testing.T) {
 		}
 	})
 }
+
+// Instant turns count only while another cohort waits. A backlog of them doesn't put a cohort behind one that is slow.
+func TestInstantTurns(t *testing.T) {
+	for _, contended := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := Cohorts{Turns: Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}}
+			instant := func() {
+				for range 5000 {
+					c.TookFor("a", "quick", time.Now())
+				}
+			}
+			if !contended {
+				instant()
+			}
+			begun := time.Now()
+			time.Sleep(20 * time.Second)
+			c.TookFor("a", "slow", begun)
+			due, _ := c.TakeFor("a", "slow", time.Now())
+			if contended {
+				instant()
+			}
+			if wait, _ := c.TakeFor("a", "quick", time.Now()); wait > due != contended {
+				t.Errorf("want it behind the slow one: %t, got waits of %s and %s", contended, wait, due)
+			}
+		})
+	}
+}
