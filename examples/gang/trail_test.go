@@ -76,3 +76,31 @@ func TestLargeGangGathers(t *testing.T) {
 		}
 	}
 }
+
+// A pod whose victim can't be evicted is nominated again and again. That neither extends the wait of the others nor shortens it.
+func TestLargeGangStopsGathering(t *testing.T) {
+	for _, test := range []struct {
+		nominated    string
+		again, after time.Duration
+		want         string
+	}{
+		{"", 20 * time.Second, 35 * time.Second, wantNoRoom},
+		{"n0", 20 * time.Second, 25 * time.Second, wantNoRoom},
+		{"n0", 20 * time.Second, 35 * time.Second, "success"},
+		{"another", 20 * time.Second, 35 * time.Second, "success"},
+		{"n0", 40 * time.Second, 41 * time.Second, wantNoRoom},
+		{"n0", 40 * time.Second, 45 * time.Second, "success"},
+	} {
+		h, nodes := newHost(t), []*berthtest.NodeBuilder{node("freed", 1)}
+		for i := range 64 {
+			nodes = append(nodes, node(fmt.Sprint("n", i), 1, running(fmt.Sprint("low", i))))
+		}
+		evict(h, large("a"), node("freed", 1, running("low")))
+		h.SetNow(now.Add(test.again))
+		evict(h, large("b").NominatedNode(test.nominated), nodes[1:]...)
+		h.SetNow(now.Add(test.after))
+		if got := h.Cycle(large("a").NominatedNode("freed")).PreFilter(nodes...).Verdict.String(); got != test.want {
+			t.Errorf("from node %q at %v, after %v: want %q, got %q", test.nominated, test.again, test.after, test.want, got)
+		}
+	}
+}

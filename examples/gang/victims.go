@@ -21,7 +21,11 @@ func (p *gang) nominate(c *berth.PostFilterCycle, pod berth.Pod, a *attempt) *be
 	if best.Node == "" {
 		return nil
 	}
-	c.Store(gathers+a.name, true, gap)
+	if gap != longestGap || pod.NominatedNode() == "" {
+		c.Store(gathers+a.name, true, gap)
+	} else if !isSet(c.Cycle, gathers+a.name) { // no progress: a pod whose victim stays comes back within longestGap, without end
+		c.Store(gathers+a.name, true, 2*moment)
+	}
 	evicts := len(best.Victims) > 0
 	if evicts && !hasEvicted(c.Cycle, a.name) {
 		c.Store(patient+a.name, true, longestWait)
