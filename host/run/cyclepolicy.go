@@ -233,11 +233,17 @@ func Status(v guest.Verdict) *fwk.Status {
 		return nil
 	}
 	if v.Code == abi.Error {
-		if text := strings.Join(v.Reasons, ", "); len(text) > MaxErrorText {
-			return fwk.NewStatus(fwk.Error, clip.Dotted(text, MaxErrorText))
-		}
+		v = asLogged(v)
 	}
 	return fwk.NewStatus(fwk.Code(v.Code), v.Reasons[:len(v.Reasons):len(v.Reasons)]...)
+}
+
+// asLogged cuts the reasons of a verdict that the scheduler logs as an error.
+func asLogged(v guest.Verdict) guest.Verdict {
+	if text := strings.Join(v.Reasons, ", "); len(text) > MaxErrorText {
+		v.Reasons = []string{clip.Dotted(text, MaxErrorText)}
+	}
+	return v
 }
 
 // MaxErrorText is in bytes. The scheduler logs the error of each attempt, whatever the policy's limit on log lines is.

@@ -33,6 +33,18 @@ func TestErrorText(t *testing.T) {
 	}
 }
 
+// The scheduler logs the rejections of two points as errors.
+func TestErrorTextOfRejections(t *testing.T) {
+	long := strings.Repeat("a", MaxErrorText)
+	for point, want := range map[abi.Point]string{abi.PreBind: long + "...", abi.GeneratePlacements: long + "...", abi.Reserve: long + ", b"} {
+		talk := &Talk{Part: Part{Cp: &CyclePolicy{}}, session: &session{}, point: point}
+		talk.Result.Verdict = guest.Verdict{Code: abi.Unschedulable, Reasons: []string{long, "b"}}
+		if got := talk.Judge(); got.Message() != want || !got.IsRejected() {
+			t.Errorf("%s: want a rejection with %q, got %v", point, want, got)
+		}
+	}
+}
+
 // kube-scheduler's preemption joins the errors of all nodes, in a time that grows with the square of their number.
 func TestReasonsOfChanges(t *testing.T) {
 	x := neighbourhood(t, "Fail")

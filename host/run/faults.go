@@ -66,7 +66,11 @@ func (t *Talk) Judge() *fwk.Status {
 	if t.Cp.ForgivesError(t.point, t.Result.Verdict) {
 		return nil
 	}
-	return Status(t.Cp.brief(t.Result.Verdict))
+	said := t.Cp.brief(t.Result.Verdict)
+	if t.point == abi.PreBind || t.point == abi.GeneratePlacements { // the scheduler logs their rejections as errors
+		said = asLogged(said)
+	}
+	return Status(said)
 }
 
 // note counts a fault of the cycle, and returns it.
