@@ -43,7 +43,7 @@
 //     handback.go keeps the places of those that give way. run/bindings.go shares an instance with pods past Permit.
 //     rouse.go starts policies that rest beside the attempts.
 //   - What no plugin can do: framework.go wraps the profiles, inflight.go, passover.go, released.go, wholegroup.go and nominations.go the queue,
-//     and requests.go the client. recalls.go ends the wait of a pod whose requests or claims change.
+//     and requests.go the client. statuswrites.go writes statuses beside the attempts. recalls.go ends the wait of a pod whose requests or claims change.
 //     sieve.go asks the hints of all plugins without the queue's lock, and flood.go gives the events of each namespace a share of the time.
 //     standin.go keeps the queue from going through a pending pod's long lists under that lock, and churn.go through a large group for each member.
 //     claims.go keeps pods from holding devices that they can't use, and allocations.go from taking those of others.
