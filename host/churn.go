@@ -19,13 +19,18 @@ import (
 // For each member that comes, changes or goes, the queue checks the whole PodGroup under its lock. If the PodGroup
 // is created last, the queue does this for one member after the other without a break. [measured: queue_group_vs_native]
 //
-// So a large group is gated while it enters, and checked once afterwards. Its members' changes have the same share of the time
-// as a namespace's events. Beyond it the group is set aside: the queue is told that the PodGroup is gone, and then only lists its pods.
+// So a large group is gated while it enters, and checked once afterwards. The changes of a namespace's groups have the same share
+// of the time as its events. Beyond it a group that changes is set aside: the queue is told that the PodGroup is gone, and then only lists its pods.
 
-// largeGroup is the number of pods above which this applies. Their statuses are also written beside the attempts: see statuswrites.go.
+// largeGroup is the number of pods above which a group is large: here, and in statuswrites.go.
 const largeGroup = 32
 
-// churn is the large groups that change. It is locked before the queue.
+const (
+	ordinaryChange = 200 * time.Microsecond // doesn't count: a lone pod may take as long
+	mostPerMember  = 500 * time.Microsecond // counts. More is a wait for the lock, which somebody else has caused.
+)
+
+// churn is the groups that change. It is locked before the queue.
 type churn struct {
 	shares pace.Shares
 	aside  sets.Set[fwk.EntityKey]
@@ -51,12 +56,16 @@ func (q *boundedQueue) DeletePodGroup(logger klog.Logger, group *schedulingv1bet
 }
 
 func (q *boundedQueue) enter(c *churn, logger klog.Logger, group *schedulingv1beta1.PodGroup) {
-	switch key, begun := groupKey(group), time.Now(); {
+	key, begun := groupKey(group), time.Now()
+	switch limited, pods := q.limitedGroup(key); {
 	case c.aside.Has(key):
-	case q.groupIfLarge(key) == nil:
+	case limited == nil:
 		q.SchedulingQueue.AddPodGroup(logger, group)
 	case c.shares.Spent(key.Namespace):
 		q.setAside(c, group)
+	case pods <= largeGroup:
+		q.SchedulingQueue.AddPodGroup(logger, group)
+		c.charge(key.Namespace, pods, begun, time.Since(begun))
 	default:
 		q.way.places.entering.Store(&key)
 		q.SchedulingQueue.AddPodGroup(logger, group)
@@ -65,17 +74,23 @@ func (q *boundedQueue) enter(c *churn, logger klog.Logger, group *schedulingv1be
 			ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace},
 			Spec:       v1.PodSpec{SchedulingGroup: &v1.PodSchedulingGroup{PodGroupName: &key.Name}},
 		}})
-		c.shares.TookSince(key.Namespace, begun)
+		c.charge(key.Namespace, pods, begun, time.Since(begun))
+	}
+}
+
+func (c *churn) charge(namespace string, pods int, begun time.Time, took time.Duration) {
+	if took = min(took-ordinaryChange, time.Duration(pods)*mostPerMember); took > 0 {
+		c.shares.Took(namespace, begun, took)
 	}
 }
 
 // memberChanged follows each call of the queue about a pod.
 func (q *boundedQueue) memberChanged(pod *v1.Pod, begun time.Time) {
-	if !queue.InGroup(pod) {
+	took := time.Since(begun)
+	if took <= ordinaryChange || !queue.InGroup(pod) {
 		return
 	}
-	took := time.Since(begun)
-	group := q.groupIfLarge(fwk.PodGroupKey(pod.Namespace, *pod.Spec.SchedulingGroup.PodGroupName))
+	group, pods := q.limitedGroup(fwk.PodGroupKey(pod.Namespace, *pod.Spec.SchedulingGroup.PodGroupName))
 	if group == nil {
 		return
 	}
@@ -84,9 +99,9 @@ func (q *boundedQueue) memberChanged(pod *v1.Pod, begun time.Time) {
 	if _, queued := q.GetPodGroup(group.Name, group.Namespace, fwk.PodGroupKeyType); !queued { // as during its attempt
 		return
 	}
-	if c.shares.Took(pod.Namespace, begun, took); c.shares.Spent(pod.Namespace) {
+	if c.charge(pod.Namespace, pods, begun, took); c.shares.Spent(pod.Namespace) {
 		q.setAside(c, group)
-		q.way.tell([]*v1.Pod{pod}, "large pod groups of this namespace change very often")
+		q.way.tell([]*v1.Pod{pod}, "pod groups of this namespace change very often")
 	}
 }
 
@@ -105,18 +120,20 @@ func (q *boundedQueue) setAside(c *churn, group *schedulingv1beta1.PodGroup) {
 	})
 }
 
-// groupIfLarge is nil without policies. It also is in a group of groups, whose other parts would be tried without this one.
-func (q *boundedQueue) groupIfLarge(key fwk.EntityKey) *schedulingv1beta1.PodGroup {
+// limitedGroup is nil without policies. It also is in a group of groups, whose other parts would be tried without this one.
+func (q *boundedQueue) limitedGroup(key fwk.EntityKey) (_ *schedulingv1beta1.PodGroup, pods int) {
 	if q.groups == nil || !q.way.cycles.HasPolicies() {
-		return nil
+		return nil, 0
 	}
-	if state, err := q.groups.PodGroupStates().Get(key.Namespace, key.Name); err != nil || state.AllPodsCount() <= largeGroup {
-		return nil
+	group, err := q.groups.PodGroups().Get(key.Namespace, key.Name)
+	if err != nil || group.Spec.ParentCompositePodGroupName != nil {
+		return nil, 0
 	}
-	if group, err := q.groups.PodGroups().Get(key.Namespace, key.Name); err == nil && group.Spec.ParentCompositePodGroupName == nil {
-		return group
+	state, err := q.groups.PodGroupStates().Get(key.Namespace, key.Name)
+	if err != nil {
+		return nil, 0
 	}
-	return nil
+	return group, state.AllPodsCount()
 }
 
 func groupKey(group *schedulingv1beta1.PodGroup) fwk.EntityKey {

@@ -212,9 +212,8 @@ func TestChurnOfEachKind(t *testing.T) {
 			}
 		}, true},
 		"rejected in the attempt": {func(c *churning) {
-			c.queue.(*boundedQueue).churn.Lock().shares.Took("evil", time.Now(), time.Second)
-			c.queue.(*boundedQueue).churn.Unlock()
 			e, _ := c.queue.Pop(klog.Logger{})
+			c.queue.(*boundedQueue).memberChanged(pods[0], time.Now().Add(-time.Second))
 			e.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
 				return c.queue.AddUnschedulablePodIfNotPresent(klog.Logger{}, p, 0) == nil
 			})
@@ -232,6 +231,34 @@ func TestChurnOfEachKind(t *testing.T) {
 				}
 				if told := strings.Contains(fmt.Sprint(c.Events()), "change very often"); told != tt.aside {
 					t.Errorf("want an event: %t, got %q", tt.aside, c.Events())
+				}
+			})
+		})
+	}
+}
+
+// Small groups have the same share. A long wait for the lock isn't their time, and neither is that of ordinary changes.
+func TestChurnOfSmallGroups(t *testing.T) {
+	for name, tt := range map[string]struct {
+		size, times int
+		waits       time.Duration
+		aside       bool
+	}{
+		"created again and again": {size: largeGroup, times: 100, aside: true},
+		"ordinary":                {size: 4, times: 5000},
+		"behind another":          {size: largeGroup, times: 1, waits: time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inChurning(t, nil, func(t *testing.T, c *churning) {
+				group, pods := groupWithPods("a", tt.size)
+				c.addPods(pods...)
+				for range tt.times {
+					c.deleteGroup(group)
+					c.addGroup(group)
+				}
+				c.queue.(*boundedQueue).memberChanged(pods[0], time.Now().Add(-tt.waits))
+				if _, queued := c.queue.GetPodGroup("g", "a", fwk.PodGroupKeyType); queued == tt.aside {
+					t.Errorf("want the group set aside: %t, got %t", tt.aside, !queued)
 				}
 			})
 		})
