@@ -110,7 +110,13 @@ func (q *requests) inTurn(r *http.Request) (*http.Response, error) {
 	if inCycle != nil {
 		return q.way.writeInTime(inCycle, r, q.next)
 	}
-	return q.next.RoundTrip(r)
+	answer, err := q.next.RoundTrip(r)
+	if err == nil && r.Context().Value(beforeWrite{}) != nil {
+		if err = q.way.readStatusAnswer(q.targetOf(r).namespace, answer); err != nil {
+			return nil, err
+		}
+	}
+	return answer, err
 }
 
 // statusOf is the pod whose attempt ends with the request, if any. The status of a PodGroup counts as that of its first pod.

@@ -69,6 +69,8 @@ type beforeWrite struct{}
 func (s *statusWrites) inTurn(ctx context.Context, pod *v1.Pod, write func(context.Context)) {
 	handedBack, written, waits := make(chan struct{}), make(chan struct{}), false
 	go func() {
+		ctx, cancel := context.WithTimeout(ctx, longestWrite) // the group keeps its nominations meanwhile; its next attempt writes the rest
+		defer cancel()
 		write(context.WithValue(ctx, beforeWrite{}, sync.OnceFunc(func() {
 			waits = true
 			s.expect(pod)

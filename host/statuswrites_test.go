@@ -328,12 +328,7 @@ func TestStatusesOfLargeGroup(t *testing.T) {
 		inBubble(t, name, func(t *testing.T) {
 			l, server := newStreet(t, "uuub"), &oneByOne{t: t}
 			for group, members := range []int{c.members, large} {
-				for i := range members - 1 {
-					pod := l.pods[group].DeepCopy()
-					pod.Name, pod.UID = fmt.Sprint(pod.Name, "-", i), types.UID(fmt.Sprint(pod.Name, "-", i))
-					l.must(l.store.Add(pod))
-					l.Add(t.Context(), pod)
-				}
+				l.grow(l.pods[group], members)
 			}
 			j := l.limited()
 			j.next, j.way, j.lanes.Rate = server, l.way, flowcontrol.NewFakeAlwaysRateLimiter()
@@ -369,6 +364,44 @@ func TestStatusesOfLargeGroup(t *testing.T) {
 					t.Errorf("want %d members with their statuses, got %d with %d", c.members, group.Size(), server.done.Load())
 				}
 				end(group)
+			}
+		})
+	}
+}
+
+// grow gives the group of a pod so many members.
+func (l *street) grow(first *v1.Pod, members int) {
+	for i := range members - 1 {
+		pod := first.DeepCopy()
+		pod.Name, pod.UID = fmt.Sprint(pod.Name, "-", i), types.UID(fmt.Sprint(pod.Name, "-", i))
+		l.must(l.store.Add(pod))
+		l.Add(l.t.Context(), pod)
+	}
+}
+
+// A status without room is sent once, and slow ones don't keep a group from its next attempt for ever.
+func TestStatusesOfLargeGroupEnd(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	const members = 100
+	for takes, want := range map[time.Duration]int32{ordinaryWrite: members, 7 * time.Second: int32(longestWrite/(7*time.Second)) + 1} {
+		inBubble(t, takes.String(), func(t *testing.T) {
+			l, server := newStreet(t, "u"), &refusingServer{takes: takes, why: "etcdserver: request is too large"}
+			l.grow(l.pods[0], members)
+			j := l.limited()
+			j.next, j.way, j.lanes.Rate = server, l.way, flowcontrol.NewFakeAlwaysRateLimiter()
+			client := kubernetes.NewForConfigOrDie(&rest.Config{Host: "http://server" + proxied, Transport: j.requests, QPS: -1})
+			handle := l.way.writing(func(ctx context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+				_ = util.PatchPodStatus(ctx, client, p.Pod.Name, p.Pod.Namespace, nil, &v1.PodStatus{Message: "no node"})
+			})
+			group, err := l.way.next(klog.Background())
+			l.must(err)
+			group.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+				handle(t.Context(), nil, p, nil, nil, time.Now())
+				return true
+			})
+			time.Sleep(longestWrite + takes)
+			if _, busy := l.way.writes.last.Load("u"); busy || server.requests.Load() != want {
+				t.Errorf("want %d requests and no more to come, got %d and %t", want, server.requests.Load(), busy)
 			}
 		})
 	}
