@@ -48,6 +48,7 @@ type requests struct {
 	queued   *cache.Expiring    // see queuedCalls
 	clearing sync.Map           // UIDs of pods that wait to lose their nominations
 	claims   claimLocks
+	failures *failureEvents // nil if requests have no limit
 }
 
 // shareRequests changes the scheduler's client, before anybody uses it. kube-scheduler has no option for that.
@@ -61,6 +62,7 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 	q.pods, q.recalls = handle.SharedInformerFactory().Core().V1().Pods().Lister(), &h.recalls
 	if q.lanes.Rate = flowcontrol.NewFakeAlwaysRateLimiter(); config.QPS > 0 { // otherwise there is no limit
 		q.lanes.Rate = flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
+		q.failures = newFailureEvents(config.QPS)
 	}
 	q.prefix = strings.TrimSuffix(client.CoreV1().RESTClient().Get().URL().Path, "/api/v1")
 	config.QPS = -1

@@ -465,3 +465,35 @@ func TestRateOfRequests(t *testing.T) {
 		})
 	}
 }
+
+// A namespace's pods fail in ever new versions. Their Events stay within the rate, and leave room for those of others.
+func TestFailureEvents(t *testing.T) {
+	inBubble(t, "a minute", func(t *testing.T) {
+		const qps, seconds = 40, 60
+		l := newStreet(t, "ab")
+		j := l.limited()
+		j.failures = newFailureEvents(qps)
+		fails := func(pod *v1.Pod, version int) {
+			pod = pod.DeepCopy()
+			pod.ResourceVersion = fmt.Sprint(version)
+			plainRecorder{l.handle.EventRecorder(), j.requests}.Eventf(pod, nil, v1.EventTypeWarning, "FailedScheduling", "Scheduling", "no node")
+		}
+		for i := range 100 * seconds {
+			time.Sleep(10 * time.Millisecond)
+			fails(l.pods[0], i)
+		}
+		got, least := len(l.handle.Events()), int(failureBurst+failureShare*qps*seconds)
+		if got < least || got > least+least/pace.OwnPart {
+			t.Errorf("want %d Events and up to a tenth more, got %d", least, got)
+		}
+		for range 10 {
+			fails(l.pods[0], 0) // which is only counted
+		}
+		for i := range 10 {
+			fails(l.pods[1], i)
+		}
+		if more := len(l.handle.Events()); more != 20 {
+			t.Errorf("want all 20 Events of a known version and of another namespace, got %d", more)
+		}
+	})
+}
