@@ -27,7 +27,7 @@ const largeGroup = 32
 
 const (
 	ordinaryChange = 200 * time.Microsecond // doesn't count: a lone pod may take as long
-	mostPerMember  = 500 * time.Microsecond // counts. More is a wait for the lock, which somebody else has caused.
+	mostPerCheck   = 500 * time.Microsecond // counts. More is a wait for the lock, which somebody else has caused.
 )
 
 // churn is the groups that change. It is locked before the queue.
@@ -65,7 +65,7 @@ func (q *boundedQueue) enter(c *churn, logger klog.Logger, group *schedulingv1be
 		q.setAside(c, group)
 	case pods <= largeGroup:
 		q.SchedulingQueue.AddPodGroup(logger, group)
-		c.charge(key.Namespace, pods, begun, time.Since(begun))
+		c.charge(key.Namespace, pods*(pods+1)/2, begun, time.Since(begun))
 	default:
 		q.way.places.entering.Store(&key)
 		q.SchedulingQueue.AddPodGroup(logger, group)
@@ -74,12 +74,13 @@ func (q *boundedQueue) enter(c *churn, logger klog.Logger, group *schedulingv1be
 			ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace},
 			Spec:       v1.PodSpec{SchedulingGroup: &v1.PodSchedulingGroup{PodGroupName: &key.Name}},
 		}})
-		c.charge(key.Namespace, pods, begun, time.Since(begun))
+		c.charge(key.Namespace, pods*(pods+1)/2, begun, time.Since(begun))
 	}
 }
 
-func (c *churn) charge(namespace string, pods int, begun time.Time, took time.Duration) {
-	if took = min(took-ordinaryChange, time.Duration(pods)*mostPerMember); took > 0 {
+// charge is for a call that checks members at most so many times.
+func (c *churn) charge(namespace string, checks int, begun time.Time, took time.Duration) {
+	if took = min(took-ordinaryChange, time.Duration(checks)*mostPerCheck); took > 0 {
 		c.shares.Took(namespace, begun, took)
 	}
 }

@@ -79,6 +79,7 @@ type churning struct {
 	handlers
 	host   *Host
 	checks int
+	slower time.Duration
 }
 
 const checkTime = 10 * time.Microsecond
@@ -91,7 +92,7 @@ func (c *churning) Name() string { return Name }
 
 func (c *churning) PreEnqueue(ctx context.Context, pod *v1.Pod) *fwk.Status {
 	c.checks++
-	time.Sleep(checkTime)
+	time.Sleep(checkTime + c.slower)
 	return c.host.first.PreEnqueue(ctx, pod)
 }
 
@@ -242,9 +243,11 @@ func TestChurnOfSmallGroups(t *testing.T) {
 	for name, tt := range map[string]struct {
 		size, times int
 		waits       time.Duration
+		check       time.Duration // in addition
 		aside       bool
 	}{
 		"created again and again": {size: largeGroup, times: 100, aside: true},
+		"with slow checks":        {size: largeGroup, times: 2, check: 400 * time.Microsecond, aside: true},
 		"ordinary":                {size: 4, times: 5000},
 		"behind another":          {size: largeGroup, times: 1, waits: time.Second},
 	} {
@@ -252,6 +255,7 @@ func TestChurnOfSmallGroups(t *testing.T) {
 			inChurning(t, nil, func(t *testing.T, c *churning) {
 				group, pods := groupWithPods("a", tt.size)
 				c.addPods(pods...)
+				c.slower = tt.check
 				for range tt.times {
 					c.deleteGroup(group)
 					c.addGroup(group)
