@@ -43,11 +43,11 @@ func (r plainRecorder) WithLogger(logger klog.Logger) events.EventRecorderLogger
 	return plainRecorder{r.EventRecorderLogger.WithLogger(logger), r.requests}
 }
 
-// client-go sends two requests for the failures of each version of a pod, and only counts further ones. All Events wait
+// client-go sends up to three requests for the failures of each version of a pod, and only counts further ones. All Events wait
 // in one line without a limit. [measured] 70 updates per second to 800 pending pods took 2 MiB more each second.
 const (
-	failureBurst = 1000 // versions, so that all pods of a large gang have their Events
-	failureShare = 0.25 // versions per second, as a part of the rate of requests
+	failureBurst = 1000  // versions, so that all pods of a large gang have their Events
+	failureShare = 0.125 // versions per second, as a part of the rate of requests
 	versionKept  = 30 * time.Minute
 )
 

@@ -459,6 +459,9 @@ func TestRateOfRequests(t *testing.T) {
 			for range 5 {
 				l.must(l.handle.Client.CoreV1().Nodes().Delete(t.Context(), "n", metav1.DeleteOptions{}))
 			}
+			if limited := h.requests.failures != nil; limited != (qps > 0) {
+				t.Errorf("want a limit on Events only with one on requests, got %t", limited)
+			}
 			if took := time.Since(begun); took != want {
 				t.Errorf("want five requests sent in %s, got %s", want, took)
 			}

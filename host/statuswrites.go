@@ -3,12 +3,12 @@
 package host
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -170,17 +170,13 @@ var errNoRoom = errors.New("want room for the status, got an object that is too 
 // kube-scheduler would send the status three more times, and sleep for 0.3 seconds in between.
 func (w *way) readStatusAnswer(namespace string, answer *http.Response) error {
 	body, err := buffer(answer)
-	if answer.StatusCode == http.StatusInternalServerError && saysNoRoom(string(body)) {
+	if answer.StatusCode == http.StatusInternalServerError && (bytes.Contains(body, []byte("request is too large")) || bytes.Contains(body, []byte("message larger than max"))) {
 		err = errNoRoom
 	}
 	if len(body) > bulkyObject || errors.Is(err, errNoRoom) || answer.StatusCode == http.StatusUnprocessableEntity { // a refusal hides the size
 		w.bulky.Set(namespace, nil, priorityKept)
 	}
 	return err
-}
-
-func saysNoRoom(text string) bool {
-	return strings.Contains(text, "request is too large") || strings.Contains(text, "message larger than max")
 }
 
 // retried are the answers after which kube-scheduler sends a status again. A pod without one is hidden from autoscalers.
