@@ -49,16 +49,17 @@ const (
 	failureBurst = 1000  // versions, so that all pods of a large gang have their Events
 	failureShare = 0.125 // versions per second, as a part of the rate of requests
 	versionKept  = 30 * time.Minute
+	versionsKept = 50_000 // more than the default rate admits in that time
 )
 
 // failureEvents bound the Events about failed attempts. They are safe for concurrent use.
 type failureEvents struct {
 	rates    pace.Rates
-	versions *cache.Expiring // that have an Event
+	versions *cache.LRUExpireCache // that have an Event
 }
 
 func newFailureEvents(requestsPerSecond float32) *failureEvents {
-	return &failureEvents{pace.Rates{PerSecond: failureShare * requestsPerSecond, Burst: failureBurst}, cache.NewExpiring()}
+	return &failureEvents{pace.Rates{PerSecond: failureShare * requestsPerSecond, Burst: failureBurst}, cache.NewLRUExpireCache(versionsKept)}
 }
 
 func (f *failureEvents) admit(pod *v1.Pod, reason string) bool {
@@ -71,7 +72,7 @@ func (f *failureEvents) admit(pod *v1.Pod, reason string) bool {
 	}
 	ok, _ := f.rates.TakeFor("", pod.Namespace)
 	if ok {
-		f.versions.Set(version, nil, versionKept)
+		f.versions.Add(version, nil, versionKept)
 	} else {
 		metrics.EventsDropped.WithLabelValues(reason).Inc()
 	}
