@@ -97,6 +97,7 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	w := &way{
 		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers, recalls: &h.recalls,
 		largePods: &h.largePods,
+		writes:    statusWrites{groups: locked.New(map[string]*groupWrites{})},
 		times:     locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), wasters: cache.NewExpiring(), stallers: cache.NewExpiring(), bulky: cache.NewExpiring(),
@@ -136,8 +137,6 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 		case slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
 		case w.writes.full(entity.GetNamespace()):
 			w.tell(pods, "the API server is slow to update pods of this namespace")
-		case w.writes.behind(pods):
-			w.tell(pods[:1], "the pods of another large group in this namespace are still being updated")
 		case w.piledUp(pods):
 			w.tell(pods, "deleted pods of this namespace are still being cleaned up")
 		case w.cycles.HasPolicies() && w.largePods.spent(pods):

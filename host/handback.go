@@ -133,12 +133,24 @@ func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupI
 			w.places.resting.Set(pod.UID, nil, groupRest<<slower)
 		}
 		w.places.failures.Set(group.GetKey(), group.UnschedulableCount, failuresKept)
-		defer time.AfterFunc(groupRest<<slower, func() { w.desk.LineUp(pods[0]) }) // which also finds the group if this pod is deleted
+		defer w.bringBack(groupRest<<slower, pods[0], pods)
 	}
 	untried(&group.QueueingParams, slower)
 	if err := w.queue.AddAttemptedPodGroupIfNeeded(logger, group, w.queue.SchedulingCycle(), fwk.NewStatus(outcome)); err != nil {
 		utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
 	}
+}
+
+// bringBack ends the rest of a group, unless statuses of its pods are still to be written. It would only be handed
+// back again, and all its pods be checked twice under the queue's lock.
+func (w *way) bringBack(after time.Duration, member *v1.Pod, unwritten []*v1.Pod) {
+	time.AfterFunc(after, func() {
+		if unwritten = slices.DeleteFunc(unwritten, func(pod *v1.Pod) bool { return !w.writes.has(pod) }); len(unwritten) > 0 {
+			w.bringBack(groupRest, member, unwritten)
+			return
+		}
+		w.desk.LineUp(member) // which also finds the group if this pod is deleted
+	})
 }
 
 // untried makes it look like an error, after which the queue waits for no event. Each earlier one doubles the back-off.

@@ -4,6 +4,7 @@ package host
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -27,7 +29,8 @@ import (
 type statusWrites struct {
 	pods sync.Map // by UID
 	slow sync.Map // namespaces by UID; at most one is added per writeInCycle
-	last sync.Map // by namespace: a channel that is closed when the last member of its large group is written
+
+	groups locked.Value[map[string]*groupWrites] // by namespace
 }
 
 // expect is called before the scheduler's handler is, or when a write turns out to be slow.
@@ -49,7 +52,7 @@ func (w *way) writing(handle scheduler.FailureHandlerFn) scheduler.FailureHandle
 			defer w.writes.pods.Delete(p.Pod.UID)
 			write(ctx)
 		case w.triesLargeGroup():
-			w.writes.inTurn(ctx, p.Pod, write)
+			w.writeLater(ctx, p.Pod, write)
 		default:
 			write(pace.InLane(ctx, cycleLane))
 		}
@@ -64,39 +67,58 @@ func (w *way) triesLargeGroup() bool {
 // beforeWrite is the key of a func that the handler's requests call first.
 type beforeWrite struct{}
 
-// inTurn returns when the handler has done all but the request, which then follows that of the member before.
+// writeLater returns when the handler has done all but the request, which then waits for its turn.
 // [measured] At 50 requests per second, the statuses of 3,000 members kept all other pods waiting for a minute.
-func (s *statusWrites) inTurn(ctx context.Context, pod *v1.Pod, write func(context.Context)) {
-	handedBack, written, waits := make(chan struct{}), make(chan struct{}), false
+func (w *way) writeLater(ctx context.Context, pod *v1.Pod, write func(context.Context)) {
+	handedBack := make(chan struct{})
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, longestWrite) // the group keeps its nominations meanwhile; its next attempt writes the rest
 		defer cancel()
+		var end func()
 		write(context.WithValue(ctx, beforeWrite{}, sync.OnceFunc(func() {
-			waits = true
-			s.expect(pod)
-			earlier, follows := s.last.Swap(pod.Namespace, written)
-			if close(handedBack); follows {
-				<-earlier.(chan struct{})
-			}
+			w.writes.expect(pod)
+			close(handedBack)
+			ctx, stop := until(ctx, func() bool { return w.current(pod) == nil }) // or deleted pods would pile up in memory
+			defer stop()
+			end = w.writes.turn(ctx, pod)
 		})))
-		if !waits {
+		if end == nil { // the status is unchanged
 			close(handedBack)
 			return
 		}
-		s.last.CompareAndDelete(pod.Namespace, written)
-		s.pods.Delete(pod.UID)
-		close(written)
+		w.writes.pods.Delete(pod.UID)
+		end()
 	}()
 	<-handedBack
 }
 
-// behind says whether a large group has to wait for the writes of another. These keep their pods in memory, also deleted ones.
-func (s *statusWrites) behind(pods []*v1.Pod) bool {
-	if len(pods) <= largeGroup {
-		return false
+// groupWrites are those of one namespace. One is sent at a time, and groups take turns, because each waits for its own.
+type groupWrites struct {
+	pace.Lanes
+	count int
+}
+
+// turn also returns when ctx ends. The request then fails by itself.
+func (s *statusWrites) turn(ctx context.Context, pod *v1.Pod) (end func()) {
+	group, _ := groupOf(pod)
+	leave, err := s.count(pod.Namespace, 1).Hold(ctx, group.name)
+	return func() {
+		if err == nil {
+			leave()
+		}
+		s.count(pod.Namespace, -1)
 	}
-	_, busy := s.last.Load(pods[0].Namespace)
-	return busy
+}
+
+func (s *statusWrites) count(namespace string, more int) *groupWrites {
+	all := *s.groups.Lock()
+	defer s.groups.Unlock()
+	g := cmp.Or(all[namespace], &groupWrites{})
+	all[namespace] = g
+	if g.count += more; g.count == 0 {
+		delete(all, namespace)
+	}
+	return g
 }
 
 // writeInCycle is how long all pods wait for the status of one. [measured] The API server took 4 seconds for a pod with many variables.

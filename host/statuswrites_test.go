@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -312,61 +313,126 @@ func (s *oneByOne) RoundTrip(r *http.Request) (*http.Response, error) {
 	return slowServer{writeInCycle / 2, http.StatusOK}.RoundTrip(r)
 }
 
-// Nobody waits for the statuses of a large group, except the large groups of its namespace.
+// groupStreet is a street whose first groups have so many members. Their statuses take half of writeInCycle each.
+type groupStreet struct {
+	*street
+	server    *oneByOne
+	unchanged bool // the statuses, so the handler sends nothing
+	jammed    jammed
+}
+
+func newGroupStreet(t *testing.T, letters string, members ...int) *groupStreet {
+	l := &groupStreet{street: newStreet(t, letters), server: &oneByOne{t: t}}
+	for group, n := range members {
+		l.grow(l.pods[group], n)
+	}
+	l.jammed = l.limited()
+	l.jammed.next, l.jammed.way, l.jammed.lanes.Rate = l.server, l.way, flowcontrol.NewFakeAlwaysRateLimiter()
+	return l
+}
+
+func (l *groupStreet) next() *framework.QueuedPodGroupInfo {
+	group, err := l.way.next(klog.Background())
+	l.must(err)
+	return group.(*framework.QueuedPodGroupInfo)
+}
+
+// reject ends the attempt of a group as the scheduler does.
+func (l *groupStreet) reject(group *framework.QueuedPodGroupInfo) {
+	handle := l.way.writing(func(ctx context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
+		p.UnschedulablePlugins = sets.New("NodeResourcesFit")
+		l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
+		if !l.unchanged {
+			_, _, _ = jammed{l.jammed.requests, ctx, l.jammed.body}.send(http.MethodPatch, "/api/v1/namespaces/"+p.Pod.Namespace+"/pods/"+p.Pod.Name+"/status")
+		}
+	})
+	group.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+		handle(l.t.Context(), nil, p, fwk.NewStatus(fwk.Unschedulable), nil, time.Now())
+		return true
+	})
+	l.end(group)
+}
+
+func (l *groupStreet) end(group *framework.QueuedPodGroupInfo) {
+	l.must(l.AddAttemptedPodGroupIfNeeded(klog.Background(), group, l.SchedulingCycle(), fwk.NewStatus(fwk.Unschedulable)))
+}
+
+// Nobody waits for the statuses of a large group, except that group.
 func TestStatusesOfLargeGroup(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
 	const large, all = largeGroup + 1, (largeGroup + 1) * writeInCycle / 2
 	for name, c := range map[string]struct {
-		members      int
-		unchanged    bool          // the statuses, so the handler sends nothing
-		others, same time.Duration // when the attempts of others begin, and those of large groups
+		members     int
+		unchanged   bool
+		others, own time.Duration // when the attempts of others begin, and the group's next one
 	}{
-		"large":     {members: large, same: all},
-		"small":     {members: largeGroup, others: all - writeInCycle/2, same: all - writeInCycle/2},
+		"large":     {members: large, own: all},
+		"small":     {members: largeGroup, others: all - writeInCycle/2, own: all - writeInCycle/2},
 		"unchanged": {members: large, unchanged: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l, server := newStreet(t, "uuub"), &oneByOne{t: t}
-			for group, members := range []int{c.members, large} {
-				l.grow(l.pods[group], members)
-			}
-			j := l.limited()
-			j.next, j.way, j.lanes.Rate = server, l.way, flowcontrol.NewFakeAlwaysRateLimiter()
-			handle := l.way.writing(func(ctx context.Context, _ framework.Framework, p *framework.QueuedPodInfo, _ *fwk.Status, _ *fwk.NominatingInfo, _ time.Time) {
-				p.UnschedulablePlugins = sets.New("NodeResourcesFit")
-				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), p, l.SchedulingCycle()))
-				if !c.unchanged {
-					_, _, _ = jammed{j.requests, ctx, j.body}.send(http.MethodPatch, "/api/v1/namespaces/u/pods/"+p.Pod.Name+"/status")
-				}
-			})
-			end := func(group framework.QueuedEntityInfo) {
-				l.must(l.AddAttemptedPodGroupIfNeeded(klog.Background(), group.(*framework.QueuedPodGroupInfo), l.SchedulingCycle(), fwk.NewStatus(fwk.Unschedulable)))
-			}
-			first, err := l.way.next(klog.Background())
-			l.must(err)
-			begun := time.Now()
-			first.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
-				handle(t.Context(), nil, p, fwk.NewStatus(fwk.Unschedulable), nil, begun)
-				return true
-			})
-			end(first)
+			l := newGroupStreet(t, "uuub", c.members, large)
+			l.unchanged = c.unchanged
+			first, begun := l.next(), time.Now()
+			l.reject(first)
 			for range l.pods {
-				group, err := l.way.next(klog.Background())
-				l.must(err)
+				group := l.next()
 				want, rest := c.others, time.Millisecond
-				if name := group.GetName(); name == "p0" || name == "p1" {
-					want, rest = c.same, 8*groupRest // the first also has a back-off
+				if group.GetName() == "p0" {
+					want, rest = c.own, 2*groupRest // it also has a back-off
+					if done := int(l.server.done.Load()); group.Size() != c.members || !c.unchanged && done != c.members {
+						t.Errorf("want %d members with their statuses, got %d with %d", c.members, group.Size(), done)
+					}
 				}
 				if got := time.Since(begun); got < want || got > want+rest {
 					t.Errorf("group %s: want its attempt after %s, got %s", group.GetName(), want, got)
 				}
-				if group.GetName() == "p0" && (group.Size() != c.members || !c.unchanged && int(server.done.Load()) != c.members) {
-					t.Errorf("want %d members with their statuses, got %d with %d", c.members, group.Size(), server.done.Load())
-				}
-				end(group)
+				l.end(group)
 			}
 		})
 	}
+}
+
+// A group doesn't wait for all statuses of a larger one. Meanwhile, the queue doesn't check their pods again and again.
+func TestStatusesOfGroupsTakeTurns(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "two groups", func(t *testing.T) {
+		const first, second = 200, largeGroup + 1
+		l, begun := newGroupStreet(t, "uu", first, second), time.Now()
+		l.reject(l.next())
+		l.reject(l.next())
+		cycles := l.SchedulingCycle()
+		got, want := l.next().GetName(), second*writeInCycle+2*groupRest
+		if took := time.Since(begun); got != "p1" || took > want {
+			t.Errorf("want the second group again within %s, got %s after %s", want, got, took)
+		}
+		if left := l.SchedulingCycle() - cycles; left > 3 {
+			t.Errorf("want each group handed back once, and one attempt, got %d groups from the queue", left)
+		}
+		time.Sleep(longestWrite)
+	})
+}
+
+// Deleted pods don't stay in memory until it is their turn.
+func TestStatusesOfDeletedGroup(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "behind another group", func(t *testing.T) {
+		l := newGroupStreet(t, "uu", 100, 100)
+		l.reject(l.next())
+		second := l.next()
+		l.reject(second)
+		pods := second.GetUnscheduledPods()
+		for _, pod := range pods {
+			l.must(l.store.Delete(pod))
+		}
+		if !slices.ContainsFunc(pods, l.way.writes.has) {
+			t.Fatal("want statuses that wait, got none")
+		}
+		if time.Sleep(2 * reviewEvery); slices.ContainsFunc(pods, l.way.writes.has) {
+			t.Error("want no status of a deleted pod to wait any more")
+		}
+		time.Sleep(longestWrite)
+	})
 }
 
 // grow gives the group of a pod so many members.
@@ -400,7 +466,8 @@ func TestStatusesOfLargeGroupEnd(t *testing.T) {
 				return true
 			})
 			time.Sleep(longestWrite + takes)
-			if _, busy := l.way.writes.last.Load("u"); busy || server.requests.Load() != want {
+			defer l.way.writes.groups.Unlock()
+			if busy := len(*l.way.writes.groups.Lock()) > 0; busy || server.requests.Load() != want {
 				t.Errorf("want %d requests and no more to come, got %d and %t", want, server.requests.Load(), busy)
 			}
 		})

@@ -20,7 +20,7 @@ type Lanes struct {
 
 type callers struct {
 	Line[caller]
-	first bool // somebody waits for the rate itself
+	first bool // somebody has the turn
 }
 
 type caller struct {
@@ -42,15 +42,24 @@ func (l *Lanes) Wait(ctx context.Context, lane string) error {
 	if l.Rate.TryAccept() {
 		return nil
 	}
+	end, err := l.Hold(ctx, lane)
+	if err != nil {
+		return err
+	}
+	defer end()
+	return l.Rate.Wait(ctx)
+}
+
+// Hold returns when it is the caller's turn, or ctx ends. The turn lasts until end is called. It needs no Rate.
+func (l *Lanes) Hold(ctx context.Context, lane string) (end func(), _ error) {
 	if turn := l.join(ctx, lane); turn != nil {
 		select {
 		case <-turn:
 		case <-ctx.Done():
-			return ctx.Err()
+			return nil, ctx.Err()
 		}
 	}
-	defer l.callNext()
-	return l.Rate.Wait(ctx)
+	return l.callNext, nil
 }
 
 // join is nil if the caller is the first.
