@@ -122,7 +122,9 @@ func pack(ctx context.Context, args []string, opts packOptions, io streams) ([]b
 		return nil, err
 	}
 	if opts.check {
-		if err := check(ctx, doc, io); err != nil {
+		if err := check(ctx, doc, io); errors.Is(err, module.ErrPermissions) {
+			return nil, fmt.Errorf("%w; add this there, or give --check=false to take it back from a running policy", err)
+		} else if err != nil {
 			return nil, err
 		}
 	}

@@ -12,6 +12,9 @@ import (
 	"github.com/berth-scheduler/berth/host/policy"
 )
 
+// ErrPermissions begins the error about a module that asks for more than its policy.yaml permits.
+var ErrPermissions = errors.New("policy.yaml: spec.permissions")
+
 // CheckPolicy says whether policy.yaml gives what a module declares: the permissions,
 // since nothing is readable and nothing is done by default, and the data sets that
 // it reads, and only those.
@@ -56,7 +59,7 @@ func checkPermissions(d *abi.Description, p *policy.Policy) error {
 		}
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("policy.yaml: spec.permissions: want [%s], which the module asks for", strings.Join(missing, ", "))
+		return fmt.Errorf("%w: want [%s], which the module asks for", ErrPermissions, strings.Join(missing, ", "))
 	}
 	return nil
 }
