@@ -61,6 +61,12 @@ func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
 	return nil
 }
 
+func (p *places) rest(members []*v1.Pod, d time.Duration) {
+	for _, pod := range members {
+		p.resting.Set(pod.UID, nil, d)
+	}
+}
+
 func (p *places) rests(pod *v1.Pod) bool {
 	if !queue.InGroup(pod) {
 		return false
@@ -129,11 +135,9 @@ func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupI
 	ungated := slices.ContainsFunc(pods, w.places.rests) // its profile has none of our plugins in PreEnqueue
 	if keepPlace && len(pods) > 0 && !ungated {
 		outcome = fwk.Success
-		for _, pod := range pods {
-			w.places.resting.Set(pod.UID, nil, groupRest<<slower)
-		}
+		w.places.rest(pods, groupRest<<slower)
 		w.places.failures.Set(group.GetKey(), group.UnschedulableCount, failuresKept)
-		defer w.bringBack(groupRest<<slower, pods[0], pods)
+		defer w.bringBack(pods, groupRest<<slower)
 	}
 	untried(&group.QueueingParams, slower)
 	if err := w.queue.AddAttemptedPodGroupIfNeeded(logger, group, w.queue.SchedulingCycle(), fwk.NewStatus(outcome)); err != nil {
@@ -141,15 +145,17 @@ func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupI
 	}
 }
 
-// bringBack ends the rest of a group, unless statuses of its pods are still to be written. It would only be handed
+// bringBack ends the rest of a group, which goes on while statuses of its pods are to be written. It would only be handed
 // back again, and all its pods be checked twice under the queue's lock.
-func (w *way) bringBack(after time.Duration, member *v1.Pod, unwritten []*v1.Pod) {
+func (w *way) bringBack(pods []*v1.Pod, after time.Duration) {
 	time.AfterFunc(after, func() {
-		if unwritten = slices.DeleteFunc(unwritten, func(pod *v1.Pod) bool { return !w.writes.has(pod) }); len(unwritten) > 0 {
-			w.bringBack(groupRest, member, unwritten)
+		if !slices.ContainsFunc(pods, w.writes.has) {
+			w.desk.LineUp(pods[0]) // which also finds the group if this pod is deleted
 			return
 		}
-		w.desk.LineUp(member) // which also finds the group if this pod is deleted
+		pods = append(pods[:1], slices.DeleteFunc(pods[1:], func(pod *v1.Pod) bool { return w.current(pod) == nil })...) // for their memory
+		w.places.rest(pods, groupRest)
+		w.bringBack(pods, groupRest)
 	})
 }
 

@@ -402,6 +402,7 @@ func TestStatusesOfGroupsTakeTurns(t *testing.T) {
 		l.reject(l.next())
 		l.reject(l.next())
 		cycles := l.SchedulingCycle()
+		time.AfterFunc(21*groupRest/2, func() { l.Activate(klog.Background(), map[string]*v1.Pod{"p0": l.pods[0]}) })
 		got, want := l.next().GetName(), second*writeInCycle+2*groupRest
 		if took := time.Since(begun); got != "p1" || took > want {
 			t.Errorf("want the second group again within %s, got %s after %s", want, got, took)
