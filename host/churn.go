@@ -74,7 +74,7 @@ func (q *boundedQueue) enter(c *churn, logger klog.Logger, group *schedulingv1be
 			ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace},
 			Spec:       v1.PodSpec{SchedulingGroup: &v1.PodSchedulingGroup{PodGroupName: &key.Name}},
 		}})
-		c.charge(key.Namespace, pods*(pods+1)/2, begun, time.Since(begun))
+		c.charge(key.Namespace, pods*(pods+1)/2, begun, time.Since(begun)) // as many, if its profile doesn't have our gate
 	}
 }
 

@@ -61,9 +61,10 @@ func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
 	return nil
 }
 
+// rest gates the members for longer than d, so that there is no gap until bringBack ends or renews the rest.
 func (p *places) rest(members []*v1.Pod, d time.Duration) {
 	for _, pod := range members {
-		p.resting.Set(pod.UID, nil, d)
+		p.resting.Set(pod.UID, nil, d+groupRest)
 	}
 }
 
@@ -149,13 +150,16 @@ func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupI
 // back again, and all its pods be checked twice under the queue's lock.
 func (w *way) bringBack(pods []*v1.Pod, after time.Duration) {
 	time.AfterFunc(after, func() {
-		if !slices.ContainsFunc(pods, w.writes.has) {
-			w.desk.LineUp(pods[0]) // which also finds the group if this pod is deleted
+		if slices.ContainsFunc(pods, w.writes.has) {
+			pods = append(pods[:1], slices.DeleteFunc(pods[1:], func(pod *v1.Pod) bool { return w.current(pod) == nil })...) // for their memory
+			w.places.rest(pods, groupRest)
+			w.bringBack(pods, groupRest)
 			return
 		}
-		pods = append(pods[:1], slices.DeleteFunc(pods[1:], func(pod *v1.Pod) bool { return w.current(pod) == nil })...) // for their memory
-		w.places.rest(pods, groupRest)
-		w.bringBack(pods, groupRest)
+		for _, pod := range pods {
+			w.places.resting.Delete(pod.UID)
+		}
+		w.desk.LineUp(pods[0]) // which also finds the group if this pod is deleted
 	})
 }
 

@@ -98,7 +98,7 @@ type groupWrites struct {
 	count int
 }
 
-// turn also returns when ctx ends. The request then fails by itself.
+// turn also returns when ctx ends. The request has then timed out, or its pod is gone.
 func (s *statusWrites) turn(ctx context.Context, pod *v1.Pod) (end func()) {
 	group, _ := groupOf(pod)
 	leave, err := s.count(pod.Namespace, 1).Hold(ctx, group.name)

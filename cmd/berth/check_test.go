@@ -72,7 +72,7 @@ func TestCheckGrants(t *testing.T) {
 	berth(t, "", "check", path, "--module", module).want(t, exitProblem).
 		wantOut(t, path+": spec.permissions: want [{action: reclaim}, {resource: example.com/v1alpha1/quotas}], which the module asks for\n")
 	berth(t, "", "check", "../../examples/quota/policy.yaml", "--module", module).want(t, exitOK)
-	berth(t, "", "pack", path, module).want(t, exitProblem).wantErr(t, "which the module asks for; add this there, or give --check=false")
+	berth(t, "", "pack", path, module).want(t, exitProblem).wantErr(t, "which the module asks for; add these permissions to policy.yaml, or use --check=false")
 	berth(t, "", "pack", "--check=false", path, module).want(t, exitOK)
 }
 

@@ -123,7 +123,7 @@ func pack(ctx context.Context, args []string, opts packOptions, io streams) ([]b
 	}
 	if opts.check {
 		if err := check(ctx, doc, io); errors.Is(err, module.ErrPermissions) {
-			return nil, fmt.Errorf("%w; add this there, or give --check=false to take it back from a running policy", err)
+			return nil, fmt.Errorf("%w; add these permissions to policy.yaml, or use --check=false to remove them from a running policy", err)
 		} else if err != nil {
 			return nil, err
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/berth-scheduler/berth/host/locked"
 )
 
-// Lanes share a rate. Callers of one lane go in order, and lanes take turns. So a caller waits for
+// Lanes share a rate, or a turn: see Hold. Callers of one lane go in order, and lanes take turns. So a caller waits for
 // one of each other lane, however long these are. They are safe for concurrent use.
 type Lanes struct {
 	Rate flowcontrol.RateLimiter
