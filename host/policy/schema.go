@@ -126,10 +126,12 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 			err = Problems{{Field: "schema", Message: clip.OneLine(fmt.Sprint(r))}}
 		}
 	}()
-	result := validate.NewSchemaValidator(compiled, nil, "config", strfmt.Default).Validate(config)
+	formats := patternFormats{strfmt.Default, map[string]*regexp.Regexp{}}
+	formats.takeOver(compiled)
+	result := validate.NewSchemaValidator(compiled, nil, "config", formats).Validate(config)
 	var problems Problems
 	for _, e := range result.Errors {
-		if p := configProblem(e, compiled); !slices.Contains(problems, p) {
+		if p := configProblem(e, compiled); !sumsUp(e) && !slices.Contains(problems, p) {
 			problems = append(problems, p)
 		}
 	}
@@ -140,6 +142,12 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Message, b.Message))
 	})
 	return problems
+}
+
+// sumsUp says whether an error only repeats that a part of allOf has one.
+func sumsUp(err error) bool {
+	text := strings.TrimSuffix(err.Error(), ". None validated")
+	return !errors.As(err, new(*openapierrors.Validation)) && strings.HasSuffix(text, "must validate all the schemas (allOf)")
 }
 
 // configProblem puts the library's error into our words.
@@ -165,14 +173,15 @@ func configProblem(err error, schema *spec.Schema) Problem {
 		if slices.Contains(schemaTypes, fmt.Sprint(v.Value)) {
 			p.Message = fmt.Sprintf("want %s, got %s", want, v.Value)
 		}
+		if format, ok := strings.CutSuffix(after("must be of type "), fmt.Sprintf(": %q", v.Value)); ok && strings.HasPrefix(format, patternFormat) {
+			p.Message = fmt.Sprintf("want %s, got %s", format, quotedValue(v.Value))
+		}
 	case openapierrors.EnumFailCode:
 		var want []string
 		for _, one := range v.Values {
 			want = append(want, quotedValue(one))
 		}
 		p.Message = fmt.Sprintf("want one of %s, got %s", strings.Join(want, ", "), quotedValue(v.Value))
-	case openapierrors.PatternFailCode:
-		p.Message = fmt.Sprintf("want text that matches %s, got %s", after("should match "), quotedValue(v.Value))
 	case openapierrors.TooLongFailCode, openapierrors.TooShortFailCode,
 		openapierrors.MaxFailCode, openapierrors.MinFailCode, openapierrors.MultipleOfFailCode:
 		p.Message = fmt.Sprintf("want %s, got %s", after("should be "), quotedValue(v.Value))
@@ -459,47 +468,6 @@ func (c *schemaChecker) format(field string, v any) {
 	case !slices.Contains([]string{"int32", "int64", "float", "double"}, name) && !strfmt.Default.ContainsName(name):
 		c.fail(field, "format %s is not served", quoted(name))
 	}
-}
-
-func (c *schemaChecker) pattern(field string, v any) {
-	text, ok := v.(string)
-	if !ok || len(text) > MaxPattern {
-		c.fail(field, "want a string of at most %d bytes, got %s", MaxPattern, quotedValue(v))
-		return
-	}
-	if ignoresCase.MatchString(text) && beyondASCII.MatchString(text) { // a range would be folded letter by letter
-		c.fail(field, "want only ASCII in a pattern that ignores case, got %s", quotedValue(v))
-		return
-	}
-	if c.steps > MaxPatternSteps {
-		return
-	}
-	parsed, err := syntax.Parse(text, syntax.Perl)
-	if err != nil {
-		c.fail(field, "%s", clip.OneLine(err.Error()))
-		return
-	}
-	if c.steps += patternSteps(parsed); c.steps > MaxPatternSteps {
-		c.fail(field, "want patterns of at most %d steps in all, got more", MaxPatternSteps)
-	}
-}
-
-var (
-	ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z]*i`)
-	beyondASCII = regexp.MustCompile(`[^[:ascii:]]|\\x\{`)
-)
-
-// patternSteps is about how many instructions and characters a pattern has when it
-// is compiled, which the library keeps for ever: 256 bytes may make 250,000.
-func patternSteps(re *syntax.Regexp) int {
-	n := 1 + len(re.Rune)
-	for _, sub := range re.Sub {
-		n += patternSteps(sub)
-	}
-	if re.Op == syntax.OpRepeat {
-		n *= max(re.Min, re.Max, 1)
-	}
-	return n
 }
 
 func (c *schemaChecker) count(field string, v any) {

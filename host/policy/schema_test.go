@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,15 @@ func TestCheckConfig(t *testing.T) {
 		{"exclusive minimum", of(object{"a": object{"type": "number", "minimum": int64(0), "exclusiveMinimum": true}}), object{"a": 0.0}, "config.a: want greater than 0, got 0"},
 		{"multiple", of(object{"a": object{"type": "integer", "multipleOf": int64(5)}}), object{"a": int64(7)}, "config.a: want a multiple of 5, got 7"},
 		{"pattern", of(object{"a": object{"type": "string", "pattern": "^[a-z]+$"}}), object{"a": "A"}, `config.a: want text that matches '^[a-z]+$', got "A"`},
+		{"pattern with a colon", of(object{"a": object{"pattern": "a: b|^c"}}), object{"a": "x: c"}, `config.a: want text that matches 'a: b|^c', got "x: c"`},
+		{"pattern of no text", object{"type": "object", "additionalProperties": object{"pattern": "x"}}, object{"a": int64(1), "b": list{"y"}, "c": nil, "d": object{}, "e": 0.5, "f": true}, ""},
+		{"pattern and a wrong type", of(object{"a": object{"type": "string", "pattern": "x"}}), object{"a": list{}}, "config.a: want string, got array"},
+		{"pattern and a format", of(object{"a": object{"format": "duration", "pattern": "s$"}}), object{"a": "xs"}, `config.a: want duration, got "xs"`},
+		{"pattern in a list", of(object{"a": object{"items": object{"pattern": "x"}}}), object{"a": list{"x", "y"}}, `config.a[1]: want text that matches 'x', got "y"`},
+		{"pattern in a map", object{"type": "object", "additionalProperties": object{"pattern": "x"}}, object{"a": "y"}, `config.a: want text that matches 'x', got "y"`},
+		{"second pattern", of(object{"a": object{"oneOf": list{object{"pattern": "x"}, object{"pattern": "y"}}}}), object{"a": "y"}, ""},
+		{"forbidden pattern", of(object{"a": object{"not": object{"pattern": "x"}}}), object{"a": "y"}, ""},
+		{"all of", of(object{"a": object{"allOf": list{text, object{"pattern": "x"}}}}), object{"a": "y"}, `config.a: want text that matches 'x', got "y"`},
 		{"too short", of(object{"a": object{"type": "string", "minLength": int64(1)}}), object{"a": ""}, `config.a: want at least 1 chars long, got ""`},
 		{"too many items", of(object{"a": object{"type": "array", "maxItems": int64(1)}}), object{"a": list{int64(1), int64(2)}}, "config.a: want at most 1 items, got 2"},
 		{"too few properties", object{"type": "object", "minProperties": int64(1)}, nil, "config: want at least 1 properties, got 0"},
@@ -67,8 +77,8 @@ func TestCheckConfig(t *testing.T) {
 			case test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)):
 				t.Fatalf("want %s, got %v", test.want, err)
 			}
-			if err != nil && strings.Contains(err.Error(), "\n") {
-				t.Errorf("want one line, got %q", err)
+			if err != nil && (strings.Contains(err.Error(), "\n") || strings.Contains(err.Error(), "allOf")) {
+				t.Errorf("want one line with the causes, got %q", err)
 			}
 			if problems := (Problems)(nil); err != nil && !errors.As(err, &problems) {
 				t.Errorf("want Problems, got %T", err)
@@ -114,6 +124,24 @@ func TestMatchingBounded(t *testing.T) {
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: want the error %q, got %v", pattern, want, err)
 		}
+	}
+}
+
+// Each of these patterns would take 5 MiB in the library, and stay there.
+func TestPatternsNotKept(t *testing.T) {
+	var patterns list
+	for i := range 26 {
+		patterns = append(patterns, object{"pattern": fmt.Sprintf(`^(((((((((()))))))))){47}\pL%d$`, i)})
+	}
+	var before, after runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	err := CheckConfig(object{"type": "object", "additionalProperties": object{"anyOf": patterns}}, object{"a": "x25"})
+	runtime.GC()
+	runtime.GC()
+	runtime.ReadMemStats(&after)
+	if used, kept := after.TotalAlloc-before.TotalAlloc, int64(after.HeapAlloc-before.HeapAlloc); err != nil || used > 32<<20 || kept > 256<<10 {
+		t.Errorf("want no error, up to 32 MiB used and 256 KiB kept, got %v, %d and %d bytes", err, used, kept)
 	}
 }
 

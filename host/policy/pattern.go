@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package policy
+
+import (
+	"regexp"
+	"regexp/syntax"
+
+	"k8s.io/kube-openapi/pkg/validation/spec"
+	"k8s.io/kube-openapi/pkg/validation/strfmt"
+
+	"github.com/berth-scheduler/berth/host/clip"
+)
+
+func (c *schemaChecker) pattern(field string, v any) {
+	text, ok := v.(string)
+	if !ok || len(text) > MaxPattern {
+		c.fail(field, "want a string of at most %d bytes, got %s", MaxPattern, quotedValue(v))
+		return
+	}
+	if ignoresCase.MatchString(text) && beyondASCII.MatchString(text) { // a range would be folded letter by letter
+		c.fail(field, "want only ASCII in a pattern that ignores case, got %s", quotedValue(v))
+		return
+	}
+	if c.steps > MaxPatternSteps {
+		return
+	}
+	parsed, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		c.fail(field, "%s", clip.OneLine(err.Error()))
+		return
+	}
+	if c.steps += patternSteps(parsed); c.steps > MaxPatternSteps {
+		c.fail(field, "want patterns of at most %d steps in all, got more", MaxPatternSteps)
+	}
+}
+
+var (
+	ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z]*i`)
+	beyondASCII = regexp.MustCompile(`[^[:ascii:]]|\\x\{`)
+)
+
+// patternSteps is about how many instructions and characters a pattern has when it
+// is compiled: 256 bytes may make 250,000.
+func patternSteps(re *syntax.Regexp) int {
+	n := 1 + len(re.Rune)
+	for _, sub := range re.Sub {
+		n += patternSteps(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		n *= max(re.Min, re.Max, 1)
+	}
+	return n
+}
+
+// patternFormats are formats that match a schema's patterns, in addition to the usual ones. The library
+// would keep each pattern that it matches itself for ever, also those of deleted policies.
+type patternFormats struct {
+	strfmt.Registry
+	byFormat map[string]*regexp.Regexp
+}
+
+// patternFormat, followed by a pattern and a quote, is the name of its format.
+const patternFormat = "text that matches '"
+
+// takeOver replaces the patterns in a schema that is checked.
+func (p patternFormats) takeOver(s *spec.Schema) {
+	if s == nil {
+		return
+	}
+	p.takeOver(s.Not)
+	for _, alternatives := range [][]spec.Schema{s.AllOf, s.AnyOf, s.OneOf} {
+		for i := range alternatives {
+			p.takeOver(&alternatives[i])
+		}
+	}
+	for name, field := range s.Properties {
+		p.takeOver(&field)
+		s.Properties[name] = field
+	}
+	if s.Items != nil {
+		p.takeOver(s.Items.Schema)
+	}
+	if s.AdditionalProperties != nil {
+		p.takeOver(s.AdditionalProperties.Schema)
+	}
+	if s.Pattern == "" {
+		return
+	}
+	// The empty group keeps Go from compiling a second program for a pattern with ^. That one has
+	// all characters of a class in each instruction. [measured] 35 bytes took 5 MiB.
+	format := patternFormat + s.Pattern + "'"
+	p.byFormat[format] = regexp.MustCompile("()" + s.Pattern)
+	// A format changes how the library checks types, so it gets a schema of its own that allows all.
+	s.Pattern, s.AllOf = "", append(s.AllOf, spec.Schema{SchemaProps: spec.SchemaProps{Type: schemaTypes, Format: format}})
+}
+
+func (p patternFormats) ContainsName(format string) bool {
+	return p.byFormat[format] != nil || p.Registry.ContainsName(format)
+}
+
+func (p patternFormats) Validates(format, text string) bool {
+	if pattern := p.byFormat[format]; pattern != nil {
+		return pattern.MatchString(text)
+	}
+	return p.Registry.Validates(format, text)
+}
