@@ -82,20 +82,25 @@ func TestImportsCharge(t *testing.T) {
 	}
 }
 
-// What the log won't take is refused before it is made fit for it, and costs a call.
+// What the log won't take is refused before it is made fit for it, and costs a call. The prices are
+// the same without a log: checks and repeated calls have none, and must fail where the scheduler's calls do.
 func TestLogBeyondLimit(t *testing.T) {
-	g := &fakeGuest{}
 	lines := 0
-	in := fake(t, g, Options{Log: func(uint32, string) { lines++ }, LogBytes: 100})
-	used := func() int64 {
-		in.meter.Grant(1 << 30)
-		if err := hostLog(in, []uint64{0, 64, 2000}); err != nil {
-			t.Fatal(err)
+	for name, log := range map[string]func(uint32, string){"a log": func(uint32, string) { lines++ }, "no log": nil} {
+		in := fake(t, &fakeGuest{}, Options{Log: log, LogBytes: 100})
+		used := func() int64 {
+			in.meter.Grant(1 << 30)
+			if err := hostLog(in, []uint64{0, 64, 2000}); err != nil {
+				t.Fatal(err)
+			}
+			return in.meter.Spent()
 		}
-		return in.meter.Spent()
+		if first, more := used(), used(); first < 2000*fuel.Clean || more != fuel.Call {
+			t.Errorf("%s: want the first line paid for by its length and the next by the call, got %d and %d units", name, first, more)
+		}
 	}
-	if first, more := used(), used(); first < 2000*fuel.Clean || more != fuel.Call || lines != 1 {
-		t.Errorf("want the first line paid for by its length and the next by the call, got %d and %d units, %d lines", first, more, lines)
+	if lines != 1 {
+		t.Errorf("want 1 line, got %d", lines)
 	}
 }
 

@@ -244,8 +244,8 @@ func (in *Instance) SpentFuel() uint64 { return in.spent }
 func (in *Instance) LastFuel() uint64 { return in.lastFuel }
 
 // logs says whether the call may still say something: what it may not needn't be
-// made fit for the log.
-func (in *Instance) logs() bool { return in.opts.Log != nil && in.logged <= in.opts.LogBytes }
+// made fit for the log. It doesn't depend on Options.Log, because a call must cost the same when it is checked or repeated.
+func (in *Instance) logs() bool { return in.logged <= in.opts.LogBytes }
 
 // LeftFuel is what a call that is under way has left.
 func (in *Instance) LeftFuel() int64 { return max(in.meter.Left(), 0) }
@@ -259,7 +259,9 @@ func (in *Instance) log(level uint32, line string) {
 		line = fmt.Sprintf("[output dropped: want at most %d bytes a call]", in.opts.LogBytes)
 		in.outputCut()
 	}
-	in.opts.Log(level, line)
+	if in.opts.Log != nil {
+		in.opts.Log(level, line)
+	}
 }
 
 // outputCut tells that a part of the call's output is dropped, once a call.
