@@ -287,6 +287,11 @@ func newArena(tb testing.TB, objects int) *arena {
 		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], "resource.k8s.io/v1/resourceclaims\x00a\x00"+c.Name)
 	}
 	x.keys[abi.ReadObjects] = []string{"v1/pods\x00\x00", "v1/pods\x00ns-1\x00", "v1/pods\x00\x00app=1", odds + "\x00\x00", odds + "\x00\x00app=1", "v1/nodes\x00\x00", "resource.k8s.io/v1/resourceclaims\x00\x00", "none\x00\x00"}
+	var invalid []string
+	for i := range 500 {
+		invalid = append(invalid, fmt.Sprint("-", i))
+	}
+	x.keys[abi.ReadObjects] = append(x.keys[abi.ReadObjects], "v1/nodes\x00\x00"+strings.Repeat("a", 250)+"/k in ("+strings.Join(invalid, ",")+")")
 	x.keys[abi.ReadState] = []string{"k", "none"}
 	x.keys[abi.ReadDataSet] = []string{"few\x00", "many\x00", "many\x00node-1", "few\x00none", "none"}
 	x.keys[abi.ReadAggregate] = []string{"namespace\x00a", "none"}
