@@ -6,9 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -177,6 +179,31 @@ func TestCutShort(t *testing.T) {
 			t.Errorf("%q: want a list, and cut short %t, got %d, %t, %v", key, want, n, talk.reading.CutShort(), err)
 		}
 		talk.end()
+	}
+}
+
+// A policy that isn't asked any more doesn't keep deleted pods in memory, however it has read them.
+func TestDeletedPodsNotKept(t *testing.T) {
+	for what, key := range map[abi.Read]string{abi.ReadPodOnNode: "n1\x00none", abi.ReadObject: "v1/pods\x00tenant\x00none"} {
+		x, awake := newArena(t, 40), &Awake{}
+		awake.Add(x.cp.Version)
+		pods := make([]*v1.Pod, 200)
+		for i := range pods {
+			pods[i] = hosttest.PodOn("n1", "tenant", fmt.Sprint("p", i), nil)
+		}
+		x.onOneNode(pods)
+		deleted := weak.Make(pods[0])
+		err := x.inPermit(make([]byte, own+ownBytes), func(_ *goGuest, read readFunc) error {
+			_, err := read(what, key)
+			return err
+		})
+		x.onOneNode(nil)
+		awake.round()
+		awake.round()
+		if runtime.GC(); err != nil || deleted.Value() != nil {
+			t.Errorf("%q: want the pod freed, got the error %v, and kept: %t", key, err, deleted.Value() != nil)
+		}
+		runtime.KeepAlive(x)
 	}
 }
 

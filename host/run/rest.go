@@ -95,6 +95,7 @@ func (a *Awake) round() (news []*Version) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for v, x := range a.versions {
+		v.Client.Tidy()
 		_, calls, ok := v.Aside.look()
 		now := useless
 		if v.asked.Swap(false) || !ok || calls != x.calls {

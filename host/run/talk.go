@@ -69,6 +69,9 @@ func (t *Talk) end() {
 	if t.former != nil {
 		t.former.swap(t.session)
 	}
+	if t.reading.Client != nil {
+		t.reading.Begin(world.Reading{}) // or an idle policy would keep the pods that it has looked through
+	}
 	clear(t.nodes)
 	t.nodes = t.nodes[:0]
 	t.dismiss(false)

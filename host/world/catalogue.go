@@ -21,6 +21,19 @@ type catalogue struct {
 	cycle  uint64    // that it is up to date for
 	point  abi.Point // a pod group's simulation changes the snapshot between points
 	round  int
+	read   bool // since the last Tidy
+}
+
+// Tidy drops the catalogues that weren't read since the last time. They would keep deleted pods in memory.
+func (c *Client) Tidy() {
+	for _, o := range c.own {
+		x := o.catalogue.Lock()
+		if !x.read {
+			*x = catalogue{}
+		}
+		x.read = false
+		o.catalogue.Unlock()
+	}
 }
 
 // shelf is what the catalogue knows of one node.
@@ -41,6 +54,7 @@ func (o *ownResource) listed(r *Reading) data.Sorted {
 		c.follow(o, nodes, simulated)
 		c.cycle, c.point = r.Scene.ID, r.Point
 	}
+	c.read = true
 	return c.sorted
 }
 

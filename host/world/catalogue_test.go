@@ -61,6 +61,21 @@ func TestCatalogue(t *testing.T) {
 	}
 }
 
+// A catalogue stays for as long as it is read between two rounds.
+func TestTidy(t *testing.T) {
+	own := &ownResource{}
+	c := &Client{own: map[string]*ownResource{"v1/pods": own}}
+	*own.catalogue.Lock() = catalogue{nodes: map[string]*shelf{}, read: true}
+	own.catalogue.Unlock()
+	for round, want := range []bool{true, false} {
+		c.Tidy()
+		if got := own.catalogue.Lock().nodes != nil; got != want {
+			t.Errorf("round %d: want it kept %t, got %t", round, want, got)
+		}
+		own.catalogue.Unlock()
+	}
+}
+
 // A change of one pod converts no other pod of its node.
 func TestCatalogueKeepsEntries(t *testing.T) {
 	own := &ownResource{schedulerResource: schedulerResources["v1/pods"], selector: labels.Everything()}
