@@ -71,7 +71,10 @@ func (p patternFormats) takeOver(s *spec.Schema) {
 	p.takeOver(s.Not)
 	for _, alternatives := range [][]spec.Schema{s.AllOf, s.AnyOf, s.OneOf} {
 		for i := range alternatives {
-			p.takeOver(&alternatives[i])
+			plain := alternatives[i].Pattern == ""
+			if p.takeOver(&alternatives[i]); plain {
+				addFormat(&alternatives[i], "") // as many checks as the others: the library explains the one that passes most
+			}
 		}
 	}
 	for name, field := range s.Properties {
@@ -91,8 +94,13 @@ func (p patternFormats) takeOver(s *spec.Schema) {
 	// all characters of a class in each instruction. [measured] 35 bytes took 5 MiB.
 	format := patternFormat + s.Pattern + "'"
 	p.byFormat[format] = regexp.MustCompile("()" + s.Pattern)
-	// A format changes how the library checks types, so it gets a schema of its own that allows all.
-	s.Pattern, s.AllOf = "", append(s.AllOf, spec.Schema{SchemaProps: spec.SchemaProps{Type: schemaTypes, Format: format}})
+	s.Pattern = ""
+	addFormat(s, format)
+}
+
+// addFormat gives a format a schema of its own that allows all types, because it changes how the library checks them.
+func addFormat(s *spec.Schema, format string) {
+	s.AllOf = append(s.AllOf, spec.Schema{SchemaProps: spec.SchemaProps{Type: schemaTypes, Format: format}})
 }
 
 func (p patternFormats) ContainsName(format string) bool {

@@ -59,6 +59,8 @@ func TestCheckConfig(t *testing.T) {
 		{"pattern in a list", of(object{"a": object{"items": object{"pattern": "x"}}}), object{"a": list{"x", "y"}}, `config.a[1]: want text that matches 'x', got "y"`},
 		{"pattern in a map", object{"type": "object", "additionalProperties": object{"pattern": "x"}}, object{"a": "y"}, `config.a: want text that matches 'x', got "y"`},
 		{"second pattern", of(object{"a": object{"oneOf": list{object{"pattern": "x"}, object{"pattern": "y"}}}}), object{"a": "y"}, ""},
+		{"number or pattern", of(object{"a": object{"anyOf": list{object{"type": "integer", "maximum": int64(100)}, object{"type": "string", "pattern": "%$"}}}}), object{"a": int64(200)}, "config.a: want less than or equal to 100, got 200"},
+		{"pattern or number", of(object{"a": object{"anyOf": list{object{"type": "string", "pattern": "%$"}, object{"type": "integer", "maximum": int64(100)}}}}), object{"a": "5"}, `config.a: want text that matches '%$', got "5"`},
 		{"forbidden pattern", of(object{"a": object{"not": object{"pattern": "x"}}}), object{"a": "y"}, ""},
 		{"all of", of(object{"a": object{"allOf": list{text, object{"pattern": "x"}}}}), object{"a": "y"}, `config.a: want text that matches 'x', got "y"`},
 		{"too short", of(object{"a": object{"type": "string", "minLength": int64(1)}}), object{"a": ""}, `config.a: want at least 1 chars long, got ""`},
