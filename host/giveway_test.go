@@ -17,6 +17,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
 	"k8s.io/apimachinery/pkg/types"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/informers"
@@ -335,6 +336,20 @@ func TestWaitsForLockArentCharged(t *testing.T) {
 		time.Sleep(slowAttempts + time.Second)
 		if p := l.next().Pod; p.Namespace != "a" {
 			t.Errorf("want the backlog to go on, got a pod of %s", p.Namespace)
+		}
+	})
+}
+
+// A rest outlasts the timer that renews it, or an event could move the group in between.
+func TestRestHasNoGap(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "at its end", func(t *testing.T) {
+		p := &places{resting: utilcache.NewExpiring()}
+		pod := &v1.Pod{Spec: v1.PodSpec{SchedulingGroup: &v1.PodSchedulingGroup{PodGroupName: new("group")}}}
+		p.rest([]*v1.Pod{pod}, groupRest)
+		time.Sleep(groupRest + time.Millisecond)
+		if !p.rests(pod) {
+			t.Error("want the group to rest, got it free")
 		}
 	})
 }

@@ -20,7 +20,8 @@ import (
 // policies keep their instances, views, answers and code while all of them together
 // take no more than restBytes: a cluster with a few policies never waits for one to
 // start. Beyond that the largest rest first, and among similar ones those that were asked
-// longest ago. They give all of it back, and the next pod brings it back.
+// longest ago. They give all of it back, and the next pod brings it back. Only an unread
+// index of the cluster's pods or nodes always goes: see world.Client.Tidy.
 const (
 	RestAfter = time.Minute
 	restBytes = 64 << 20

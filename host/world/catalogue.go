@@ -24,18 +24,6 @@ type catalogue struct {
 	read   bool // since the last Tidy
 }
 
-// Tidy drops the catalogues that weren't read since the last time. They would keep deleted pods in memory.
-func (c *Client) Tidy() {
-	for _, o := range c.own {
-		x := o.catalogue.Lock()
-		if !x.read {
-			*x = catalogue{}
-		}
-		x.read = false
-		o.catalogue.Unlock()
-	}
-}
-
 // shelf is what the catalogue knows of one node.
 type shelf struct {
 	generation int64 // -1 in a pod group's simulation, where it says nothing

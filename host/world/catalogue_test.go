@@ -65,9 +65,12 @@ func TestCatalogue(t *testing.T) {
 func TestTidy(t *testing.T) {
 	own := &ownResource{}
 	c := &Client{own: map[string]*ownResource{"v1/pods": own}}
-	*own.catalogue.Lock() = catalogue{nodes: map[string]*shelf{}, read: true}
+	*own.catalogue.Lock() = catalogue{nodes: map[string]*shelf{}}
 	own.catalogue.Unlock()
-	for round, want := range []bool{true, false} {
+	for round, want := range []bool{true, true, false} {
+		if want {
+			own.listed(&Reading{Scene: &Scene{}})
+		}
 		c.Tidy()
 		if got := own.catalogue.Lock().nodes != nil; got != want {
 			t.Errorf("round %d: want it kept %t, got %t", round, want, got)

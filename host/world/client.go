@@ -50,6 +50,18 @@ func (c *Client) LetGo() {
 	}
 }
 
+// Tidy drops the catalogues that weren't read since the last time. They would keep deleted pods in memory.
+func (c *Client) Tidy() {
+	for _, o := range c.own {
+		x := o.catalogue.Lock()
+		if !x.read {
+			*x = catalogue{}
+		}
+		x.read = false
+		o.catalogue.Unlock()
+	}
+}
+
 // Stop ends a version's rights for good: its last cycles may still be under way.
 func (c *Client) Stop() { c.stopped.Store(true) }
 
