@@ -264,7 +264,8 @@ func (q *inquest) fails(ni fwk.NodeInfo) bool {
 		if !q.hasTime() { // there may be a call for each pod of the node
 			return false
 		}
-		if call.Cycle, call.State, call.Owner = q.scene.ID, state, q.scene.Pod.Namespace; !q.Desc.Pure {
+		call.Cycle, call.State, call.Owner, call.Listed = q.scene.ID, state, q.scene.Pod.Namespace, q.scene.Listed
+		if !q.Desc.Pure {
 			call.Now, call.Total = q.scene.Now.UnixNano(), q.scene.Nodes
 		}
 		q.reading.Begin(world.Reading{World: q.World, Client: &q.Client, Point: call.Point, Pod: q.scene.Pod, Inst: q.inst, Scene: q.scene, Withheld: q.withheld, Screen: q.screen})

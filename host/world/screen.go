@@ -3,6 +3,7 @@
 package world
 
 import (
+	"hash/maphash"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -13,9 +14,15 @@ import (
 // Screen finds declared objects for calls that are played again and again, to learn on whose objects a policy
 // fails. Each play gets what the first one got: else a tenant could change an object in between, and shift the blame.
 type Screen struct {
-	first, shown map[screenKey][]*data.Object
+	first, shown map[uint64][]*data.Object // by the hash of a screenKey, whose texts a policy can make long
+	misses       int                       // in first. The other entries are bounded by the cluster's objects
 	owners, gone sets.Set[string]
 }
+
+// maxMisses is how many reads a Screen remembers that found nothing. A policy can invent keys without end.
+const maxMisses = 16 << 10
+
+var screenSeed = maphash.MakeSeed()
 
 type screenKey struct {
 	resource, namespace, name string
@@ -24,7 +31,7 @@ type screenKey struct {
 
 // NewScreen shows all objects.
 func NewScreen() *Screen {
-	return &Screen{first: map[screenKey][]*data.Object{}, shown: map[screenKey][]*data.Object{}, owners: sets.New[string]()}
+	return &Screen{first: map[uint64][]*data.Object{}, shown: map[uint64][]*data.Object{}, owners: sets.New[string]()}
 }
 
 // Owners are the namespaces of the objects that were found, in order.
@@ -38,11 +45,18 @@ func (s *Screen) Without(namespaces sets.Set[string]) {
 }
 
 // objects is what a read gets in place of those that it has found. A nil Screen changes nothing.
-func (s *Screen) objects(k screenKey, found []*data.Object) []*data.Object {
+func (s *Screen) objects(key screenKey, found []*data.Object) []*data.Object {
 	if s == nil {
 		return found
 	}
+	k := maphash.Comparable(screenSeed, key)
 	if _, ok := s.first[k]; !ok {
+		if len(found) == 0 {
+			if s.misses == maxMisses {
+				return nil
+			}
+			s.misses++
+		}
 		s.first[k] = found
 		for _, o := range found {
 			s.owners.Insert(o.Meta().GetNamespace())
