@@ -156,7 +156,7 @@ func (t *groupTalk) dryRun(ctx context.Context, without []podOnNode) (answer map
 	}
 	h := t.host
 	defer func() {
-		err = errors.Join(err, lister.EndMutations(), h.cycles.EndSimulation(t.cs.Set, t.handle))
+		err = errors.Join(err, lister.EndMutations(), h.cycles.EndSimulation(t.handle))
 	}()
 	for _, p := range without {
 		if reason := t.removePod(ctx, lister, p); reason != "" {

@@ -106,7 +106,9 @@ func (m *module) Close() error {
 		m.cache.unkeep(m.entry)
 		return nil
 	}
-	return m.code.Close()
+	code := m.code
+	m.code = nil // it has the decoded module, and records of pods keep closed versions reachable
+	return code.Close()
 }
 
 // instance tells its module when it is closed.

@@ -69,6 +69,18 @@ func TestModuleRests(t *testing.T) {
 	}
 }
 
+// Closed versions of a policy stay reachable for a while. Their code doesn't.
+func TestClosedModuleHasNoCode(t *testing.T) {
+	c, _ := open(t, Options{Dir: filepath.Join(t.TempDir(), "cache")})
+	m, err := c.Compile(t.Context(), answering(7), engine.CompileOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Close(); err != nil || m.(*module).CodeBytes() != 0 {
+		t.Errorf("want no error and no code, got %v and %d bytes", err, m.(*module).CodeBytes())
+	}
+}
+
 // The code of a module that rests is nowhere else: others make room for it, and one
 // that finds no room stays in memory.
 func TestTrimKeeps(t *testing.T) {

@@ -138,7 +138,7 @@ func (d *Desk) TurnedDown(c *run.Cycle, cp *run.CyclePolicy) {
 // outdated says whether the policy's answer in this cycle is no longer the one
 // that it would give.
 func (d *Desk) outdated(c *run.Cycle, cp *run.CyclePolicy) bool {
-	if set := d.cycles.Active.Load(); set != c.Set && !set.Has(cp.Entry) {
+	if set := d.cycles.Active.Load(); set.Serial != c.Serial && !set.Has(cp.Entry) {
 		return true
 	}
 	quarantined := cp.Blocked != nil && !cp.Unfit && cp.Entry.Version != nil

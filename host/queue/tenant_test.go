@@ -326,7 +326,7 @@ func TestChangeDuringAttempt(t *testing.T) {
 			go h.desk.Waker.Run(t.Context())
 			h.desk.ResourceChanged("p", nil, nil)
 			time.Sleep(2 * hearingDelay)
-			c := &run.Cycle{Scene: world.Scene{Pod: hosttest.Pod("p"), Now: hosttest.Now.Add(-changed)}, Set: h.cycles.Active.Load()}
+			c := &run.Cycle{Scene: world.Scene{Pod: hosttest.Pod("p"), Now: hosttest.Now.Add(-changed)}, Serial: h.cycles.Active.Load().Serial}
 			h.desk.TurnedDown(c, &run.CyclePolicy{Entry: e})
 			if time.Sleep(time.Minute); len(handle.Activated()) != want {
 				t.Errorf("changed %v after the attempt began: want it tried %d times, got %v", changed, want, handle.Activated())

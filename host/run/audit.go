@@ -118,6 +118,13 @@ func (a *audit) add(s sample, strings *intern.Table, now time.Time) []sample {
 	return batch
 }
 
+// close drops the samples and their table of strings.
+func (a *audit) close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.samples, a.strings = nil, nil
+}
+
 func (a *audit) done() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

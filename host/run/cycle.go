@@ -43,7 +43,7 @@ type Cycle struct {
 	outlook
 
 	Cycles   *Cycles
-	Set      *ActiveSet
+	Serial   uint64      // of its active set, which would keep the replaced versions of all policies in memory
 	group    *groupCycle // of a pod-group simulation, where generations don't tell what changed
 	Policies []*CyclePolicy
 	shunning []*CyclePolicy // see CyclePolicy.shuns
@@ -235,7 +235,7 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 	s.count++
 	c := &Cycle{
 		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Pod: pod, Heavy: Heavy(pod), Now: x.world.Clock(), Nodes: len(nodes), Group: group.number(), Listed: x.world.GroupFuel(pod)},
-		Cycles: x, Set: set, group: group, Policies: policies, without: without,
+		Cycles: x, Serial: set.Serial, group: group, Policies: policies, without: without,
 	}
 	c.sampling = samplingOf(&c.Scene)
 	s.noteNodes(set, nodes)

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"weak"
 
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -151,6 +152,23 @@ func TestGroupKeepsItsSet(t *testing.T) {
 	}
 	if cs := h.cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("c"), list); cs.Policies[0].Version != next || !old.own.closed {
 		t.Error("want the next cycle on the new version, and the old one closed")
+	}
+}
+
+// A pod that waits for one policy doesn't keep the replaced versions of others in memory.
+func TestWaitingPodKeepsOwnVersions(t *testing.T) {
+	for _, state := range []fwk.CycleState{framework.NewCycleState(), groupState(framework.NewCycleState())} {
+		own, other := entryOf(testVersion(t, "own", "", abi.Filter)), &Entry{Name: "other", Suspend: true}
+		replaced := weak.Make(other)
+		h, _, _ := testHost(own)
+		h.cycles.Swap(NewActiveSet(2, []*Entry{own, other}))
+		cs := h.cycles.Begin(state, "berth", hosttest.Pod("waits"), hosttest.Nodes("n0"))
+		cs.Reserved.Store(true)
+		h.cycles.Swap(NewActiveSet(3, []*Entry{own}))
+		h.cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("next"), hosttest.Nodes("n0"))
+		if runtime.GC(); cs.Done.Load() || replaced.Value() != nil {
+			t.Errorf("in a group %t: want the pod to wait and the other policy freed, got ended %t, kept %t", cs.group != nil, cs.Done.Load(), replaced.Value() != nil)
+		}
 	}
 }
 

@@ -151,6 +151,7 @@ func (s *stage) turn(state fwk.PodGroupCycleState, profile string, pod *v1.Pod, 
 	s.open = nil
 	if s.group != nil {
 		s.group.end()
+		s.group.set = nil // its waiting pods would keep the replaced versions of all policies
 	}
 	s.group = g
 	return g
@@ -193,7 +194,7 @@ func (x *Cycles) BeginGroup(state fwk.PodGroupCycleState, profile string, handle
 	s.count++
 	c := &Cycle{
 		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Now: x.world.Clock(), Nodes: len(nodes), Info: info, Pods: pods, Listed: world.ListingFuel(pods) + x.world.GroupFuel(pods[0]), Group: g.id},
-		Cycles: x, Set: g.set, group: g,
+		Cycles: x, Serial: g.set.Serial, group: g,
 	}
 	for _, e := range g.set.Matching(nil, profile, pods[0]) {
 		if !g.set.matchesAll(e, profile, pods[1:]) {
@@ -265,7 +266,7 @@ func (x *Cycles) StartSimulation() {
 
 // EndSimulation ends the cycles of a simulation and goes back to the scheduler's
 // own nodes.
-func (x *Cycles) EndSimulation(set *ActiveSet, handle fwk.Handle) error {
+func (x *Cycles) EndSimulation(handle fwk.Handle) error {
 	nodes, err := handle.SnapshotSharedLister().NodeInfos().List()
 	if err != nil {
 		return err
@@ -276,8 +277,9 @@ func (x *Cycles) EndSimulation(set *ActiveSet, handle fwk.Handle) error {
 		c.End()
 	}
 	s.open = nil
+	set := x.Active.Load()
 	if s.group != nil {
-		s.group.kept = groupMemory{}
+		set, s.group.kept = s.group.set, groupMemory{}
 	}
 	if g := s.group; s.simulating && g != nil && s.own < len(g.cycles) {
 		for _, c := range g.cycles[s.own:] {

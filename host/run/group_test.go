@@ -110,7 +110,7 @@ func TestOwnSimulation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := h.cycles.EndSimulation(first.Set, b.handle); err != nil {
+	if err := h.cycles.EndSimulation(b.handle); err != nil {
 		t.Fatal(err)
 	}
 	if !inner.Done.Load() || !group.Done.Load() {

@@ -235,6 +235,7 @@ func (v *Version) Close() {
 	}
 	v.memo.close()
 	v.pool.close()
+	v.audit.close()
 }
 
 // First makes the first instance, for module.Admit. Nobody else knows the version yet.
