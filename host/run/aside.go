@@ -238,6 +238,7 @@ func (s *asideSession) ask(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 		return err
 	}
 	s.reading.Begin(world.Reading{World: s.v.World, Client: &s.v.Client, Point: p, Pod: pod, Inst: s.Inst})
+	defer s.reading.Begin(world.Reading{}) // or an idle policy would keep the pod
 	call := guest.Call{Point: p, Arg: arg}
 	if !s.v.Desc.Pure {
 		call.Now = s.v.World.Clock().UnixNano()

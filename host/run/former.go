@@ -81,5 +81,6 @@ func (s *session) dismiss(all bool) {
 func (x *views) part() *views {
 	r := x.lock()
 	defer x.mu.Unlock()
+	r.encoder.EndTrials()
 	return &views{records: records{meters: r.meters, memory: r.memory, strings: r.strings, encoder: r.encoder, counts: r.counts, packer: r.packer, versions: new(answers.Versions)}}
 }

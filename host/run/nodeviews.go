@@ -106,6 +106,15 @@ func (x *views) close() {
 	r.versions.Forget()
 }
 
+// endTrials lets go of the pods of simulations, which the version's next pod would do, too.
+func (x *views) endTrials() {
+	r := x.lock()
+	defer x.mu.Unlock()
+	if r.encoder != nil {
+		r.encoder.EndTrials()
+	}
+}
+
 // table is the table of strings of this epoch.
 func (x *views) table() *intern.Table {
 	r := x.lock()

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
@@ -334,4 +335,34 @@ func (x *arena) reader(memory []byte, reads func(g *goGuest, read readFunc) erro
 		})
 	}
 	return Part{Cp: x.cp, scene: &x.cycle.Scene, state: new(uint32)}
+}
+
+// Nor does it keep the pods of a simulation, or the last pod that it was asked about in the queue.
+func TestTriedPodsNotKept(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: brittle})
+	gate := newCluster(t, settings{nodes: 1, wasm: gateGuest}).versions[0]
+	victim, gated := hosttest.PodOn("n0", "tenant", "victim", nil), hosttest.Pod("gated")
+	deleted := map[string]weak.Pointer[v1.Pod]{victim.Name: weak.Make(victim), gated.Name: weak.Make(gated)}
+
+	state, pod, simulated := framework.NewCycleState(), hosttest.Pod("preemptor"), framework.NewNodeInfo(victim)
+	simulated.SetNode(x.nodes[0].Node())
+	if _, s := x.plugin.PreFilter(t.Context(), state, pod, x.nodes); !s.IsSuccess() {
+		t.Fatal(s)
+	}
+	if s := x.plugin.Filter(t.Context(), state.Clone(), pod, simulated); !s.IsSuccess() {
+		t.Fatal(s)
+	}
+	if f := gate.AskAside(abi.PreEnqueue, gated, nil, func(*guest.Result) {}); f != nil {
+		t.Fatal(f)
+	}
+	x.host.cycles.EndAttempt()
+	x.host.awake.Round()
+	runtime.GC()
+	for name, pod := range deleted {
+		if pod.Value() != nil {
+			t.Errorf("want %s freed, got it kept", name)
+		}
+	}
+	runtime.KeepAlive(x)
+	runtime.KeepAlive(gate)
 }

@@ -20,8 +20,8 @@ import (
 // policies keep their instances, views, answers and code while all of them together
 // take no more than restBytes: a cluster with a few policies never waits for one to
 // start. Beyond that the largest rest first, and among similar ones those that were asked
-// longest ago. They give all of it back, and the next pod brings it back. Only an unread
-// index of the cluster's pods or nodes always goes: see world.Client.Tidy.
+// longest ago. They give all of it back, and the next pod brings it back. Only caches of
+// pods always go: see Version.tidy.
 const (
 	RestAfter = time.Minute
 	restBytes = 64 << 20
@@ -96,7 +96,7 @@ func (a *Awake) round() (news []*Version) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for v, x := range a.versions {
-		v.Client.Tidy()
+		v.tidy()
 		_, calls, ok := v.Aside.look()
 		now := useless
 		if v.asked.Swap(false) || !ok || calls != x.calls {
@@ -116,6 +116,13 @@ func (a *Awake) round() (news []*Version) {
 		}
 	}
 	return news
+}
+
+// tidy drops the caches that would keep deleted pods in memory for as long as no pod comes.
+func (v *Version) tidy() {
+	v.Client.Tidy()
+	v.views.endTrials()
+	v.isolatedViews.endTrials()
 }
 
 // What is known of a version's use so far.
