@@ -5,6 +5,7 @@ package policy
 import (
 	"regexp"
 	"regexp/syntax"
+	"strings"
 
 	"k8s.io/kube-openapi/pkg/validation/spec"
 	"k8s.io/kube-openapi/pkg/validation/strfmt"
@@ -25,15 +26,20 @@ func (c *schemaChecker) pattern(field string, v any) {
 	if c.steps > MaxPatternSteps {
 		return
 	}
+	steps := classSteps * (strings.Count(text, `\p`) + strings.Count(text, `\P`))
 	parsed, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
 		c.fail(field, "%s", clip.OneLine(err.Error()))
-		return
+	} else {
+		steps = max(steps, patternSteps(parsed))
 	}
-	if c.steps += patternSteps(parsed); c.steps > MaxPatternSteps {
+	if c.steps += steps; c.steps > MaxPatternSteps {
 		c.fail(field, "want patterns of at most %d steps in all, got more", MaxPatternSteps)
 	}
 }
+
+// classSteps are the least for a Unicode class, which is slow to parse and may leave no trace in the result. [measured] 40,000 took 4 seconds.
+const classSteps = 100
 
 var (
 	ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z]*i`)

@@ -247,6 +247,9 @@ type effort struct {
 	steps    map[string]int // by pattern, for each byte
 }
 
+// quotingSteps are the least for a byte that a pattern or a format checks: their errors repeat the whole text.
+const quotingSteps = 50
+
 func (e *effort) add(s *spec.Schema, v any) {
 	if s == nil {
 		return
@@ -267,7 +270,9 @@ func (e *effort) add(s *spec.Schema, v any) {
 	}
 	switch v := v.(type) {
 	case string:
-		e.matching += e.stepsOf(s.Pattern) * (1 + len(v))
+		if s.Pattern != "" || s.Format != "" {
+			e.matching += max(e.stepsOf(s.Pattern), quotingSteps) * (1 + len(v))
+		}
 	case map[string]any:
 		e.addFields(s, v)
 	case []any:

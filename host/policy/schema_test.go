@@ -129,6 +129,22 @@ func TestMatchingBounded(t *testing.T) {
 	}
 }
 
+// Patterns of few steps can still be slow to parse, and their errors large.
+func TestSimplePatternsBounded(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"[" + strings.Repeat(`\pC`, 80) + `\s\S]`: "steps in all",
+		strings.Repeat(`\PC`, 80) + "(":           "steps in all",
+		"y":                                       "steps to match texts",
+	} {
+		schema := object{"type": "object", "additionalProperties": object{"allOf": slices.Repeat(list{object{"pattern": pattern}}, 100)}}
+		var problems Problems
+		errors.As(CheckConfig(schema, object{"a": strings.Repeat("x", 100_000)}), &problems)
+		if !slices.ContainsFunc(problems, func(p Problem) bool { return strings.Contains(p.Message, want) }) {
+			t.Errorf("%.20s: want the error %q, got %.200v", pattern, want, problems)
+		}
+	}
+}
+
 // Each of these patterns would take 5 MiB in the library, and stay there.
 func TestPatternsNotKept(t *testing.T) {
 	var patterns list
