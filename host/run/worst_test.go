@@ -291,7 +291,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	for i := range 500 {
 		invalid = append(invalid, fmt.Sprint("-", i))
 	}
-	x.keys[abi.ReadObjects] = append(x.keys[abi.ReadObjects], "v1/nodes\x00\x00"+strings.Repeat("a", 250)+"/k in ("+strings.Join(invalid, ",")+")")
+	x.keys[abi.ReadObjects] = append(x.keys[abi.ReadObjects], "v1/nodes\x00\x00"+strings.Repeat("a", 250)+"/k in ("+strings.Join(invalid, ",")+")", "v1/nodes\x00\x00"+strings.Repeat("(", 4000))
 	x.keys[abi.ReadState] = []string{"k", "none"}
 	x.keys[abi.ReadDataSet] = []string{"few\x00", "many\x00", "many\x00node-1", "few\x00none", "none"}
 	x.keys[abi.ReadAggregate] = []string{"namespace\x00a", "none"}

@@ -38,7 +38,7 @@ func (r *Reading) query(text string) (query, error) {
 		return anyObject, nil
 	}
 	parts := strings.Count(text, ",") + 1
-	if err := r.pay(1, int64(parts)*fuel.Selector+int64(len(text))*fuel.SelectorByte); err != nil {
+	if err := r.pay(1, int64(max(parts, strings.Count(text, "(")))*fuel.Selector+int64(len(text))*fuel.SelectorByte); err != nil {
 		return query{}, err
 	}
 	x := &r.Client.queries
