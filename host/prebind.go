@@ -49,7 +49,7 @@ func preBinds(cs *run.CycleState) bool {
 // say otherwise.
 func askPreFlight(cs *run.CycleState, i int) (work bool, _ *fwk.Status) {
 	cp := cs.Policies[i]
-	if cp.Version == nil || !cp.Points[abi.PreBind] {
+	if !cp.Asked(abi.PreBind) {
 		return false, nil
 	}
 	if !cp.Points[abi.PreBindPreFlight] {

@@ -71,7 +71,7 @@ type roomEnd struct {
 // make asks the policies in order. The first that nominates a node or evicts pods ends the chain.
 // Unschedulable goes on to the next, and UnschedulableAndUnresolvable ends it with nothing done.
 func (r *room) make(t roomTalk) roomEnd {
-	makes := func(cp *run.CyclePolicy) bool { return cp.Version != nil && cp.Points[r.point] }
+	makes := func(cp *run.CyclePolicy) bool { return cp.Asked(r.point) }
 	if first := slices.IndexFunc(r.cs.Policies, makes); first >= 0 {
 		cp, cohort := r.cs.Policies[first], r.cohort()
 		if wait := r.host.makesRoomLater(cp, r.cs.About(), cohort); wait != nil {

@@ -200,5 +200,11 @@ func (cp *CyclePolicy) ForgivesError(p abi.Point, said guest.Verdict) bool {
 	return ignored
 }
 
+// Asked says whether the policy is asked at a point. After an ignored error in PreFilter it lacks its state,
+// so it is left out wherever its failure policy allows that.
+func (cp *CyclePolicy) Asked(p abi.Point) bool {
+	return cp.Version != nil && cp.Points[p] && (!cp.forgiven || Rules[p].told || !cp.Ignores(p, nil))
+}
+
 // leave notes why the policy is ignored: the first reason in a cycle is told.
 func (cp *CyclePolicy) leave(why string) { cp.left.CompareAndSwap(nil, &why) }

@@ -132,10 +132,10 @@ func (x Part) filter(ni fwk.NodeInfo, slot uint32, resident bool) (guest.Verdict
 		cp.askedAt(abi.Filter).Add(1)
 		return *cp.rejected, nil
 	}
+	if f := cp.failed.Load(); f != nil { // also where its answer is known
+		return guest.Verdict{}, f
+	}
 	if !resident {
-		if f := cp.failed.Load(); f != nil { // without waiting for the instance
-			return guest.Verdict{}, f
-		}
 		t := x.talk(abi.Filter)
 		defer t.end()
 		cp.askedAt(abi.Filter).Add(1)

@@ -100,7 +100,7 @@ func (cs *CycleState) Reserve(assumed *v1.Pod, node func() (fwk.NodeInfo, error)
 	}
 	cs.passReserve()
 	for i, cp := range cs.Policies {
-		if f := cp.failed.Load(); cp.Version != nil && cp.Points[abi.Reserve] && (f == nil || !f.Strict) {
+		if f := cp.failed.Load(); cp.Asked(abi.Reserve) && (f == nil || !f.Strict) {
 			cp.undo.Store(cp.Points[abi.Unreserve]) // also after a fault: what it did before that is to be undone
 		}
 		status := cs.Ask(i, abi.Reserve, func(t *Talk) (status *fwk.Status, err error) {

@@ -66,7 +66,7 @@ func (set *scoreSet) recall(known bool, stale []answers.Stale) {
 	for k := range set.policies {
 		ps := &set.policies[k]
 		var table *answers.Table
-		if known && ps.cp.known.row != nil {
+		if known && ps.cp.recalls() {
 			ps.row, table = ps.cp.known.row, &ps.cp.known.row.Table
 			ps.chunk.begin(ps.cp, abi.Score)
 		}
@@ -90,6 +90,9 @@ func (set *scoreSet) recall(known bool, stale []answers.Stale) {
 		}
 	}
 }
+
+// recalls says whether the memo's scores count. A policy that has failed stays silent.
+func (cp *CyclePolicy) recalls() bool { return cp.known.row != nil && cp.failed.Load() == nil }
 
 // unseen notes that a node can't be shown: it gets the least, whatever the others have.
 func (ps *policyScores) unseen(pos int, ni fwk.NodeInfo) {
@@ -188,14 +191,14 @@ func (x *Cycles) PreScore(state fwk.CycleState, nodes []fwk.NodeInfo) *fwk.Statu
 	}
 	set, joined := &scoreSet{scene: &cs.Scene, nodes: nodes, made: x.world.Clock(), policies: make([]policyScores, 0, len(cs.Policies))}, !cs.changed
 	for i, cp := range cs.Policies {
-		if cp.Version == nil || !cp.Points[abi.Score] {
+		if !cp.Asked(abi.Score) {
 			continue
 		}
 		skip, status := cs.preScore(i, nodes)
 		if status != nil {
 			return status
 		}
-		if joined = joined && !skip && cp.known.row != nil; !skip {
+		if joined = joined && !skip && cp.recalls(); !skip {
 			set.add(cp, cs.states[i])
 		}
 	}

@@ -83,7 +83,7 @@ func (t *Talk) end() {
 // ask asks the policy if it has the point, as say does, and is what the pod gets for it. An
 // error of say is a fault of the policy.
 func (x Part) ask(p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Status {
-	if x.Cp.Version == nil || !x.Cp.Points[p] {
+	if !x.Cp.Asked(p) {
 		return nil
 	}
 	if f := x.Cp.failed.Load(); f != nil && !Rules[p].told { // without waiting for the instance

@@ -51,6 +51,9 @@ func (brittle) PreFilterBegin(_ *berth.Cycle, pod berth.Pod) *berth.Status {
 	if is(pod, "skips") {
 		return berth.Skip()
 	}
+	if is(pod, "errs") {
+		return berth.Error("a read was refused")
+	}
 	return nil
 }
 

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"testing"
+
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/hosttest"
+)
+
+// After an ignored error in PreFilter, a policy is asked only where its rule must hold.
+func TestSilentAfterError(t *testing.T) {
+	for fields, want := range map[string]fwk.Code{
+		"failurePolicy: Ignore":                                   fwk.Success,
+		"failurePolicy: Ignore\nfailurePolicies: {reserve: Fail}": fwk.Error,
+	} {
+		x := newCluster(t, settings{nodes: 1, wasm: brittle, fields: fields})
+		x.nodes = hosttest.Nodes("n0")
+		x.place(0, "team", "reserve")
+		state, pod := framework.NewCycleState(), hosttest.PodOn("", "team", "p", map[string]string{"style": "errs"})
+		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+		if s := x.plugin.PreScore(t.Context(), state, pod, x.nodes); !s.IsSkip() {
+			t.Errorf("%s: want no scores, got %v", fields, s)
+		}
+		got := StateOf(state).Reserve(pod, func() (fwk.NodeInfo, error) { return x.nodes[0], nil })
+		if crashed := StateOf(state).Policies[0].failed.Load() != nil; got.Code() != want || crashed != (want == fwk.Error) {
+			t.Errorf("%s: want %s at reserve, got %v, and a crash: %t", fields, want, got, crashed)
+		}
+	}
+}
+
+// What a failed policy has answered in earlier attempts doesn't count either.
+func TestSilentCache(t *testing.T) {
+	x, pod := newCluster(t, settings{nodes: 20, wasm: purePools, memo: 8, fields: "failurePolicy: Ignore"}), hosttest.ClusterPod("a", "a")
+	for _, fails := range []bool{false, true} {
+		state, rejected, scored := framework.NewCycleState(), 0, 0
+		if x.plugin.PreFilter(t.Context(), state, pod, x.nodes); fails {
+			StateOf(state).Policies[0].giveUp(guest.Unfit(errSlow))
+		}
+		for _, ni := range x.nodes {
+			if x.plugin.Filter(t.Context(), state, pod, ni).IsRejected() {
+				rejected++
+			}
+		}
+		x.plugin.PreScore(t.Context(), state, pod, x.nodes)
+		for _, ni := range x.nodes {
+			token, _ := x.plugin.Score(t.Context(), state, pod, ni)
+			scored += len(x.plugin.RawScores(token))
+		}
+		if (rejected == 0) != fails || (scored == 0) != fails {
+			t.Errorf("failed %t: want answers only without a failure, got %d rejections and %d scores", fails, rejected, scored)
+		}
+	}
+}
