@@ -33,7 +33,7 @@ type Desk struct {
 	excuses    Retries // see Excuse
 	Hearings   hearings
 	Questions  questions
-	asking     locked.Value[pace.Budget] // seconds of calls under the queue's lock
+	asking     locked.Value[lockTime]
 	backlog    backlog
 	floors     *floors
 	suspects   suspects

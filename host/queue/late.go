@@ -11,6 +11,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -123,6 +124,24 @@ func (d *Desk) WakeIfGone(pod *v1.Pod) {
 // that takes new memory from the system may need 20 ms. [measured: queue_lock_ms]
 const LockWait = time.Millisecond
 
+// lockTime is the seconds of calls under the queue's lock, and the policies that share them. Those that match no
+// pod get no part, or two hundred idle ones would leave a busy one next to nothing.
+type lockTime struct {
+	pace.Budget
+	askers map[string]bool // in the minute that began at since
+	since  time.Time
+	before int // their number in the minute before
+}
+
+// parts notes that a policy is asked, and is how many of all share the time. One part stays free for a policy that is seldom asked.
+func (t *lockTime) parts(policy string, now time.Time, all int) int {
+	if now.Sub(t.since) >= time.Minute {
+		t.before, t.askers, t.since = len(t.askers), map[string]bool{}, now
+	}
+	t.askers[policy] = true
+	return min(max(len(t.askers), t.before)+1, all)
+}
+
 // AtOnce asks a retained version while the queue's lock is held, unless it or all policies together have
 // used up their time. If the call takes longer than LockWait it goes on, and its answer is coming.
 //
@@ -132,10 +151,11 @@ func (d *Desk) AtOnce(v *run.Version, p abi.Point, pod *v1.Pod) (a Answer, comin
 	all := d.asking.Lock()
 	defer d.asking.Unlock()
 	begun, most := time.Now(), run.LockBurst.Seconds()
+	policies := all.parts(v.Name, begun, d.cycles.Active.Load().Asides)
 	if all.Spent(begun, most, run.LockShare) || d.floors.busy() {
 		return Answer{}, nil, false
 	}
-	if ask := v.AtOnce(d.cycles.Active.Load().Asides, p, pod); ask != nil {
+	if ask := v.AtOnce(policies, p, pod); ask != nil {
 		a, coming, ok = d.await(v, ask)
 	}
 	all.UsedAt = time.Now()

@@ -172,6 +172,22 @@ func TestQueueWalksAway(t *testing.T) {
 	}
 }
 
+// Policies that nobody asks take no part of the queue's time.
+func TestIdlePoliciesTakeNoTime(t *testing.T) {
+	var lock lockTime
+	for _, c := range []struct {
+		minute    time.Duration
+		policy    string
+		all, want int
+	}{
+		{0, "a", 1, 1}, {0, "a", 200, 2}, {0, "b", 200, 3}, {0, "c", 200, 4}, {0, "a", 3, 3}, {1, "a", 200, 4}, {2, "a", 200, 2},
+	} {
+		if got := lock.parts(c.policy, hosttest.Now.Add(c.minute*time.Minute), c.all); got != c.want {
+			t.Errorf("%+v: got %d parts", c, got)
+		}
+	}
+}
+
 // While late answers have their processors, the queue waits for no call.
 func TestQueueAsksNobodyWhileBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
