@@ -66,6 +66,9 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 	}
 	if problem != nil {
 		m.Logger.Error(problem, "Use last-good copy", "policy", d.Name, "source", d.Key)
+		if good != nil { // its module may work at the next start
+			m.retireIfForbidden(d)
+		}
 		if good == nil && d.Policy == nil { // the next try costs no compiling
 			err = fmt.Errorf("%w; %w: %w", err, source.ErrUnread, problem)
 		}

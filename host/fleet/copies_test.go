@@ -3,6 +3,7 @@
 package fleet
 
 import (
+	"errors"
 	"testing"
 
 	"k8s.io/client-go/kubernetes/fake"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 )
@@ -29,5 +31,21 @@ func TestRetireIfForbidden(t *testing.T) {
 		if got, err := m.storedCopy(d); err != nil || (got != nil) != stays {
 			t.Errorf("%q: want the copy to stay: %t, got %v, %v", rules, stays, got, err)
 		}
+	}
+}
+
+// A copy whose module can't be loaded now may work at the next start, when policy.yaml can't be read.
+func TestUnloadableCopyRetired(t *testing.T) {
+	m, _ := testManager(t, klog.Logger{})
+	m.Mods.Check = func(*policy.Policy, string) error { return errors.New("no signature") }
+	stored := store.Copy{Key: "p", Policy: hosttest.Policy(t, "p", evicts), Module: []byte("module")}
+	m.store, m.copies = store.New(store.Options{Client: fake.NewClientset()}), locked.New([]store.Copy{stored})
+	d := &source.Document{Key: "p", Policy: hosttest.Policy(t, "p", "weight: 2")}
+	m.peek().add(d)
+	if v, _ := m.lastGood(d, errors.New("broken")); v != nil {
+		t.Fatal("want no version, got one")
+	}
+	if got, err := m.storedCopy(d); err != nil || got != nil {
+		t.Errorf("want the copy retired, got %v, %v", got, err)
 	}
 }
