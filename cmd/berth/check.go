@@ -167,13 +167,9 @@ func (c *checker) folder(ctx context.Context, dir string) error {
 		}
 		found := false
 		for _, e := range entries {
-			inside := filepath.Join(dir, e.Name())
-			if _, err := os.Stat(filepath.Join(inside, source.PolicyFile)); err != nil || strings.HasPrefix(e.Name(), ".") {
-				continue
-			}
-			found = true
-			if err := c.folder(ctx, inside); err != nil {
-				c.problem(inside, err)
+			if doc, ok := source.ReadEntry(dir, e.Name()); ok {
+				found, doc.Key = true, "" // messages name it by its path
+				c.document(ctx, filepath.Join(dir, e.Name()), doc)
 			}
 		}
 		if found {

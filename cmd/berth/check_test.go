@@ -115,6 +115,8 @@ func TestCheckManifests(t *testing.T) {
 	}{
 		{"right", good, exitOK, ok},
 		{"list", list, exitOK, ok},
+		{"list with a resource", list + "- {apiVersion: berth.dev/v1alpha1, kind: SchedulerPolicy, metadata: {name: b, uid: u}, spec: {weight: 2, module: {configMap: {name: gone}}}, status: {}}\n", exitProblem,
+			"-: schedulerpolicy/b: module: want configmap/gone in the same file, got none\n" + ok},
 		{"several objects", "apiVersion: v1\nkind: Namespace\nmetadata: {name: x}\n---\n" + good + "---\n" + good, exitOK, ok + ok},
 		{"a name twice", good + "---\n" + strings.Replace(good, "{name: a,", "{name: b,", 1) + "---\n" +
 			configMapYAML(policyHead+"metadata: {name: a}\n", "{name: c, namespace: x, "+label+"}"), exitProblem,
@@ -175,6 +177,15 @@ func TestCheckFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	berth(t, "", "check", filepath.Join(odd, "policy.yaml")).want(t, exitOK)
+	if err := os.Rename(filepath.Join(odd, "policy.yaml"), filepath.Join(odd, "policy.yml")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.CopyFS(filepath.Join(filepath.Dir(odd), "zones"), os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	if r := berth(t, "", "check", filepath.Dir(odd)).want(t, exitProblem); !strings.Contains(r.out, odd+": want policy.yaml") {
+		t.Errorf("want the folder without a policy.yaml named, got %s", r.out)
+	}
 	r := berth(t, "", "check", dir, filepath.Dir(dir), filepath.Join(dir, "policy.yaml"), module, empty, "no-such-file").want(t, exitProblem)
 	got := strings.Split(strings.TrimSuffix(variable.ReplaceAllString(r.out, "DIGEST"), "\n"), "\n")
 	want := []string{

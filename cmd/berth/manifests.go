@@ -12,6 +12,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/yaml"
 
@@ -41,9 +42,12 @@ func (c *checker) manifests(ctx context.Context, arg string, text []byte) error 
 		case head.APIVersion == policy.APIVersion:
 			found = append(found, source.Assemble("", files{source.PolicyFile: doc}))
 		}
-		maps, err := configMaps(head, doc)
+		maps, resources, err := objectsOf(head, doc)
 		if err != nil {
 			return err
+		}
+		for _, one := range resources {
+			found = append(found, source.FromResource(one))
 		}
 		for _, one := range maps {
 			cm := &v1.ConfigMap{}
@@ -125,34 +129,35 @@ func splitYAML(text []byte) ([][]byte, error) {
 	}
 }
 
-// configMaps are the ConfigMaps of a document: itself, or those in a list.
-func configMaps(head metav1.TypeMeta, doc []byte) ([][]byte, error) {
+// objectsOf is a document that is a ConfigMap, or the ConfigMaps and custom resources in a list.
+func objectsOf(head metav1.TypeMeta, doc []byte) (maps [][]byte, resources []*unstructured.Unstructured, _ error) {
 	switch {
 	case head.APIVersion != "v1":
-		return nil, nil
+		return nil, nil, nil
 	case head.Kind == "ConfigMap":
-		return [][]byte{doc}, nil
+		return [][]byte{doc}, nil, nil
 	case head.Kind != "List" && head.Kind != "ConfigMapList":
-		return nil, nil
+		return nil, nil, nil
 	}
-	var list struct {
-		Items []map[string]any `json:"items"`
+	var list map[string]any
+	if err := utilyaml.Unmarshal(doc, &list); err != nil { // which keeps whole numbers whole
+		return nil, nil, fmt.Errorf("%s: %w", head.Kind, err)
 	}
-	if err := yaml.Unmarshal(doc, &list); err != nil {
-		return nil, fmt.Errorf("%s: %w", head.Kind, err)
-	}
-	var maps [][]byte
-	for _, item := range list.Items {
-		if kind, ok := item["kind"]; ok && kind != "ConfigMap" {
-			continue
+	items, _ := list["items"].([]any)
+	for _, item := range items {
+		fields, _ := item.(map[string]any)
+		switch obj := (&unstructured.Unstructured{Object: fields}); {
+		case obj.GetAPIVersion() == policy.APIVersion:
+			resources = append(resources, obj)
+		case obj.GetKind() == "" || obj.GetKind() == "ConfigMap":
+			one, err := yaml.Marshal(item)
+			if err != nil {
+				return nil, nil, err
+			}
+			maps = append(maps, one)
 		}
-		one, err := yaml.Marshal(item)
-		if err != nil {
-			return nil, err
-		}
-		maps = append(maps, one)
 	}
-	return maps, nil
+	return maps, resources, nil
 }
 
 // configMap checks what isn't in a policy's document.

@@ -67,6 +67,12 @@ func New(maxBytes, maxCount int) *Table {
 	}}
 }
 
+// ForMemory makes a table for instances of so many bytes of memory: each has a copy of
+// the texts, and 8 bytes for each string.
+func ForMemory(memory int64) *Table {
+	return New(int(min(memory/4, MaxBytes)), int(min(memory/64, MaxCount)))
+}
+
 // ID is the id of s, which is added if it is new. It is false when the table is
 // full: the caller starts a new epoch, with a new table and new instances.
 func (t *Table) ID(s string) (uint32, bool) { return t.IDOf("", s) }

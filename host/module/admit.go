@@ -96,7 +96,7 @@ func (m *Module) Try(ctx context.Context, d *abi.Description, p *policy.Policy) 
 		}
 	}()
 	return Admit(d, p, func(config []byte) (_ *guest.Instance, _ *intern.Table, err error) {
-		strings := intern.New(intern.MaxBytes, intern.MaxCount)
+		strings := intern.ForMemory(int64(p.Limits.Memory))
 		in, err = m.Start(ctx, p, config, guest.Options{Strings: strings})
 		return in, strings, err
 	})

@@ -41,3 +41,26 @@ func TestProbeReadsNoCluster(t *testing.T) {
 		t.Errorf("want the next call to read it, got %d reads, %v", reads, err)
 	}
 }
+
+// berth check has the same room for strings as a scheduler.
+func TestTryHasTableOfPolicy(t *testing.T) {
+	a := newAssembly(t, &description)
+	a.imports = []assemblyImport{{"berth", "intern", []byte{i32, i32}, []byte{i32}}}
+	var body []byte
+	for n := range 100 { // 400 KB of different strings
+		body = append(slices.Concat(body, constant(0), constant(int32(3900+n))), 0x10, 0, 0x1a) // call, drop
+	}
+	m, err := load(t, a.with(assemblyFunc{"filter", []byte{i32}, []byte{i32}, append(body, answer(0, 0)...)}).wasm())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for memory, full := range map[string]bool{"1Mi": true, "64Mi": false} {
+		p, err := policy.ParseNamed([]byte("apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\nspec: {limits: {memory: "+memory+", fuel: {base: 50000000}}}\n"), "p")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := m.Try(t.Context(), &description, p); (err != nil) != full {
+			t.Errorf("%s: want the table full: %t, got %v", memory, full, err)
+		}
+	}
+}

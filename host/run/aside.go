@@ -27,7 +27,7 @@ import (
 const AsideFuel = 2_000_000
 
 // All calls under the queue's lock may take LockBurst together, and in the long run
-// LockShare of the time. Each policy that is asked there has an equal part of both,
+// LockShare of the time. Each policy that was asked there lately has an equal part of both,
 // so that none uses up another's.
 const (
 	LockBurst = time.Millisecond
@@ -119,7 +119,7 @@ func (s *asideSession) live(namespace string) error {
 	s.drop()
 	v := s.v
 	metrics.Instances.WithLabelValues(v.Name).Inc()
-	s.strings = newStrings(int64(v.Policy.Limits.Memory))
+	s.strings = intern.ForMemory(int64(v.Policy.Limits.Memory))
 	s.encoder = view.NewEncoder(s.strings, v.Desc.Reads)
 	inst, err := v.startInstance(context.Background(), guest.Options{
 		Strings: s.strings, Budgets: guest.Budgets{Call: AsideFuel}, Log: v.logFor(&s.namespace), Dropped: v.dropped, Read: s.reading.Read,
@@ -283,7 +283,7 @@ func (v *Version) AskAside(p abi.Point, pod *v1.Pod, arg []byte, use func(r *gue
 
 // AtOnce takes the instance for a call that the queue waits for, and ask is AskAside with that instance. It
 // must be called once. It is nil if the call could hold up the queue, which is no fault of anybody's.
-// policies is how many the queue asks.
+// policies is how many share the time.
 func (v *Version) AtOnce(policies int, p abi.Point, pod *v1.Pod) (ask func(use func(r *guest.Result)) *guest.Fault) {
 	a := &v.Aside
 	if Heavy(pod) || !a.mu.TryLock() {

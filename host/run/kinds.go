@@ -66,7 +66,7 @@ func (x *kinds) begin(set *ActiveSet) {
 			reads = append(reads, e.Version.Desc.Reads...)
 		}
 	}
-	x.set, x.strings, x.known = set, newStrings(kindsMemory), map[string]kind{}
+	x.set, x.strings, x.known = set, intern.ForMemory(kindsMemory), map[string]kind{}
 	x.encoder = view.NewEncoder(x.strings, reads)
 }
 

@@ -72,7 +72,7 @@ type nodeView struct {
 func (x *views) begin(reads []string) *intern.Table {
 	r := x.lock()
 	defer x.mu.Unlock()
-	r.begin(newStrings(r.memory), reads)
+	r.begin(intern.ForMemory(r.memory), reads)
 	return r.strings
 }
 
@@ -88,13 +88,19 @@ func (x *views) rest(reads []string) {
 	r := x.lock()
 	defer x.mu.Unlock()
 	r.nodes = nil // a record that was made meanwhile would have no version
+	r.buf, r.spare, r.pod, r.podCycle = nil, nil, nil, 0
 	r.versions.Forget()
 }
 
-// newStrings is a table of strings for instances of so much memory: each has a copy of
-// the texts, and 8 bytes for each string.
-func newStrings(memory int64) *intern.Table {
-	return intern.New(int(min(memory/4, intern.MaxBytes)), int(min(memory/64, intern.MaxCount)))
+// size is what rest gives back of the records, in bytes.
+func (x *views) size() uint64 {
+	r := x.lock()
+	defer x.mu.Unlock()
+	sum := cap(r.buf) + cap(r.spare) + cap(r.pod)
+	for i := range r.nodes {
+		sum += cap(r.nodes[i].packed)
+	}
+	return uint64(sum)
 }
 
 // close drops what may be large.

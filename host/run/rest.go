@@ -175,7 +175,7 @@ func (v *Version) spare() (own, code uint64) {
 	}
 	defer s.unlock()
 	sum, _, _ := v.Aside.look()
-	return sum + s.memory() + v.pool.memory() + v.memo.size(), v.Module.CodeBytes()
+	return sum + s.memory() + v.views.size() + v.isolatedViews.size() + v.pool.memory() + v.memo.size(), v.Module.CodeBytes()
 }
 
 // rest gives back what the version holds, unless it is being asked. The code goes with

@@ -122,6 +122,21 @@ func TestRestIdle(t *testing.T) {
 	}
 }
 
+// The scheduler's own records count for an idle policy, and go when it rests.
+func TestRecordsRest(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, memo: 8})
+	v := x.versions[0]
+	x.mustSchedule(hosttest.ClusterPod("a", "a"), 1, 1)
+	v.views.records.pod = make([]byte, restBytes) // as after a large pod
+	x.host.awake.Round()
+	x.host.awake.Round()
+	x.host.awake.RestIdle(nil)
+	if awakeNow(v) || v.views.size() > 0 {
+		t.Errorf("want it to rest without records, got awake %t and %d bytes", awakeNow(v), v.views.size())
+	}
+	x.mustSchedule(hosttest.ClusterPod("a", "a"), 1, 1)
+}
+
 // A small policy doesn't rest for a large one that was asked after it.
 func TestLargeRestsFirst(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: purePools, memo: 8, policies: 2})

@@ -179,7 +179,7 @@ func (s *Directory) scan(sink Sink, logger klog.Logger) error {
 		gone[key] = true
 	}
 	for _, e := range entries {
-		d, ok := s.read(e.Name())
+		d, ok := ReadEntry(s.root, e.Name())
 		if !ok {
 			continue
 		}
@@ -195,7 +195,7 @@ func (s *Directory) scan(sink Sink, logger klog.Logger) error {
 		sink.Set(d)
 	}
 	for key := range gone {
-		if _, back := s.read(strings.TrimPrefix(key, "file/")); back {
+		if _, back := ReadEntry(s.root, strings.TrimPrefix(key, "file/")); back {
 			continue // it was replaced while it was open, and the old one emptied: another scan follows
 		}
 		delete(s.known, key)
@@ -232,15 +232,15 @@ func (s *Directory) look() [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// read makes the document of an entry of the directory; false if there is
+// ReadEntry makes the document of an entry of a directory of policies; false if there is
 // nothing to say about it.
-func (s *Directory) read(entry string) (Document, bool) {
-	path := filepath.Join(s.root, entry)
+func ReadEntry(root, entry string) (Document, bool) {
+	path := filepath.Join(root, entry)
 	if entry == PolicyFile {
 		// Easily done by mounting one policy's ConfigMap as the directory.
 		return Document{
-			Key: "file/.", Name: KeyName(filepath.Base(s.root)), Seen: time.Now(),
-			Err: fmt.Errorf("want %s, got %s", filepath.Join(s.root, "NAME", PolicyFile), path),
+			Key: "file/.", Name: KeyName(filepath.Base(root)), Seen: time.Now(),
+			Err: fmt.Errorf("want %s, got %s", filepath.Join(root, "NAME", PolicyFile), path),
 		}, true
 	}
 	if hidden(entry) || !isDir(path) {

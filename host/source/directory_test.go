@@ -295,7 +295,7 @@ func TestDirectoryNames(t *testing.T) {
 		root := t.TempDir()
 		write(t, []byte(test.policy), root, test.folder, PolicyFile)
 		write(t, module("a"), root, test.folder, ModuleFile)
-		d, _ := NewDirectory(root).read(test.folder)
+		d, _ := ReadEntry(root, test.folder)
 		if d.Name != test.name || (d.Err == nil) != (test.err == "") || d.Err != nil && !strings.Contains(d.Err.Error(), test.err) {
 			t.Errorf("%.20s: want name %.20s and error %q, got %.20s, %v", test.folder, test.name, test.err, d.Name, d.Err)
 		}
