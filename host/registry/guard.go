@@ -20,6 +20,7 @@ import (
 const (
 	connectTime = 10 * time.Second
 	answerTime  = 15 * time.Second
+	headerBytes = 64 << 10 // of a response. Go allows 10 MB, of which the parser of a challenge makes a gigabyte
 )
 
 // forbidden are the addresses that a registry may not send a guarded client to: this
@@ -36,6 +37,7 @@ func guarded(registry string) *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout = answerTime
 	transport.IdleConnTimeout = answerTime
+	transport.MaxResponseHeaderBytes = headerBytes
 	transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		d := net.Dialer{Timeout: connectTime}
 		if !slices.Contains(own, addr) {

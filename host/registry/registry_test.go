@@ -395,3 +395,18 @@ func TestGuard(t *testing.T) {
 		}
 	}
 }
+
+// The headers of a response take many times their size in memory.
+func TestHeadersBounded(t *testing.T) {
+	r := &fake.Registry{}
+	ref := push(t, serve(t, r)+"/p", module)
+	for size, refused := range map[int]bool{headerBytes / 2: false, 2 * headerBytes: true} {
+		r.Instead = func(w http.ResponseWriter, _ *http.Request) bool {
+			w.Header().Set("Padding", strings.Repeat("x", size))
+			return false
+		}
+		if _, _, err := (&Client{Guard: true}).Pull(t.Context(), ref, most); (err != nil) != refused {
+			t.Errorf("%d bytes: want it refused: %t, got %v", size, refused, err)
+		}
+	}
+}
