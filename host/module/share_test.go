@@ -57,6 +57,29 @@ func TestShareAfterGarbage(t *testing.T) {
 	}
 }
 
+// bulky is compiled code of a quarter of freeCode.
+type bulky struct{ engine.Module }
+
+func (bulky) Rest()            {}
+func (bulky) CodeBytes() int64 { return freeCode / 4 }
+
+// The code of closed modules isn't in Go's heap, so loads have it collected.
+func TestClosedCodeCollected(t *testing.T) {
+	wasm, before := newAssembly(t, &description).wasm(), forcedCollections()
+	closedCode.Store(0)
+	for range 11 {
+		m, err := Load(t.Context(), wasm, Options{Engine: newEngine(t)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.compiled = bulky{m.compiled}
+		_ = m.Close()
+	}
+	if got := forcedCollections() - before; got != 2 {
+		t.Errorf("want a collection after every fifth module, got %d for eleven", got)
+	}
+}
+
 func TestCollectionsPause(t *testing.T) {
 	collect(t.Context())
 	next := collections.next
