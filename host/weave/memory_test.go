@@ -15,7 +15,11 @@ import (
 func repeated(code string, perFunction, size int) []byte {
 	uleb := func(n int) string { return string(binary.AppendUvarint(nil, uint64(n))) }
 	sized := func(s string) string { return uleb(len(s)) + s }
-	body := sized("\x00" + strings.Repeat(code, perFunction) + "\x0b")
+	locals := "\x00"
+	if strings.Contains(code, "\x21") { // local.set
+		locals = "\x01\x19\x7f"
+	}
+	body := sized(locals + strings.Repeat(code, perFunction) + "\x0b")
 	n := min(size/(len(body)+1)-1, weave.DefaultLimits().Functions)
 	return []byte("\x00asm\x01\x00\x00\x00" +
 		"\x01" + sized("\x01\x60\x00\x00") +
@@ -34,6 +38,13 @@ func allocated() int64 {
 // Weaving takes memory in the scheduler's own process: at most so much, whatever the module is
 // made of, and if nothing is collected.
 func TestWeavingMemory(t *testing.T) {
+	nest := func(loops int) string { // each of them hands on what the innermost sets
+		var sets []byte
+		for i := range byte(25) {
+			sets = append(sets, 0x21, i)
+		}
+		return strings.Repeat("\x03\x40", loops) + string(sets) + strings.Repeat("\x0b", loops)
+	}
 	for _, test := range []struct {
 		name, code  string
 		perFunction int
@@ -42,6 +53,8 @@ func TestWeavingMemory(t *testing.T) {
 		{"ifs", "\x41\x00\x04\x40\x05\x0b", 4000},
 		{"fills", "\x41\x00\x41\x00\x41\x00\xfc\x0b\x00", 10000},
 		{"loops", "\x03\x40\x0b", 500},
+		{"nested loops", nest(32), 16},
+		{"too many loops", nest(43000), 1},
 		{"calls", "\x10\x00", 60000},
 		{"growing", "\x41\x00\x40\x00\x1a", 10000},
 		{"detours", "\xa6", 100000},

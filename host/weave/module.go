@@ -90,8 +90,9 @@ type module struct {
 	bodies    [][]byte
 
 	globalTypes []byte
-	mutable     int64    // globals
-	moreTypes   [][]byte // results of the block types that rewriting needs
+	mutable     int64             // globals
+	moreTypes   [][]byte          // results of the block types that rewriting needs
+	byResults   map[string]uint32 // types without parameters
 }
 
 // parse reads a module and checks everything but its function bodies.

@@ -321,7 +321,7 @@ func (p *planner) endLoop(f frame) {
 	p.plan.charges[f.charge].units += p.ahead[f.level].most
 	p.ahead = p.ahead[:f.level]
 	p.loops = p.loops[:len(p.loops)-1]
-	if n := len(p.loops); n > 0 {
+	if n := len(p.loops); n > 0 && p.plan.loops <= p.m.limits.Loops { // else it is refused, and each loop would get a list
 		outer := &p.frames[p.loops[n-1]]
 		outer.calls = outer.calls || f.calls
 		for _, l := range f.sets {
