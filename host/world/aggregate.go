@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/view"
 )
@@ -37,6 +38,7 @@ type aggregates struct {
 	members  sync.Map                   // see assumedRequests
 	reserved sync.Map                   // UID → reservation, also while no policy counts: one may come while the pod waits
 
+	counting            sync.Mutex // one new declaration at a time; before changing
 	changing            sync.Mutex // who uses what, and the watches; before mu
 	pods, nodes, offers watch
 
@@ -57,6 +59,15 @@ type tally struct {
 	sums    map[string]map[string]*sum // by aggregate, value
 	domains domainCounts
 	offered sets.Set[string] // resources that a node or a DeviceClass had
+
+	// Fresh are the names and counts that are being filled. They have only the pods of this round so far.
+	fresh sets.Set[any]
+	round int
+}
+
+// has says whether a pod belongs in a sum or a count yet.
+func (t *tally) has(declared any, c counted) bool {
+	return c.round == t.round || !t.fresh.Has(declared)
 }
 
 func newTally() tally {
@@ -72,6 +83,7 @@ type counted struct {
 	requests map[string]int64
 	node     string
 	assumed  bool // no event said yet that it has a node
+	round    int  // see tally.fresh
 }
 
 // sum is what the pods of one value come to.
@@ -126,15 +138,58 @@ func (a *aggregates) use(w *World, names []string) {
 	if len(names) == 0 {
 		return
 	}
-	t := a.change()
-	defer a.changed(w)
-	for _, name := range names {
-		if t.users[name]++; t.users[name] > 1 {
-			continue
+	a.declare(w, func(t *tally) {
+		for _, name := range names {
+			if t.users[name]++; t.users[name] == 1 {
+				t.sums[name] = map[string]*sum{}
+				t.fresh.Insert(name)
+			}
 		}
-		t.sums[name] = map[string]*sum{}
-		for _, c := range t.pods {
-			t.count(name, c, 1)
+	})
+}
+
+// countedAtOnce is how many pods are added to new sums before the lock is given back. Each pod's Reserve needs it,
+// and 100,000 pods take seconds.
+const countedAtOnce = 64
+
+// declare has add note new sums or counts as fresh, and fills them. Nobody reads them before it returns.
+func (a *aggregates) declare(w *World, add func(t *tally)) {
+	a.counting.Lock()
+	defer a.counting.Unlock()
+	t := a.change()
+	t.fresh = sets.New[any]()
+	if add(t); len(t.fresh) == 0 {
+		a.changed(w)
+		return
+	}
+	t.round++
+	a.changed(w)
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	n := 0
+	for uid, c := range t.pods { // pods that come or change meanwhile are of this round
+		if c.round != t.round {
+			c.round = t.round
+			t.pods[uid] = c
+			t.countFresh(c)
+		}
+		if n++; n%countedAtOnce == 0 {
+			a.mu.Unlock()
+			runtime.Gosched()
+			a.mu.Lock()
+		}
+	}
+}
+
+func (t *tally) countFresh(c counted) {
+	t.domains.place(c.pod.UID, c.node, true)
+	for declared := range t.fresh {
+		switch declared := declared.(type) {
+		case string:
+			t.count(declared, c, 1)
+		case abi.PodCount:
+			t.domains.count(declared, c, 1)
 		}
 	}
 }
@@ -327,6 +382,7 @@ func (a *aggregates) put(c counted) {
 		}
 	}
 	t.take(c.pod.UID)
+	c.round = t.round
 	t.pods[c.pod.UID] = c
 	t.countAll(c, 1)
 }
@@ -349,11 +405,19 @@ func (t *tally) take(uid types.UID) {
 
 func (t *tally) countAll(c counted, sign int64) {
 	for name := range t.sums {
-		t.count(name, c, sign)
+		if t.has(name, c) {
+			t.count(name, c, sign)
+		}
 	}
 	t.domains.place(c.pod.UID, c.node, sign > 0)
+	t.countInDomains(c, int(sign))
+}
+
+func (t *tally) countInDomains(c counted, sign int) {
 	for name := range t.domains.users {
-		t.domains.count(name, c, int(sign))
+		if t.has(name, c) {
+			t.domains.count(name, c, sign)
+		}
 	}
 }
 

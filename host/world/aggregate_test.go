@@ -5,6 +5,9 @@ package world
 import (
 	"context"
 	"fmt"
+	"maps"
+	"runtime"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/informers"
@@ -306,5 +310,50 @@ func TestSumOfReplacedPod(t *testing.T) {
 	}
 	if got := pods("x"); got != int64(0) {
 		t.Errorf("pods of the team that had the old one: want 0, got %v", got)
+	}
+}
+
+// New sums and counts are filled a few pods at a time. Pods and nodes that change meanwhile count once.
+func TestCountedWhileChanging(t *testing.T) {
+	const pods = 200 * countedAtOnce
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that both goroutines take turns, also on a busy machine
+	w, _ := testWorld(&hosttest.Handle{})
+	a, byZone := &w.Aggregates, abi.PodCount{Label: "app", By: "zone"}
+	a.use(w, []string{"namespace"})
+	a.useCounts(w, []abi.PodCount{{Label: "other", By: "zone"}})
+	move := func(zone int) { a.seenNode(st.MakeNode().Name("n").Label("zone", fmt.Sprint(zone)).Obj(), false) }
+	put := func(i int) {
+		a.put(counted{pod: st.MakePod().Namespace("a").UID(fmt.Sprint(i)).Label("app", "x").Obj(), node: "n"})
+	}
+	move(0)
+	for i := range pods {
+		put(i)
+	}
+	var done atomic.Bool
+	go func() {
+		a.use(w, []string{"label/app"})
+		a.useCounts(w, []abi.PodCount{byZone})
+		done.Store(true)
+	}()
+	partial, zone := 0, 0
+	for i := 0; !done.Load(); i++ {
+		put(i % pods)
+		a.remove(types.UID(fmt.Sprint((i + pods/2) % pods)))
+		put((i + pods/2) % pods)
+		a.mu.RLock()
+		s, counted := a.tally.sums["label/app"]["x"], a.tally.domains.pods[byZone][podKind{"a", "x"}]["0"]
+		if s != nil && s.pods > pods/4 && s.pods < pods {
+			partial++
+		}
+		a.mu.RUnlock()
+		if counted > 0 && zone == 0 {
+			zone = 1
+			move(zone)
+		}
+		runtime.Gosched()
+	}
+	sum, counts := a.tally.sums["label/app"]["x"].pods, a.tally.domains.pods[byZone][podKind{"a", "x"}]
+	if partial == 0 || sum != pods || !maps.Equal(counts, map[string]int{fmt.Sprint(zone): pods}) {
+		t.Errorf("want the lock in between, and %d pods in zone %d, got it %d times, a sum of %d and %v", pods, zone, partial, sum, counts)
 	}
 }

@@ -41,31 +41,26 @@ func (a *aggregates) useCounts(w *World, counts []abi.PodCount) {
 	if len(counts) == 0 {
 		return
 	}
-	t := a.change()
-	defer a.changed(w)
-	d := &t.domains
-	if d.users == nil {
-		d.users, d.pods = map[abi.PodCount]int{}, map[abi.PodCount]map[podKind]map[string]int{}
-		d.nodes, d.values = map[string]*v1.Node{}, map[string]map[string]int{}
-		for uid, c := range t.pods {
-			d.place(uid, c.node, true)
+	a.declare(w, func(t *tally) {
+		d := &t.domains
+		if d.users == nil {
+			d.users, d.pods = map[abi.PodCount]int{}, map[abi.PodCount]map[podKind]map[string]int{}
+			d.nodes, d.values = map[string]*v1.Node{}, map[string]map[string]int{}
 		}
-	}
-	for _, c := range counts {
-		if d.users[c]++; d.users[c] > 1 {
-			continue
-		}
-		if d.values[c.By] == nil {
-			d.values[c.By] = map[string]int{}
-			for _, node := range d.nodes {
-				d.value(c.By, node, 1)
+		for _, c := range counts {
+			if d.users[c]++; d.users[c] > 1 {
+				continue
 			}
+			if d.values[c.By] == nil {
+				d.values[c.By] = map[string]int{}
+				for _, node := range d.nodes {
+					d.value(c.By, node, 1)
+				}
+			}
+			d.pods[c] = map[podKind]map[string]int{}
+			t.fresh.Insert(c)
 		}
-		d.pods[c] = map[podKind]map[string]int{}
-		for _, p := range t.pods {
-			d.count(c, p, 1)
-		}
-	}
+	})
 }
 
 // dropCounts ends the use of a version.
@@ -111,9 +106,7 @@ func (a *aggregates) seenNode(obj any, gone bool) {
 	}
 	recount := func(sign int) {
 		for uid := range d.on[node.Name] {
-			for c := range d.users {
-				d.count(c, a.tally.pods[uid], sign)
-			}
+			a.tally.countInDomains(a.tally.pods[uid], sign)
 		}
 		for by := range d.values {
 			d.value(by, d.nodes[node.Name], sign)
