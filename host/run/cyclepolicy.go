@@ -31,7 +31,7 @@ type CyclePolicy struct {
 	group    *groupPart     // the same version in the cycle of the pod's group; nil if there is none
 	prepared bool           // it was its turn in PreFilter, and it didn't reject the pod at a node
 	skip     bool           // PreFilter said Skip: no Filter, AddPod, RemovePod
-	forgiven bool           // PreFilter said Error, and is ignored: see Asked
+	out      bool           // PreFilter said Error, so it lacks its state, and no point has Fail
 	rejected *guest.Verdict // PreFilter said Unschedulable without a state
 
 	hadRow weak.Pointer[row] // see forget

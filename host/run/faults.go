@@ -200,10 +200,10 @@ func (cp *CyclePolicy) ForgivesError(p abi.Point, said guest.Verdict) bool {
 	return ignored
 }
 
-// Asked says whether the policy is asked at a point. After an ignored error in PreFilter it lacks its state,
-// so it is left out wherever its failure policy allows that.
+// Asked says whether the policy is asked at a point. One that is left out after an error in PreFilter
+// is only told how the attempt ends.
 func (cp *CyclePolicy) Asked(p abi.Point) bool {
-	return cp.Version != nil && cp.Points[p] && (!cp.forgiven || Rules[p].told || !cp.Ignores(p, nil))
+	return cp.Version != nil && cp.Points[p] && (!cp.out || Rules[p].told)
 }
 
 // leave notes why the policy is ignored: the first reason in a cycle is told.

@@ -115,7 +115,7 @@ func (cs *CycleState) preFilter(i int, nodes []fwk.NodeInfo) (_ *fwk.Status, set
 		case verdict.Code == abi.Success:
 			return nil, nil
 		case verdict.Code == abi.Skip, t.Cp.ForgivesError(abi.PreFilter, verdict):
-			cp.skip, cp.forgiven = true, verdict.Code == abi.Error
+			cp.skip, cp.out = true, verdict.Code == abi.Error && !cp.needed(InCycles)
 			return nil, nil
 		case verdict.Code != abi.Error && *t.state == 0:
 			cp.rejected = &verdict

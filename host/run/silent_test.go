@@ -12,7 +12,7 @@ import (
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
-// After an ignored error in PreFilter, a policy is asked only where its rule must hold.
+// After an ignored error in PreFilter, a policy is left out, unless its rule must hold at some point.
 func TestSilentAfterError(t *testing.T) {
 	for fields, want := range map[string]fwk.Code{
 		"failurePolicy: Ignore":                                   fwk.Success,
@@ -23,8 +23,8 @@ func TestSilentAfterError(t *testing.T) {
 		x.place(0, "team", "reserve")
 		state, pod := framework.NewCycleState(), hosttest.PodOn("", "team", "p", map[string]string{"style": "errs"})
 		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
-		if s := x.plugin.PreScore(t.Context(), state, pod, x.nodes); !s.IsSkip() {
-			t.Errorf("%s: want no scores, got %v", fields, s)
+		if s := x.plugin.PreScore(t.Context(), state, pod, x.nodes); s.IsSkip() != (want == fwk.Success) {
+			t.Errorf("%s: want scores only if the policy is asked, got %v", fields, s)
 		}
 		got := StateOf(state).Reserve(pod, func() (fwk.NodeInfo, error) { return x.nodes[0], nil })
 		if crashed := StateOf(state).Policies[0].failed.Load() != nil; got.Code() != want || crashed != (want == fwk.Error) {
