@@ -66,9 +66,6 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 	}
 	if problem != nil {
 		m.Logger.Error(problem, "Use last-good copy", "policy", d.Name, "source", d.Key)
-		if good != nil { // its module may work at the next start
-			m.retireIfForbidden(d)
-		}
 		if good == nil && d.Policy == nil { // the next try costs no compiling
 			err = fmt.Errorf("%w; %w: %w", err, source.ErrUnread, problem)
 		}
@@ -83,7 +80,7 @@ func (m *Manager) revive(c *store.Copy) (_ *run.Version, why, err error) {
 	if rules != nil {
 		shared, err := m.Mods.get(m.Ctx, c.Module, c.ModuleDigest, c.Policy)
 		if err != nil {
-			return nil, nil, err
+			return nil, mayBeForbidden(c, rules), err // it may load at the next start
 		}
 		defer m.Mods.put(shared)
 		if why := module.CheckRights(shared.Desc, c.ModuleDigest, c.Policy, rules); why != nil {
@@ -124,21 +121,23 @@ func (m *Manager) forgetCopy(key string, uid types.UID) {
 }
 
 // retireIfForbidden retires the copy from before a restart, unless the newest policy.yaml surely allows it.
-// Its module isn't loaded, so it is taken to need all its permissions.
 func (m *Manager) retireIfForbidden(d *source.Document) {
 	rules := m.policies.RLock().known[d.Key].rules
 	m.policies.RUnlock()
 	if rules == nil {
 		return
 	}
-	lost := func(p policy.Permission) bool { return !rules.Allows(p) }
-	c, err := m.storedCopy(d)
-	if c != nil {
-		err = module.CheckRights(&abi.Description{}, c.ModuleDigest, c.Policy, rules)
-	}
-	if err != nil || c != nil && slices.ContainsFunc(c.Policy.Permissions, lost) {
+	if c, err := m.storedCopy(d); err != nil || c != nil && mayBeForbidden(c, rules) != nil {
 		m.retireCopy(d.Key)
 	}
+}
+
+// mayBeForbidden is module.CheckRights for a copy whose module isn't loaded, and is therefore taken to need all its permissions.
+func mayBeForbidden(c *store.Copy, rules *policy.Policy) error {
+	if slices.ContainsFunc(c.Policy.Permissions, func(p policy.Permission) bool { return !rules.Allows(p) }) {
+		return errors.New("policy.yaml: spec.permissions: want all that the version had, got fewer")
+	}
+	return module.CheckRights(&abi.Description{}, c.ModuleDigest, c.Policy, rules)
 }
 
 // saveCopy keeps the version that decides as the last good one.
