@@ -10,6 +10,7 @@ import (
 	goio "io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,9 +39,9 @@ policy.yaml strictly and loads the module under the policy's limits. It checks t
 permissions, the data sets and the config, and calls the module's describe, configure,
 filter and score with an empty pod and no nodes.
 
-Each FILE is a policy.yaml, YAML with ConfigMaps, or a module. The module of a
-policy.yaml is in the same folder, or you name it with --module. A DIR holds policy.yaml
-and the module, or folders that do. - is YAML on standard input.
+Each FILE is a policy.yaml, YAML with ConfigMaps and SchedulerPolicies, or a module. The
+module of a policy.yaml is in the same folder, or you name it with --module. A DIR holds
+policy.yaml and the module, or folders that all do. - is YAML on standard input.
 
 A module alone is checked with the default limits, all permissions that it asks for, and
 no config. If it needs a config, the command warns that it didn't call filter and score.
@@ -165,14 +166,17 @@ func (c *checker) folder(ctx context.Context, dir string) error {
 		if err != nil {
 			return err
 		}
-		found := false
-		for _, e := range entries {
-			if doc, ok := source.ReadEntry(dir, e.Name()); ok {
-				found, doc.Key = true, "" // messages name it by its path
-				c.document(ctx, filepath.Join(dir, e.Name()), doc)
-			}
+		isPolicy := func(e os.DirEntry) bool {
+			_, err := os.Stat(filepath.Join(dir, e.Name(), source.PolicyFile))
+			return err == nil && !strings.HasPrefix(e.Name(), ".")
 		}
-		if found {
+		if slices.ContainsFunc(entries, isPolicy) {
+			for _, e := range entries {
+				if doc, ok := source.ReadEntry(dir, e.Name()); ok {
+					doc.Key = "" // messages name it by its path
+					c.document(ctx, filepath.Join(dir, e.Name()), doc)
+				}
+			}
 			return nil
 		}
 	}

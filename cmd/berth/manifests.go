@@ -147,7 +147,7 @@ func objectsOf(head metav1.TypeMeta, doc []byte) (maps [][]byte, resources []*un
 	for _, item := range items {
 		fields, _ := item.(map[string]any)
 		switch obj := (&unstructured.Unstructured{Object: fields}); {
-		case obj.GetAPIVersion() == policy.APIVersion:
+		case obj.GetAPIVersion() == policy.APIVersion && obj.GetKind() == policy.Kind:
 			resources = append(resources, obj)
 		case obj.GetKind() == "" || obj.GetKind() == "ConfigMap":
 			one, err := yaml.Marshal(item)
