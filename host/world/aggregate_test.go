@@ -357,3 +357,16 @@ func TestCountedWhileChanging(t *testing.T) {
 		t.Errorf("want the lock in between, and %d pods in zone %d, got it %d times, a sum of %d and %v", pods, zone, partial, sum, counts)
 	}
 }
+
+// The first count knows on which nodes the pods of earlier sums are.
+func TestFirstCountAfterSums(t *testing.T) {
+	w, _ := testWorld(&hosttest.Handle{})
+	a, byZone := &w.Aggregates, abi.PodCount{Label: "app", By: "zone"}
+	a.use(w, []string{"namespace"})
+	a.put(counted{pod: st.MakePod().Namespace("a").UID("p").Label("app", "x").Obj(), node: "n"})
+	a.useCounts(w, []abi.PodCount{byZone})
+	a.seenNode(st.MakeNode().Name("n").Label("zone", "z").Obj(), false)
+	if got := a.tally.domains.pods[byZone][podKind{"a", "x"}]; got["z"] != 1 {
+		t.Errorf("want one pod in zone z, got %v", got)
+	}
+}
