@@ -87,6 +87,8 @@ type Cache struct {
 	memory *semaphore.Weighted // of MemoryBytes
 	modest atomic.Uint64       // how often half of it or less was asked for
 
+	discarded atomic.Int64 // see Discarded
+
 	mu   sync.Mutex
 	busy map[string]*sync.Mutex // by entry; they stay: one a module
 	kept map[string]int         // entries whose code is nowhere else, and of how many modules
@@ -138,12 +140,18 @@ func (c *Cache) Close() error {
 // takes the compiler too long or too much memory. The end of ctx ends the child. The
 // module is an engine.Rester.
 func (c *Cache) Compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, error) {
-	code, err := c.compile(ctx, wasm, opts)
+	code, size, err := c.compile(ctx, wasm, opts)
 	if err != nil {
 		return nil, err
 	}
-	entry := c.entry(wasm, opts)
-	return &module{cache: c, entry: entry, opts: opts, code: code, bytes: folderSize(entry)}, nil
+	return &module{cache: c, entry: c.entry(wasm, opts), opts: opts, code: code, bytes: size}, nil
+}
+
+var _ engine.Discarder = (*Cache)(nil)
+
+// Discarded implements engine.Discarder.
+func (c *Cache) Discarded(most int64) bool {
+	return c.discarded.Load() > most && c.discarded.Swap(0) > most
 }
 
 // entry is the folder of a module.
@@ -151,32 +159,32 @@ func (c *Cache) entry(wasm []byte, opts engine.CompileOptions) string {
 	return filepath.Join(c.opts.Dir, c.key(wasm, opts))
 }
 
-func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, error) {
+func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, int64, error) {
 	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("compile: %w", err)
+		return nil, 0, fmt.Errorf("compile: %w", err)
 	}
 	entry := c.entry(wasm, opts)
 	unlock := c.lock(entry)
 	defer unlock()
 
 	e := Event{Result: Compiled}
-	m, err := c.load(ctx, wasm, opts, entry)
+	m, size, err := c.load(ctx, wasm, opts, entry)
 	switch {
 	case err == nil:
 		c.observe(Event{Result: Hit})
-		return m, nil
+		return m, size, nil
 	case errors.Is(err, errBroken):
 		e.Result = Rebuilt
 		if err := c.remove(entry); err != nil {
-			return nil, fmt.Errorf("compile cache: %w", err)
+			return nil, 0, fmt.Errorf("compile cache: %w", err)
 		}
 	case !errors.Is(err, os.ErrNotExist):
 		c.observe(Event{Result: Refused})
-		return nil, err
+		return nil, 0, err
 	}
 	e.Took, e.Memory, err = c.build(ctx, wasm, opts, entry)
 	if err == nil {
-		m, err = c.load(ctx, wasm, opts, entry)
+		m, size, err = c.load(ctx, wasm, opts, entry)
 	}
 	if err != nil {
 		e.Result = Refused
@@ -187,7 +195,7 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 	}
 	e.Bytes, e.Evicted = c.trim(entry)
 	c.observe(e)
-	return m, err
+	return m, size, err
 }
 
 func (c *Cache) observe(e Event) {

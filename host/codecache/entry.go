@@ -78,40 +78,40 @@ func seal(entry string) error {
 	return os.WriteFile(filepath.Join(entry, sumsFile), text, 0o600)
 }
 
-// load makes a module of an entry; wasm is its module, or nil for the one that is there.
+// load makes a module of an entry; wasm is its module, or nil for the one that is there. size is that of both, unpacked.
 // The error is errBroken, or os.ErrNotExist if there is no entry.
-func (c *Cache) load(ctx context.Context, wasm []byte, opts engine.CompileOptions, entry string) (engine.Module, error) {
+func (c *Cache) load(ctx context.Context, wasm []byte, opts engine.CompileOptions, entry string) (_ engine.Module, size int64, _ error) {
 	if _, err := os.Lstat(entry); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	list, err := sums(filepath.Join(entry, "code"))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errBroken, err)
+		return nil, 0, fmt.Errorf("%w: %w", errBroken, err)
 	}
 	now, err := json.Marshal(list)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if then, err := os.ReadFile(filepath.Join(entry, sumsFile)); err != nil || !bytes.Equal(now, then) {
-		return nil, fmt.Errorf("%w: its files aren't what its sums say", errBroken)
+		return nil, 0, fmt.Errorf("%w: its files aren't what its sums say", errBroken)
 	}
 	at, done, err := c.unpacked(entry)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errBroken, err)
+		return nil, 0, fmt.Errorf("%w: %w", errBroken, err)
 	}
 	defer done()
 	own, err := os.ReadFile(filepath.Join(at, moduleFile))
 	if err != nil || wasm != nil && !bytes.Equal(own, wasm) || wasm == nil && c.entry(own, opts) != entry {
-		return nil, fmt.Errorf("%w: its module isn't there", errBroken)
+		return nil, 0, fmt.Errorf("%w: its module isn't there", errBroken)
 	}
 	m, err := c.Load(ctx, own, opts, filepath.Join(at, "code"))
 	if errors.Is(err, engine.ErrCode) {
-		return nil, fmt.Errorf("%w: %w", errBroken, err)
+		return nil, 0, fmt.Errorf("%w: %w", errBroken, err)
 	}
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	used := time.Now()
 	_ = os.Chtimes(entry, used, used) // else it is removed sooner than it should be
-	return m, nil
+	return m, int64(len(own)) + folderSize(filepath.Join(at, "code")), nil
 }

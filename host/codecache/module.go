@@ -80,8 +80,15 @@ func (m *module) Rest() {
 	if m.code == nil || m.instances > 0 || !m.cache.keep(m.entry) {
 		return
 	}
-	_ = m.code.Close() // there is no instance
+	_ = m.discard() // there is no instance
+}
+
+// discard closes the code and lets go of it: records of pods keep closed versions reachable.
+func (m *module) discard() error {
+	code := m.code
 	m.code = nil
+	defer m.cache.discarded.Add(m.bytes)
+	return code.Close()
 }
 
 // CodeBytes implements engine.Rester.
@@ -106,9 +113,7 @@ func (m *module) Close() error {
 		m.cache.unkeep(m.entry)
 		return nil
 	}
-	code := m.code
-	m.code = nil // it has the decoded module, and records of pods keep closed versions reachable
-	return code.Close()
+	return m.discard()
 }
 
 // instance tells its module when it is closed.
@@ -145,7 +150,7 @@ func (c *Cache) unkeep(entry string) {
 
 // wake loads the code of a module that rests.
 func (c *Cache) wake(ctx context.Context, m *module) (engine.Module, error) {
-	code, err := c.load(ctx, nil, m.opts, m.entry)
+	code, _, err := c.load(ctx, nil, m.opts, m.entry)
 	if err != nil {
 		return nil, err
 	}

@@ -69,6 +69,27 @@ func TestModuleRests(t *testing.T) {
 	}
 }
 
+// Code counts with its unpacked size, whether it rests or is closed.
+func TestDiscardedCode(t *testing.T) {
+	c, _ := open(t, Options{Dir: filepath.Join(t.TempDir(), "cache")})
+	var size int64
+	for _, rests := range []bool{true, false} { // the second finds a packed entry
+		compiled, err := c.Compile(t.Context(), answering(7), engine.CompileOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := compiled.(*module)
+		if rests {
+			size = m.CodeBytes()
+			m.Rest()
+		}
+		_ = m.Close()
+		if c.Discarded(size) || !c.Discarded(size-1) || c.Discarded(0) {
+			t.Errorf("rests %t: want %d bytes discarded once, got a module of %d", rests, size, m.bytes)
+		}
+	}
+}
+
 // Closed versions of a policy stay reachable for a while. Their code doesn't.
 func TestClosedModuleHasNoCode(t *testing.T) {
 	c, _ := open(t, Options{Dir: filepath.Join(t.TempDir(), "cache")})

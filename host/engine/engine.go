@@ -102,6 +102,13 @@ type Module interface {
 	Close() error
 }
 
+// Discarder is an Engine that counts the code which its modules give back. Only a garbage
+// collection unmaps that code, and its size causes none.
+type Discarder interface {
+	// Discarded says whether that was more than so many bytes since it last said so.
+	Discarded(most int64) bool
+}
+
 // Rester is a Module whose code needn't stay in memory while it has no instance.
 type Rester interface {
 	Module

@@ -63,7 +63,7 @@ func Load(ctx context.Context, wasm []byte, opts Options) (*Module, error) {
 	}
 	m := &Module{Info: *info}
 	m.Section = bytes.Clone(info.Section)
-	collectCode(ctx)
+	collectCode(ctx, opts.Engine)
 	if m.compiled, err = opts.Engine.Compile(ctx, info.woven, engine.CompileOptions{Host: hostFuncs}); err != nil {
 		return nil, lineError{err} // a validator's message has several
 	}
@@ -79,10 +79,7 @@ func (e lineError) Error() string { return clip.OneLine(e.error.Error()) }
 func (e lineError) Unwrap() error { return e.error }
 
 // Close frees the compiled code. Instances must be closed before.
-func (m *Module) Close() error {
-	closedCode.Add(m.CodeBytes())
-	return m.compiled.Close()
-}
+func (m *Module) Close() error { return m.compiled.Close() }
 
 // Rest gives the compiled code back until the next instance, if there is none now and
 // the engine keeps code elsewhere.

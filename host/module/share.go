@@ -6,9 +6,9 @@ import (
 	"context"
 	"runtime/debug"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/weave"
 )
 
@@ -22,8 +22,8 @@ const (
 	freeGarbage = 32 << 20
 	// freeRefused is the size of a module that can't leave more if weaving refuses it.
 	freeRefused = 512 << 10
-	// freeCode is how much code of closed modules may wait for the next ordinary collection. Only a collection
-	// unmaps it, and its size causes none. [measured] 18 loads of a module of 8 KB took 2 GiB.
+	// freeCode is how much code of closed modules may wait for the next ordinary collection.
+	// [measured] 18 loads of a module of 8 KB took 2 GiB.
 	freeCode = 128 << 20
 	// collectPause is how many times as long as a collection took the next one waits.
 	collectPause = 9
@@ -53,13 +53,9 @@ var collections struct {
 	next time.Time
 }
 
-// closedCode is the bytes of the modules that were closed since collectCode last collected.
-var closedCode atomic.Uint64
-
-// collectCode comes before more code is mapped.
-func collectCode(ctx context.Context) {
-	if closedCode.Load() > freeCode {
-		closedCode.Store(0)
+// collectCode comes before an engine maps more code.
+func collectCode(ctx context.Context, e engine.Engine) {
+	if d, ok := e.(engine.Discarder); ok && d.Discarded(freeCode) {
 		collect(ctx)
 	}
 }

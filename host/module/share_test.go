@@ -57,26 +57,26 @@ func TestShareAfterGarbage(t *testing.T) {
 	}
 }
 
-// bulky is compiled code of a quarter of freeCode.
-type bulky struct{ engine.Module }
+// discarding is an engine whose modules have given back so much code.
+type discarding struct {
+	engine.Engine
+	bytes int64
+}
 
-func (bulky) Rest()            {}
-func (bulky) CodeBytes() int64 { return freeCode / 4 }
+func (d discarding) Discarded(most int64) bool { return d.bytes > most }
 
 // The code of closed modules isn't in Go's heap, so loads have it collected.
 func TestClosedCodeCollected(t *testing.T) {
-	wasm, before := newAssembly(t, &description).wasm(), forcedCollections()
-	closedCode.Store(0)
-	for range 11 {
-		m, err := Load(t.Context(), wasm, Options{Engine: newEngine(t)})
+	for bytes, want := range map[int64]uint32{freeCode: 0, freeCode + 1: 1} {
+		before := forcedCollections()
+		m, err := Load(t.Context(), newAssembly(t, &description).wasm(), Options{Engine: discarding{newEngine(t), bytes}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.compiled = bulky{m.compiled}
 		_ = m.Close()
-	}
-	if got := forcedCollections() - before; got != 2 {
-		t.Errorf("want a collection after every fifth module, got %d for eleven", got)
+		if got := forcedCollections() - before; got != want {
+			t.Errorf("%d bytes: want %d collections, got %d", bytes, want, got)
+		}
 	}
 }
 
