@@ -35,6 +35,8 @@ type moduleCache struct {
 	Check  func(p *policy.Policy, digest string) error // whether the module may be used
 	mu     sync.Mutex
 	Mods   map[ModuleKey]*SharedModule
+
+	lingering map[string]*time.Timer // by the key of a policy
 }
 
 // get loads a module and asks it what it is, or takes it from the cache. The
@@ -97,10 +99,26 @@ func (c *moduleCache) forget(s *SharedModule) {
 	}
 }
 
-// linger keeps a module for a while though no version uses it: one will be tried soon.
-func (c *moduleCache) linger(s *SharedModule) {
+// linger keeps a module for a while though no version uses it: one will be tried soon. It takes the
+// place of the policy's last one, or each update would add its code.
+func (c *moduleCache) linger(key string, s *SharedModule) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	s.Refs++
-	c.mu.Unlock()
-	time.AfterFunc(2*lastReload, func() { c.put(s) })
+	if c.lingering == nil {
+		c.lingering = map[string]*time.Timer{}
+	}
+	if last := c.lingering[key]; last != nil && last.Stop() {
+		last.Reset(0)
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(2*lastReload, func() {
+		c.put(s)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.lingering[key] == timer {
+			delete(c.lingering, key)
+		}
+	})
+	c.lingering[key] = timer
 }

@@ -32,7 +32,7 @@ func (m *Manager) build(ctx context.Context, key string, wasm []byte, digest str
 		v = m.newVersion(key, shared, p, config)
 		if err := m.provide(ctx, v); err != nil {
 			if errors.As(err, new(*data.Unready)) {
-				m.Mods.linger(shared)
+				m.Mods.linger(key, shared)
 			}
 			return nil, nil, err
 		}
