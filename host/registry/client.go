@@ -3,6 +3,7 @@
 package registry
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -30,7 +31,7 @@ type Client struct {
 
 // repository is where a reference leads. What comes back of ref is a tag, a digest or
 // empty.
-func (c *Client) repository(ref string) (*remote.Repository, error) {
+func (c *Client) repository(ctx context.Context, ref string) (*remote.Repository, error) {
 	named, err := reference.ParseNamed(ref)
 	if err != nil {
 		return nil, fmt.Errorf("want HOST/REPOSITORY:TAG or HOST/REPOSITORY@sha256:DIGEST, got %q", ref)
@@ -44,7 +45,7 @@ func (c *Client) repository(ref string) (*remote.Repository, error) {
 	}
 	client := http.DefaultClient
 	if c.Guard {
-		client = guarded(at.Registry)
+		client = guarded(ctx, at.Registry)
 	}
 	return &remote.Repository{
 		Reference:        at,

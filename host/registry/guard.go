@@ -28,8 +28,9 @@ const (
 var forbidden = auth.DefaultBlockedRealmPrefixes()
 
 // guarded is a client for one registry. Registries send their clients elsewhere for
-// modules and tokens, and who runs one may not be who runs this process.
-func guarded(registry string) *http.Client {
+// modules and tokens, and who runs one may not be who runs this process. Its connections
+// end with pull: a server that doesn't read can keep one of HTTP/2, and its request, for ever.
+func guarded(pull context.Context, registry string) *http.Client {
 	var own []string
 	if fixed(registry) {
 		own = []string{registry, registry + ":443", registry + ":80"}
@@ -43,7 +44,11 @@ func guarded(registry string) *http.Client {
 		if !slices.Contains(own, addr) {
 			d.Control = checkAddress // once the name is an address: a check before that could be fooled
 		}
-		return d.DialContext(ctx, network, addr)
+		conn, err := d.DialContext(ctx, network, addr)
+		if err == nil {
+			context.AfterFunc(pull, func() { _ = conn.Close() })
+		}
+		return conn, err
 	}
 	return &http.Client{Transport: transport}
 }

@@ -3,6 +3,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -27,16 +28,19 @@ var (
 // a tag or a digest; the one that it returns has the digest. The error is a
 // [ContentError] if the registry isn't at fault.
 func (c *Client) Pull(ctx context.Context, ref string, most int) (wasm []byte, digested string, err error) {
-	repo, err := c.repository(ref)
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	repo, err := c.repository(ctx, ref)
 	if err != nil {
 		return nil, "", err
 	}
 	if repo.Reference.Reference == "" {
 		return nil, "", fmt.Errorf("want a tag or a digest after the repository, got %q", ref)
 	}
+	failed := func(err error) error { return problem(repo, cmp.Or(ctx.Err(), err)) } // its end also closes connections
 	top, manifest, err := pullManifest(ctx, repo, repo.Reference.Reference)
 	if err != nil {
-		return nil, "", problem(repo, err)
+		return nil, "", failed(err)
 	}
 	layer, err := chooseLayer(manifest)
 	if err != nil {
@@ -50,12 +54,12 @@ func (c *Client) Pull(ctx context.Context, ref string, most int) (wasm []byte, d
 	}
 	body, err := repo.Blobs().Fetch(ctx, layer)
 	if err != nil {
-		return nil, "", problem(repo, err)
+		return nil, "", failed(err)
 	}
 	defer func() { _ = body.Close() }() // it was read only
 	data, err := content.ReadAll(body, layer)
 	if err != nil {
-		return nil, "", problem(repo, err)
+		return nil, "", failed(err)
 	}
 	wasm, err = unpack(layer.MediaType, data, most)
 	return wasm, pinned(ref, top.Digest.String()), err

@@ -31,7 +31,7 @@ type config struct {
 // Push stores a module under a reference, whose tag moves there if it has one. It
 // returns the reference with the digest. The annotations are the manifest's.
 func (c *Client) Push(ctx context.Context, ref string, wasm []byte, annotations map[string]string) (string, error) {
-	repo, err := c.repository(ref)
+	repo, err := c.repository(ctx, ref)
 	if err != nil {
 		return "", err
 	}

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -109,7 +110,7 @@ func TestLayout(t *testing.T) {
 // image stores an image of others' making, and returns its digest.
 func image(t *testing.T, host, mediaType string, m any, blobs ...[]byte) ocispec.Descriptor {
 	t.Helper()
-	repo, err := (&Client{}).repository(host + "/other")
+	repo, err := (&Client{}).repository(t.Context(), host+"/other")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -386,7 +387,7 @@ func TestGuard(t *testing.T) {
 	}
 	for name, allowed := range map[string]bool{"localhost": true, "LOCALHOST": false} { // the second is any name that leads here
 		at := strings.Replace(storage.Listener.Addr().String(), "127.0.0.1", name, 1)
-		response, err := guarded(at).Get("http://" + at)
+		response, err := guarded(t.Context(), at).Get("http://" + at)
 		if err == nil {
 			response.Body.Close()
 		}
@@ -408,5 +409,26 @@ func TestHeadersBounded(t *testing.T) {
 		if _, _, err := (&Client{Guard: true}).Pull(t.Context(), ref, most); (err != nil) != refused {
 			t.Errorf("%d bytes: want it refused: %t, got %v", size, refused, err)
 		}
+	}
+}
+
+// A registry keeps no connection beyond the pull.
+func TestConnectionsEndWithPull(t *testing.T) {
+	closed := make(chan struct{}, 1)
+	s := httptest.NewUnstartedServer(http.NotFoundHandler())
+	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateClosed {
+			closed <- struct{}{}
+		}
+	}
+	s.Start()
+	defer s.Close()
+	if _, _, err := (&Client{Guard: true}).Pull(t.Context(), s.Listener.Addr().String()+"/p:1", most); err == nil {
+		t.Fatal("want an error, got none")
+	}
+	select {
+	case <-closed:
+	case <-time.After(answerTime * 2 / 3): // after which an idle one would end by itself
+		t.Error("want the connection closed, got it open")
 	}
 }
