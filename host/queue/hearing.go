@@ -410,10 +410,7 @@ func (d *Desk) helped(of sender, r *hearing, s *speaker) (helped, unsure []*v1.P
 	}
 	pods := d.Rejections.still(name, concerned)
 	v := d.cycles.Active.Load().Version(name)
-	canAsk := v != nil && v.Points[abi.QueueingHint] && v.Retain()
-	if canAsk {
-		defer v.Release()
-	}
+	canAsk := v != nil && v.Points[abi.QueueingHint]
 	took, later := map[sender]time.Duration{}, map[sender][]*v1.Pod{}
 	for _, p := range pods {
 		if d.world.Closed.Load() {
@@ -433,6 +430,10 @@ func (d *Desk) helped(of sender, r *hearing, s *speaker) (helped, unsure []*v1.P
 					if !s.await() {
 						return mayHelp
 					}
+					if !v.Retain() { // for the call only: see answerQuestion
+						return helps
+					}
+					defer v.Release()
 					return d.Hearings.ask(v, p.pod, x)
 				})
 			})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -455,4 +456,26 @@ func TestAudiencesApart(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A hearing doesn't keep a replaced version open. The pods that it hasn't asked about are tried.
+func TestHearingHoldsNoVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := runtest.Entry(runtest.Version(t, "p", "", abi.QueueingHint))
+		h, handle := testHost(e)
+		replace := sync.OnceFunc(e.Version.Release)
+		h.desk.Hearings.ask = func(*run.Version, *v1.Pod, *happening) help {
+			replace()
+			return helpsNot
+		}
+		go h.desk.Waker.Run(t.Context())
+		node := hosttest.Nodes("n")[0].Node()
+		for _, p := range podsOf("team", 3) {
+			h.desk.Rejections.Gate(p, e)
+			h.hear(p, "node/add", nil, node)
+		}
+		if time.Sleep(time.Hour); len(handle.Activated()) != 2 {
+			t.Errorf("want two pods tried without a question, got %v", handle.Activated())
+		}
+	})
 }

@@ -182,15 +182,11 @@ func (d *Desk) await(v *run.Version, ask func(use func(*guest.Result)) *guest.Fa
 	}
 }
 
-// AskLate has a question answered soon, by a version that is retained.
+// AskLate has a question answered soon.
 func (d *Desk) AskLate(q Question) {
-	if d.Questions.add(q) || d.world.Closed.Load() || !q.V.Retain() {
-		return
+	if !d.Questions.add(q) && !d.world.Closed.Load() {
+		d.world.Closing.Go(func() { d.answerLate(q.asker()) })
 	}
-	d.world.Closing.Go(func() {
-		defer q.V.Release()
-		d.answerLate(q.asker())
-	})
 }
 
 // answerLate answers the questions of an asker until there are none. As long as that is
@@ -230,8 +226,13 @@ func (d *Desk) answerLate(of asker) {
 	unpark(true)
 }
 
-// answerQuestion asks the policy, unless it is out: the queue itself sees to that.
+// answerQuestion asks the policy, unless it is out or closed: the queue itself sees to that. A version
+// is retained for the call only. Else each update would leave one to a speaker that waits for its turn.
 func (d *Desk) answerQuestion(q *Question) *lateAnswer {
+	if !q.V.Retain() {
+		return nil
+	}
+	defer q.V.Release()
 	if q.pod == nil {
 		_ = q.V.Aside.Warm() // its next call is a fault
 		return nil

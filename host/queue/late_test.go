@@ -212,6 +212,23 @@ func TestQueueAsksNobodyWhileBusy(t *testing.T) {
 	})
 }
 
+// Questions that wait for their turn don't keep a replaced version open.
+func TestWaitingQuestionHoldsNoVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, _ := testHost()
+		v := runtest.Version(t, "p", "", abi.PreEnqueue)
+		before := h.desk.floors.speaker(v.Name, party{}, party{}, time.Time{})
+		before.await()
+		h.desk.AskLate(Question{V: v})
+		synctest.Wait()
+		if v.Release(); v.Refs.Load() != 0 {
+			t.Errorf("want the version closed, got %d references", v.Refs.Load())
+		}
+		before.leave()
+		h.world.Closing.Wait()
+	})
+}
+
 // To bring thousands of pods back takes milliseconds for each policy, and needs one of the speakers' processors.
 func TestManyPodsNeedProcessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
