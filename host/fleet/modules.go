@@ -50,6 +50,7 @@ func (c *moduleCache) get(ctx context.Context, wasm []byte, digest string, p *po
 	if s := c.Mods[key]; s != nil {
 		s.Refs++
 		c.mu.Unlock()
+		module.CollectCode(ctx, c.engine) // it may rest
 		return s, nil
 	}
 	c.mu.Unlock()

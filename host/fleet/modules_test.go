@@ -7,6 +7,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/berth-scheduler/berth/host/engine"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/module"
+	"github.com/berth-scheduler/berth/host/policy"
 )
 
 // A policy has one module at most that waits for its next try.
@@ -29,4 +34,27 @@ func TestOneModuleLingers(t *testing.T) {
 		time.Sleep(2 * lastReload)
 		want(1, 1, 1, 0)
 	})
+}
+
+// discarding is an engine that counts how often it is asked about the code that was given back.
+type discarding struct {
+	engine.Engine
+	asked int
+}
+
+func (d *discarding) Discarded(int64) bool {
+	d.asked++
+	return false
+}
+
+// A module that another policy has may rest, so a new version maps its code anew.
+func TestSharedModuleCollects(t *testing.T) {
+	e, p := &discarding{}, hosttest.Policy(t, "p", "")
+	c := moduleCache{
+		engine: e, Check: func(*policy.Policy, string) error { return nil },
+		Mods: map[ModuleKey]*SharedModule{{"digest", module.LimitsFor(p)}: {Refs: 1}},
+	}
+	if _, err := c.get(t.Context(), nil, "digest", p); err != nil || e.asked != 1 {
+		t.Errorf("want the engine asked once, got %d times and %v", e.asked, err)
+	}
 }

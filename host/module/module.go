@@ -63,7 +63,7 @@ func Load(ctx context.Context, wasm []byte, opts Options) (*Module, error) {
 	}
 	m := &Module{Info: *info}
 	m.Section = bytes.Clone(info.Section)
-	collectCode(ctx, opts.Engine)
+	CollectCode(ctx, opts.Engine)
 	if m.compiled, err = opts.Engine.Compile(ctx, info.woven, engine.CompileOptions{Host: hostFuncs}); err != nil {
 		return nil, lineError{err} // a validator's message has several
 	}

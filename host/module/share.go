@@ -53,8 +53,8 @@ var collections struct {
 	next time.Time
 }
 
-// collectCode comes before an engine maps more code.
-func collectCode(ctx context.Context, e engine.Engine) {
+// CollectCode comes before an engine maps more code, by Load or for a module that rests.
+func CollectCode(ctx context.Context, e engine.Engine) {
 	if d, ok := e.(engine.Discarder); ok && d.Discarded(freeCode) {
 		collect(ctx)
 	}
