@@ -92,6 +92,7 @@ type Cache struct {
 	mu   sync.Mutex
 	busy map[string]*sync.Mutex // by entry; they stay: one a module
 	kept map[string]int         // entries whose code is nowhere else, and of how many modules
+	open map[string]int         // modules, by entry
 }
 
 // Open returns a cache. The error says why the folder can't be trusted or
@@ -112,7 +113,7 @@ func Open(opts Options) (*Cache, error) {
 	if !children.Load() {
 		opts.InProcess = true
 	}
-	c := &Cache{Storer: opts.Engine, opts: opts, memory: semaphore.NewWeighted(opts.MemoryBytes), busy: map[string]*sync.Mutex{}, kept: map[string]int{}}
+	c := &Cache{Storer: opts.Engine, opts: opts, memory: semaphore.NewWeighted(opts.MemoryBytes), busy: map[string]*sync.Mutex{}, kept: map[string]int{}, open: map[string]int{}}
 	if err := c.openDir(); err != nil {
 		return nil, fmt.Errorf("compile cache: %w", err)
 	}
@@ -144,7 +145,9 @@ func (c *Cache) Compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 	if err != nil {
 		return nil, err
 	}
-	return &module{cache: c, entry: c.entry(wasm, opts), opts: opts, code: code, bytes: size}, nil
+	entry := c.entry(wasm, opts)
+	c.count(c.open, entry, 1)
+	return &module{cache: c, entry: entry, opts: opts, code: code, bytes: size}, nil
 }
 
 var _ engine.Discarder = (*Cache)(nil)

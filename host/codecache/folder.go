@@ -3,6 +3,7 @@
 package codecache
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -121,9 +122,9 @@ func (c *Cache) entries(prefix string) []stored {
 	return list
 }
 
-// trim removes the entries used longest ago until the rest is within the limit. The
-// one that was just made, whose code is in memory, goes last, and those of modules that
-// rest stay.
+// trim removes the entries used longest ago until the rest is within the limit, first those of no
+// open module: one without its entry can't rest. The one that was just made, whose code is in memory,
+// goes last, and those of modules that rest stay.
 func (c *Cache) trim(but string) (size int64, evicted int) {
 	list := slices.DeleteFunc(c.entries(""), func(e stored) bool {
 		return strings.HasPrefix(filepath.Base(e.path), newPrefix)
@@ -132,12 +133,14 @@ func (c *Cache) trim(but string) (size int64, evicted int) {
 		list[i].size = folderSize(list[i].path)
 		size += list[i].size
 	}
-	slices.SortFunc(list, func(a, b stored) int { return a.used.Compare(b.used) })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	slices.SortFunc(list, func(a, b stored) int {
+		return cmp.Or(min(c.open[a.path], 1)-min(c.open[b.path], 1), a.used.Compare(b.used))
+	})
 	if i := slices.IndexFunc(list, func(e stored) bool { return e.path == but }); i >= 0 {
 		list = append(slices.Delete(slices.Clone(list), i, i+1), list[i])
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	for _, e := range list {
 		if size <= c.opts.MaxBytes {
 			break

@@ -109,8 +109,9 @@ func (m *module) Close() error {
 		return nil
 	}
 	m.closed = true
+	m.cache.count(m.cache.open, m.entry, -1)
 	if m.code == nil {
-		m.cache.unkeep(m.entry)
+		m.cache.count(m.cache.kept, m.entry, -1)
 		return nil
 	}
 	return m.discard()
@@ -140,11 +141,12 @@ func (c *Cache) keep(entry string) bool {
 	return true
 }
 
-func (c *Cache) unkeep(entry string) {
+// count changes the number of an entry's modules in kept or open.
+func (c *Cache) count(modules map[string]int, entry string, by int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.kept[entry]--; c.kept[entry] == 0 {
-		delete(c.kept, entry)
+	if modules[entry] += by; modules[entry] == 0 {
+		delete(modules, entry)
 	}
 }
 
@@ -154,6 +156,6 @@ func (c *Cache) wake(ctx context.Context, m *module) (engine.Module, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.unkeep(m.entry)
+	c.count(c.kept, m.entry, -1)
 	return code, nil
 }

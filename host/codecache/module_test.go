@@ -141,3 +141,19 @@ func TestTrimKeeps(t *testing.T) {
 		}
 	}
 }
+
+// The updates of one policy don't take the entry with which another would rest.
+func TestTrimClosedFirst(t *testing.T) {
+	c, l := open(t, Options{Dir: filepath.Join(t.TempDir(), "cache"), InProcess: true})
+	m, err := c.Compile(t.Context(), answering(0), engine.CompileOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.opts.MaxBytes = 4 * l.events[0].Bytes
+	for n := range byte(8) {
+		number(t, c, 1+n)
+	}
+	if m.(*module).Rest(); m.(*module).CodeBytes() != 0 {
+		t.Error("want the code given back, got it kept")
+	}
+}
