@@ -447,7 +447,11 @@ func (s *Store) pruneCopies(ctx context.Context) error {
 		return err
 	}
 	return s.eachCopy(ctx, func(cm *v1.ConfigMap) error {
-		if used[cm.Name] || time.Since(cm.CreationTimestamp.Time) < restAge {
+		if used[cm.Name] {
+			return nil
+		}
+		if time.Since(cm.CreationTimestamp.Time) < restAge {
+			s.queue.AddAfter(task{kind: pruneCopies}, restAge)
 			return nil
 		}
 		return ignoreNotFound(s.client.Delete(ctx, cm.Name, metav1.DeleteOptions{}))
