@@ -22,6 +22,8 @@ func TestOneModuleLingers(t *testing.T) {
 		want := func(refs ...int) {
 			t.Helper()
 			synctest.Wait()
+			c.mu.Lock()
+			defer c.mu.Unlock()
 			if got := []int{older.Refs, newer.Refs, other.Refs, len(c.lingering)}; !slices.Equal(got, refs) {
 				t.Errorf("want references and timers %v, got %v", refs, got)
 			}
