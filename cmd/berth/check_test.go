@@ -117,6 +117,7 @@ func TestCheckManifests(t *testing.T) {
 		{"list", list, exitOK, ok},
 		{"list with a resource", list + "- {apiVersion: berth.dev/v1alpha1, kind: SchedulerPolicy, metadata: {name: b, uid: u}, spec: {weight: 2, module: {configMap: {name: gone}}}, status: {}}\n", exitProblem,
 			"-: schedulerpolicy/b: module: want configmap/gone in the same file, got none\n" + ok},
+		{"items that are no list", good + "---\napiVersion: v1\nkind: List\nitems: 5\n", exitProblem, "-: List: items: want a list, got \"5\"\n"},
 		{"several objects", "apiVersion: v1\nkind: Namespace\nmetadata: {name: x}\n---\n" + good + "---\n" + good, exitOK, ok + ok},
 		{"a name twice", good + "---\n" + strings.Replace(good, "{name: a,", "{name: b,", 1) + "---\n" +
 			configMapYAML(policyHead+"metadata: {name: a}\n", "{name: c, namespace: x, "+label+"}"), exitProblem,

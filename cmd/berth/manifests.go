@@ -143,7 +143,10 @@ func objectsOf(head metav1.TypeMeta, doc []byte) (maps [][]byte, resources []*un
 	if err := utilyaml.Unmarshal(doc, &list); err != nil { // which keeps whole numbers whole
 		return nil, nil, fmt.Errorf("%s: %w", head.Kind, err)
 	}
-	items, _ := list["items"].([]any)
+	items, ok := list["items"].([]any)
+	if !ok && list["items"] != nil {
+		return nil, nil, fmt.Errorf("%s: items: want a list, got %.64q", head.Kind, fmt.Sprint(list["items"]))
+	}
 	for _, item := range items {
 		fields, _ := item.(map[string]any)
 		switch obj := (&unstructured.Unstructured{Object: fields}); {
