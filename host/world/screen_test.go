@@ -4,7 +4,6 @@ package world
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -16,15 +15,11 @@ import (
 // Invented keys don't fill a screen, and real objects stay as they were first read.
 func TestScreenBounded(t *testing.T) {
 	s, long := NewScreen(), strings.Repeat("x", 4000)
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
+	before := hosttest.LiveHeap()
 	for i := range 10 * maxMisses {
 		s.objects(screenKey{name: fmt.Sprint(i, long)}, nil)
 	}
-	runtime.GC()
-	runtime.ReadMemStats(&after)
-	if kept := int64(after.HeapAlloc - before.HeapAlloc); kept > 4<<20 {
+	if kept := hosttest.LiveHeap() - before; kept > 4<<20 {
 		t.Errorf("want at most 4 MiB kept, got %d bytes", kept)
 	}
 	found := (&ownResource{schedulerResource: schedulerResources["v1/pods"], selector: labels.Everything()}).shown(hosttest.Pod("p"))
