@@ -341,7 +341,7 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 	}
 	for i := 0; err == nil && i < len(rest); i++ { // first, so that the copy is never without
 		if _, err = s.client.Create(ctx, rest[i], metav1.CreateOptions{}); apierrors.IsAlreadyExists(err) {
-			err = nil
+			_, err = s.client.Update(ctx, rest[i], metav1.UpdateOptions{}) // it is young again: see restAge
 		}
 	}
 	newest := found && old.Annotations[annotationModule] == c.ModuleDigest && old.Annotations[annotationPolicy] == source.Digest(c.PolicyYAML)
@@ -352,8 +352,7 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 			ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 			defer cancel()
 		}
-		unchanged := &metav1.Preconditions{UID: &old.UID, ResourceVersion: &old.ResourceVersion} // by another leader
-		if err := ignoreNotFound(s.client.Delete(ctx, name, metav1.DeleteOptions{Preconditions: unchanged})); err != nil {
+		if err := s.deleteUnchanged(ctx, old); err != nil { // another leader may have written
 			return err
 		}
 	}
@@ -417,7 +416,7 @@ func (s *Store) patch(ctx context.Context, name, field, key string, value any) e
 	return ignoreNotFound(err)
 }
 
-// restAge is how old the rest of a module must be to be removed: the copy that it
+// restAge is how long ago the rest of a module must have been saved to be removed: the copy that it
 // belongs to may be about to be written.
 const restAge = 4 * requestTimeout
 
@@ -434,11 +433,7 @@ func (s *Store) pruneCopies(ctx context.Context) error {
 			}
 			return nil
 		}
-		// A copy that was written since the list is another matter.
-		err := s.client.Delete(ctx, cm.Name, metav1.DeleteOptions{
-			Preconditions: &metav1.Preconditions{UID: &cm.UID, ResourceVersion: &cm.ResourceVersion},
-		})
-		if ignoreNotFound(err) != nil {
+		if err := s.deleteUnchanged(ctx, cm); err != nil {
 			return err
 		}
 		klog.FromContext(ctx).Info("Copy of a policy removed: its source is gone", "configMap", klog.KObj(cm), "source", c.Key)
@@ -450,12 +445,18 @@ func (s *Store) pruneCopies(ctx context.Context) error {
 		if used[cm.Name] {
 			return nil
 		}
-		if time.Since(cm.CreationTimestamp.Time) < restAge {
+		if saved, _ := time.Parse(time.RFC3339, cm.Annotations[annotationSaved]); time.Since(saved) < restAge {
 			s.queue.AddAfter(task{kind: pruneCopies}, restAge)
 			return nil
 		}
-		return ignoreNotFound(s.client.Delete(ctx, cm.Name, metav1.DeleteOptions{}))
+		return s.deleteUnchanged(ctx, cm)
 	}, stateRest)
+}
+
+// deleteUnchanged fails with a conflict if the ConfigMap was written since it was read.
+func (s *Store) deleteUnchanged(ctx context.Context, cm *v1.ConfigMap) error {
+	unchanged := &metav1.Preconditions{UID: &cm.UID, ResourceVersion: &cm.ResourceVersion}
+	return ignoreNotFound(s.client.Delete(ctx, cm.Name, metav1.DeleteOptions{Preconditions: unchanged}))
 }
 
 func ignoreNotFound(err error) error {

@@ -346,7 +346,9 @@ func TestQuarantine(t *testing.T) {
 
 // A module that is too large for one ConfigMap is kept like others, in several. They go
 // when no copy needs them any more.
-func TestLargeCopy(t *testing.T) {
+func TestLargeCopy(t *testing.T) { synctest.Test(t, largeCopy) }
+
+func largeCopy(t *testing.T) {
 	f := start(t, fake.NewClientset())
 	f.SetLeading(true)
 	noise := make([]byte, 5<<19)
@@ -370,6 +372,7 @@ func TestLargeCopy(t *testing.T) {
 		want    int
 	}{{"a", 2}, {"b", 0}} { // the version before is kept, too
 		f.save(version(keyP, "u", next.version))
+		time.Sleep(restAge)
 		f.do(f.ctx, task{kind: pruneCopies})
 		if got := rests(); got != next.want {
 			t.Errorf("version %s: want %d ConfigMaps with the rest of a module, got %d", next.version, next.want, got)

@@ -169,7 +169,8 @@ func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, 
 		rest = append(rest, &v1.ConfigMap{
 			ObjectMeta: metav1.ObjectMeta{
 				Namespace: namespace, Name: name,
-				Labels: map[string]string{labelManagedBy: managedBy, labelState: stateRest, labelOwner: shortHash(owner)},
+				Labels:      map[string]string{labelManagedBy: managedBy, labelState: stateRest, labelOwner: shortHash(owner)},
+				Annotations: map[string]string{annotationSaved: cm.Annotations[annotationSaved]},
 			},
 			BinaryData: map[string][]byte{source.ModuleFileGz: part},
 		})
