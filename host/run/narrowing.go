@@ -50,6 +50,9 @@ func (x *Cycles) PreFilter(state fwk.CycleState, profile string, pod *v1.Pod, no
 			cs.Cycles.Refused(cs.Cycle, cp) // what lets it take other nodes may help, too
 			allowed = narrow(allowed, set)
 		}
+		if cp.failed.Load() != nil { // or nodes that it accepted earlier would pass, also with Fail at Filter
+			cp.forget()
+		}
 		if cp.shuns() {
 			cs.shunning, filters = append(cs.shunning, cp), true
 		}

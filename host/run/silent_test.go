@@ -8,6 +8,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
 )
@@ -53,6 +54,27 @@ func TestSilentCache(t *testing.T) {
 		}
 		if (rejected == 0) != fails || (scored == 0) != fails {
 			t.Errorf("failed %t: want answers only without a failure, got %d rejections and %d scores", fails, rejected, scored)
+		}
+	}
+}
+
+// With Fail at Filter, no node passes a policy that has failed before, whatever it said of the node earlier.
+func TestFailedAcceptsNothing(t *testing.T) {
+	tiring := func() (*guestModule, error) {
+		return loadGuest("pools", "-X main.pure=yes -X main.tires=yes", engine.NewWazero())
+	}
+	x := newCluster(t, settings{nodes: 20, wasm: tiring, memo: 8, fields: "failurePolicy: Ignore\nfailurePolicies: {filter: Fail}"})
+	pod := hosttest.ClusterPod("a", "a")
+	for _, fails := range []bool{false, false, true} {
+		state, accepted := framework.NewCycleState(), 0
+		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+		for _, ni := range x.nodes {
+			if x.plugin.Filter(t.Context(), state, pod, ni).IsSuccess() {
+				accepted++
+			}
+		}
+		if (accepted == 0) != fails {
+			t.Errorf("failed %t: got %d nodes", fails, accepted)
 		}
 	}
 }

@@ -9,19 +9,24 @@ import "github.com/berth-scheduler/berth/guest-sdk/berth"
 
 var (
 	pure    string // "yes" declares the policy pure
+	tires   string // "yes" adds a PreFilter that crashes in its third call
 	garbage []byte
 )
 
 func main() {}
 
 func init() {
+	var plugin any = &pools{}
+	if tires == "yes" {
+		plugin = &tiring{}
+	}
 	berth.Register(&berth.Policy{
 		Name: "pools", Version: "1", Pure: pure == "yes", Normalize: berth.NormalizeMax,
 		Reads: []berth.Section{
 			berth.PodLabels, berth.PodTolerations, berth.PodResources, berth.PodVolumes,
 			berth.NodeLabels, berth.NodeTaints, berth.NodeResources,
 		},
-	}, &pools{})
+	}, plugin)
 }
 
 type pools struct {
@@ -90,4 +95,17 @@ func (p *pools) Score(_ *berth.Cycle, pod berth.Pod, node berth.Node) (int64, *b
 	}
 	cpu := node.Resource(berth.CPU)
 	return (cpu.Free() - pod.Resource(berth.CPU).Request()) * 1000 / cpu.Allocatable(), nil
+}
+
+type tiring struct {
+	pools
+	calls int
+}
+
+// PreFilter implements berth.PreFilterPlugin.
+func (p *tiring) PreFilter(*berth.Cycle, berth.Pod) (*berth.NodeSet, *berth.Status) {
+	if p.calls++; p.calls == 3 {
+		panic("asked too often")
+	}
+	return nil, nil
 }
