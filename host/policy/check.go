@@ -161,28 +161,6 @@ func (p *Policy) checkFailurePolicies(d *decoder) {
 	}
 }
 
-// Limits of match. It is compared with pods under the queue's lock, and no fuel pays for that.
-const (
-	MaxRequirements = 64   // of a selector
-	MaxMatched      = 1000 // names of a list, and values of a selector in all
-)
-
-// CheckSelector says why a selector of pods or namespaces is too long.
-func CheckSelector(selector labels.Selector) error {
-	requirements, _ := selector.Requirements()
-	if len(requirements) > MaxRequirements {
-		return fmt.Errorf("want at most %d requirements, got %d", MaxRequirements, len(requirements))
-	}
-	values := 0
-	for _, r := range requirements {
-		values += len(r.ValuesUnsorted())
-	}
-	if values > MaxMatched {
-		return fmt.Errorf("want at most %d values, got %d", MaxMatched, values)
-	}
-	return nil
-}
-
 func (p *Policy) checkMatch(d *decoder) {
 	names := func(field string, list []string, valid func(string) []string, want string) {
 		if list != nil && len(list) == 0 {

@@ -8,7 +8,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/berth-scheduler/berth/host/policy"
@@ -60,7 +59,7 @@ func (d *Document) from(kind schema.GroupVersionKind, obj metav1.Object) {
 		}
 	}
 	if value, ok := obj.GetAnnotations()[AnnotationFallbackPodSelector]; ok {
-		selector, err := labels.Parse(value)
+		selector, err := policy.ParseSelector(value)
 		if err != nil {
 			warn("annotation %s: want a label selector, got %.64q", AnnotationFallbackPodSelector, value)
 		} else if err := policy.CheckSelector(selector); err != nil {

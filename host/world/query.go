@@ -3,14 +3,13 @@
 package world
 
 import (
-	"fmt"
 	"strings"
 	"sync"
 
-	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/berth-scheduler/berth/host/fuel"
+	"github.com/berth-scheduler/berth/host/policy"
 )
 
 // maxQueries is how many selectors a version keeps.
@@ -47,7 +46,7 @@ func (r *Reading) query(text string) (query, error) {
 	if q, ok := x.by[text]; ok {
 		return q, nil
 	}
-	selector, err := parseSelector(text)
+	selector, err := policy.ParseSelector(text)
 	if err != nil {
 		return query{}, err
 	}
@@ -57,17 +56,4 @@ func (r *Reading) query(text string) (query, error) {
 	}
 	x.by[text] = q
 	return q, nil
-}
-
-// parseSelector stops at the first invalid value of a list. labels.Parse reports all, in a time that is the square of their number.
-func parseSelector(text string) (labels.Selector, error) {
-	for _, rest := range strings.Split(text, "(")[1:] {
-		list, _, _ := strings.Cut(rest, ")")
-		for value := range strings.SplitSeq(list, ",") {
-			if value = strings.Trim(value, " \t\r\n"); len(content.IsLabelValue(value)) > 0 {
-				return nil, fmt.Errorf("want a valid label value, got %.80q", value)
-			}
-		}
-	}
-	return labels.Parse(text)
 }
