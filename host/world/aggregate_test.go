@@ -341,7 +341,7 @@ func TestCountedWhileChanging(t *testing.T) {
 		a.remove(types.UID(fmt.Sprint((i + pods/2) % pods)))
 		put((i + pods/2) % pods)
 		a.mu.RLock()
-		s, counted := a.tally.sums["label/app"]["x"], a.tally.domains.pods[byZone][podKind{"a", "x"}]["0"]
+		s, counted := a.tally.sums["label/app"]["x"], a.tally.domains.pods[byZone][podKind{"a", "x"}].all()["0"]
 		if s != nil && s.pods > pods/4 && s.pods < pods {
 			partial++
 		}
@@ -352,7 +352,7 @@ func TestCountedWhileChanging(t *testing.T) {
 		}
 		runtime.Gosched()
 	}
-	sum, counts := a.tally.sums["label/app"]["x"].pods, a.tally.domains.pods[byZone][podKind{"a", "x"}]
+	sum, counts := a.tally.sums["label/app"]["x"].pods, a.tally.domains.pods[byZone][podKind{"a", "x"}].all()
 	if partial == 0 || sum != pods || !maps.Equal(counts, map[string]int{fmt.Sprint(zone): pods}) {
 		t.Errorf("want the lock in between, and %d pods in zone %d, got it %d times, a sum of %d and %v", pods, zone, partial, sum, counts)
 	}
@@ -366,7 +366,7 @@ func TestFirstCountAfterSums(t *testing.T) {
 	a.put(counted{pod: st.MakePod().Namespace("a").UID("p").Label("app", "x").Obj(), node: "n"})
 	a.useCounts(w, []abi.PodCount{byZone})
 	a.seenNode(st.MakeNode().Name("n").Label("zone", "z").Obj(), false)
-	if got := a.tally.domains.pods[byZone][podKind{"a", "x"}]; got["z"] != 1 {
+	if got := a.tally.domains.pods[byZone][podKind{"a", "x"}].all(); got["z"] != 1 {
 		t.Errorf("want one pod in zone z, got %v", got)
 	}
 }

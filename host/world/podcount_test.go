@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -110,13 +111,49 @@ func TestPodCounts(t *testing.T) {
 	}
 }
 
+func TestSpread(t *testing.T) {
+	var s spread
+	want, random := map[string]int{}, rand.New(rand.NewPCG(1, 2))
+	for range 10_000 {
+		domain, n := []string{"", "a", "b"}[random.IntN(3)], 1
+		if want[domain] > random.IntN(2) {
+			n = -1
+		}
+		if want[domain] += n; want[domain] == 0 {
+			delete(want, domain)
+		}
+		if s = s.add(domain, n); !maps.Equal(s.all(), want) {
+			t.Fatalf("want %v, got %v", want, s.all())
+		}
+	}
+}
+
+// A module can count by a label that differs for each pod, such as the pod's name in a StatefulSet.
+func TestCountsOfManyKinds(t *testing.T) {
+	const pods, most = 20_000, 150
+	w, _ := testWorld(&hosttest.Handle{})
+	a := &w.Aggregates
+	a.useCounts(w, []abi.PodCount{{Label: "none", By: "zone"}})
+	a.seenNode(st.MakeNode().Name("n").Label("zone", "z").Obj(), false)
+	for i := range pods {
+		a.put(counted{pod: st.MakePod().Namespace("a").UID(fmt.Sprint(i)).Label("name", fmt.Sprint(i)).Obj(), node: "n"})
+	}
+	byName, before := abi.PodCount{Label: "name", By: "zone"}, hosttest.LiveHeap()
+	a.useCounts(w, []abi.PodCount{byName})
+	each := (hosttest.LiveHeap() - before) / pods
+	if kinds := len(a.tally.domains.pods[byName]); each > most || kinds != pods {
+		t.Errorf("want %d kinds of at most %d bytes, got %d of %d", pods, most, kinds, each)
+	}
+	t.Log(each, "bytes per pod")
+}
+
 // BenchmarkPodCount is what a count costs an attempt: a team of 5,000 pods in 100 racks
 // of 50 nodes, beside as many pods of other teams.
 func BenchmarkPodCount(b *testing.B) {
 	a := &aggregates{tally: newTally()}
 	t, d := &a.tally, &a.tally.domains
 	c := abi.PodCount{Label: "team", By: "rack"}
-	d.users, d.pods = map[abi.PodCount]int{c: 1}, map[abi.PodCount]map[podKind]map[string]int{c: {}}
+	d.users, d.pods = map[abi.PodCount]int{c: 1}, map[abi.PodCount]map[podKind]spread{c: {}}
 	d.nodes, d.values, d.on = map[string]*v1.Node{}, map[string]map[string]int{"rack": {}}, map[string]map[types.UID]bool{}
 	for i := range 5000 {
 		name := fmt.Sprint("n", i)
@@ -132,7 +169,7 @@ func BenchmarkPodCount(b *testing.B) {
 		b.ReportAllocs()
 		var record []byte
 		for b.Loop() {
-			n := view.PodCount{Domains: len(d.values["rack"]), Pods: maps.Clone(d.pods[c][podKind{"a", "x"}])}
+			n := view.PodCount{Domains: len(d.values["rack"]), Pods: d.pods[c][podKind{"a", "x"}].all()}
 			record, _ = encoder.Pod(record[:0], pod, n)
 		}
 		b.ReportMetric(float64(len(record)), "bytes")
