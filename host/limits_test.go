@@ -117,6 +117,7 @@ var callLimits = []limit{
 	{"memory that wazero keeps for all call stacks of one instance, bytes", engine.KeptStacks, "", trapFault, "ReasonStack", "host/weave/frames_test.go TestKeptStacks"},
 	{"part of these call stacks that doesn't count as memory of the instance, bytes. A memory limit below 48 MiB counts as 48 MiB for this.", engine.FreeStacks, "", trapFault, "ReasonStack", "host/weave/frames_test.go TestStacksCountAsMemory"},
 	{"instances of a policy's replaced versions that stay for waiting pods, usually one per version. The newest always stays. Pods of older versions are tried again.", fleet.MaxEarlier, "", "", "updated too often", "test/conformance/earlier.go testEarlierVersions"},
+	{"compiled code of a policy's replaced versions, without the newest, bytes. Pods of older versions are tried again.", fleet.MaxEarlierCode, "", "", "MaxEarlierCode", "host/fleet/earlier_test.go TestRemains"},
 	{"call stack of one instance, bytes", weave.StackBytes, "spec.limits.stack", trapFault, "call stack", "test/conformance/hostile.go testEndless"},
 	{"log output of one call, bytes", int64(policy.DefaultLog), "spec.limits.log", noFault + `{limit="log"}`, "output dropped: want at most", "host/guest/imports_test.go TestLog"},
 	{"length of a log line, bytes", abi.MaxLogBytes, "", noFault + `{limit="log"}`, "[cut]", "host/guest/imports_test.go TestLog"},

@@ -33,10 +33,6 @@ const firstList = 10 * time.Second
 // lookAgain is how often a resource that can't be watched any more is tried.
 const lookAgain = 10 * time.Second
 
-// linger is how long the sets of a version stay if a first list didn't come in time: the
-// next try, which must come sooner, may find them all complete.
-const linger = time.Minute
-
 // Informers watch declared resources for the versions that hold them. They are
 // safe for concurrent use.
 type Informers struct {
@@ -67,13 +63,13 @@ type Lease struct {
 }
 
 // Acquire holds resources and waits until their first lists are complete. The
-// error is an *Unready for what may change without the policy. Changes after
-// that are told to change until the lease is released.
+// error is an *Unready for what may change without the policy, which the caller
+// releases. Later changes are told to change until the lease is released.
 func (in *Informers) Acquire(ctx context.Context, resources []abi.Resource, change Change) (_ *Lease, err error) {
 	l := &Lease{in: in, sets: map[string]*set{}}
 	defer func() {
-		if errors.Is(err, context.DeadlineExceeded) {
-			time.AfterFunc(linger, l.Release)
+		if slow, ok := errors.AsType[*Unready](err); ok && errors.Is(err, context.DeadlineExceeded) {
+			slow.listing = l
 		} else if err != nil {
 			l.Release()
 		}

@@ -473,7 +473,7 @@ func TestStuck(t *testing.T) {
 			t.Fatalf("want %q, got %v", why, err)
 		}
 		works.Store(true)
-		time.Sleep(linger / 2)
+		time.Sleep(30 * time.Second)
 		l, err := acquire()
 		if err != nil {
 			t.Fatal(err)
@@ -499,21 +499,21 @@ func TestStuck(t *testing.T) {
 func TestSlowFirstList(t *testing.T) {
 	const claims = "v1/persistentvolumeclaims"
 	for name, takes := range map[string]map[string]time.Duration{
-		"longer than it lingers":     {"quotas": 3 * linger},
+		"longer than many tries":     {"quotas": 3 * time.Minute},
 		"two that end between tries": {"quotas": 15 * time.Second, "persistentvolumeclaims": 45 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				client := &slowLists{Interface: newClient(), takes: takes}
 				in := NewInformers(t.Context(), client, nil)
+				last := new(Unready)
 				for try := range 20 {
 					l, err := in.Acquire(t.Context(), []abi.Resource{{Name: quotaName}, {Name: claims}}, nil)
-					if err != nil {
+					if last.Release(); errors.As(err, &last) {
 						time.Sleep(min(time.Second<<try, 30*time.Second))
 						continue
 					}
 					l.Release()
-					time.Sleep(linger)
 					synctest.Wait()
 					if n := client.lists.Load(); n != 2 || len(in.sets) != 0 {
 						t.Errorf("want each resource listed once and given back, got %d lists and %d sets", n, len(in.sets))

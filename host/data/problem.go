@@ -19,6 +19,14 @@ type Unready struct {
 	Resource string
 	cause    error
 	text     string
+	listing  *Lease // if a first list didn't come in time
+}
+
+// Release ends the first lists that have gone on. Until then, another try may find them complete.
+func (e *Unready) Release() {
+	if e.listing != nil {
+		e.listing.Release()
+	}
 }
 
 func (e *Unready) Error() string { return "resource " + e.Resource + ": " + e.text }

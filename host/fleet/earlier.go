@@ -7,6 +7,7 @@ import (
 	"time"
 	"weak"
 
+	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -14,23 +15,39 @@ import (
 // the version that its attempt began with, so each update could add as much memory as the policy has.
 const MaxEarlier = 4
 
+// MaxEarlierCode is how many bytes of compiled code they may keep in addition to that of the newest. No setting of the policy bounds that.
+const MaxEarlierCode = 128 << 20
+
 const (
 	recallEvery  = time.Second      // pods are looked for that weren't waiting yet
 	shortPreBind = 10 * time.Second // isn't cancelled: a gang that was just allowed would be bound in part
 )
 
-// bound ends the oldest of a policy's replaced versions, if they are too many. One always stays.
+// bound ends the oldest of a policy's replaced versions, if they are too many or too large. One always stays.
 func (m *Manager) bound(earlier []*run.Version) {
-	needed, kept := m.Cycles.Running.Needed(), 0
+	needed, kept := m.Cycles.Running.Needed(), remains{}
 	for _, v := range slices.Backward(earlier) {
-		if needed[v] == nil {
-			continue
-		}
-		newest := kept == 0
-		if kept += v.Shed(); kept > MaxEarlier && !newest {
+		if needed[v] != nil && !kept.fit(v.Shed(), v.Module, v.Module.CodeBytes()) {
 			m.recall(v, "the policy was updated too often")
 		}
 	}
+}
+
+// remains are what the replaced versions of a policy keep.
+type remains struct {
+	instances int
+	modules   []*module.Module // versions that differ in their config share one
+	code      uint64
+}
+
+// fit adds a version that is older than the others, and says whether it may stay.
+func (r *remains) fit(instances int, m *module.Module, code uint64) bool {
+	newest := r.modules == nil
+	if !newest && !slices.Contains(r.modules, m) {
+		r.code += code
+	}
+	r.instances, r.modules = r.instances+instances, append(r.modules, m)
+	return newest || r.instances <= MaxEarlier && r.code <= MaxEarlierCode
 }
 
 // exclude ends a replaced version if policy.yaml pins another module. Attempts that don't wait keep its rights for a

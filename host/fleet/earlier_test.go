@@ -18,6 +18,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/world"
@@ -124,5 +125,30 @@ func TestReleasedLosesRights(t *testing.T) {
 				t.Errorf("%s: want no right to evict", name)
 			}
 		})
+	}
+}
+
+func TestRemains(t *testing.T) {
+	modules := map[rune]*module.Module{'a': {}, 'b': {}, 'c': {}, 'd': {}}
+	for _, c := range []struct {
+		modules, want string // the newest first
+		instances     int
+		code          uint64
+	}{
+		{"abcda", "abcd", 1, MaxEarlierCode / 3},
+		{"abcd", "abc", 1, MaxEarlierCode / 2},
+		{"ab", "a", 1, 2 * MaxEarlierCode},
+		{"aabb", "aabb", 1, MaxEarlierCode},
+		{"aa", "a", 2 * MaxEarlier, 0},
+	} {
+		kept, got := remains{}, ""
+		for _, m := range c.modules {
+			if kept.fit(c.instances, modules[m], c.code) {
+				got += string(m)
+			}
+		}
+		if got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
 )
@@ -53,7 +54,7 @@ func (m *Manager) postpone(key string) bool {
 
 // provide gets a version what it reads. That may take long, and tenants decide how long: other
 // policies have the loader's turn meanwhile. A newer document may exclude the version before or during that.
-func (m *Manager) provide(ctx context.Context, v *run.Version) (err error) {
+func (m *Manager) provide(ctx context.Context, v *run.Version, shared *SharedModule) (err error) {
 	if err := m.supervise(v); err != nil {
 		return err
 	}
@@ -62,7 +63,11 @@ func (m *Manager) provide(ctx context.Context, v *run.Version) (err error) {
 		<-m.turns
 		defer func() { m.turns <- struct{}{} }()
 	}
-	return v.World.Provide(ctx, &v.Client, func() { m.Report(v) })
+	err = v.World.Provide(ctx, &v.Client, func() { m.Report(v) })
+	if unready, ok := errors.AsType[*data.Unready](err); ok {
+		m.Mods.linger(v.Key, shared, unready.Release)
+	}
+	return err
 }
 
 // manyLoads is after how many policies the memory that loading them took is given back

@@ -100,9 +100,9 @@ func (c *moduleCache) forget(s *SharedModule) {
 	}
 }
 
-// linger keeps a module for a while though no version uses it: one will be tried soon. It takes the
-// place of the policy's last one, or each update would add its code.
-func (c *moduleCache) linger(key string, s *SharedModule) {
+// linger keeps a module for a while though no version uses it: one will be tried soon. Then it calls release. It
+// takes the place of the policy's last one, or each update would add its code and what it lists.
+func (c *moduleCache) linger(key string, s *SharedModule, release func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.Refs++
@@ -114,6 +114,7 @@ func (c *moduleCache) linger(key string, s *SharedModule) {
 	}
 	var timer *time.Timer
 	timer = time.AfterFunc(2*lastReload, func() {
+		release()
 		c.put(s)
 		c.mu.Lock()
 		defer c.mu.Unlock()

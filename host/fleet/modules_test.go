@@ -4,6 +4,7 @@ package fleet
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,22 +20,24 @@ func TestOneModuleLingers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c moduleCache
 		older, newer, other := &SharedModule{Refs: 1}, &SharedModule{Refs: 1}, &SharedModule{Refs: 1}
+		var released atomic.Int32
+		release := func() { released.Add(1) }
 		want := func(refs ...int) {
 			t.Helper()
 			synctest.Wait()
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if got := []int{older.Refs, newer.Refs, other.Refs, len(c.lingering)}; !slices.Equal(got, refs) {
-				t.Errorf("want references and timers %v, got %v", refs, got)
+			if got := []int{older.Refs, newer.Refs, other.Refs, len(c.lingering), int(released.Load())}; !slices.Equal(got, refs) {
+				t.Errorf("want references, timers and releases %v, got %v", refs, got)
 			}
 		}
-		c.linger("other", other)
-		c.linger("p", older)
-		c.linger("p", newer)
-		c.linger("p", newer)
-		want(1, 2, 2, 2)
+		c.linger("other", other, release)
+		c.linger("p", older, release)
+		c.linger("p", newer, release)
+		c.linger("p", newer, release)
+		want(1, 2, 2, 2, 2)
 		time.Sleep(2 * lastReload)
-		want(1, 1, 1, 0)
+		want(1, 1, 1, 0, 4)
 	})
 }
 

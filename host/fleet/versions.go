@@ -4,11 +4,9 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
-	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/intern"
 	"github.com/berth-scheduler/berth/host/metrics"
@@ -30,10 +28,7 @@ func (m *Manager) build(ctx context.Context, key string, wasm []byte, digest str
 	var v *run.Version
 	err = module.Admit(shared.Desc, p, func(config []byte) (*guest.Instance, *intern.Table, error) {
 		v = m.newVersion(key, shared, p, config)
-		if err := m.provide(ctx, v); err != nil {
-			if errors.As(err, new(*data.Unready)) {
-				m.Mods.linger(key, shared)
-			}
+		if err := m.provide(ctx, v, shared); err != nil {
 			return nil, nil, err
 		}
 		return v.First(ctx)
