@@ -61,7 +61,7 @@ func (p *places) preEnqueue(pod *v1.Pod) *fwk.Status {
 	return nil
 }
 
-// rest gates the members for longer than d, so that there is no gap until bringBack ends or renews the rest.
+// rest gates the members for longer than d, so that there is no gap until endRest ends or renews the rest.
 func (p *places) rest(members []*v1.Pod, d time.Duration) {
 	for _, pod := range members {
 		p.resting.Set(pod.UID, nil, d+groupRest)
@@ -138,7 +138,7 @@ func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupI
 		outcome = fwk.Success
 		w.places.rest(pods, groupRest<<slower)
 		w.places.failures.Set(group.GetKey(), group.UnschedulableCount, failuresKept)
-		defer w.bringBack(pods, groupRest<<slower)
+		defer w.endRest(pods, groupRest<<slower)
 	}
 	untried(&group.QueueingParams, slower)
 	if err := w.queue.AddAttemptedPodGroupIfNeeded(logger, group, w.queue.SchedulingCycle(), fwk.NewStatus(outcome)); err != nil {
@@ -146,14 +146,14 @@ func (w *way) handBackGroup(logger klog.Logger, group *framework.QueuedPodGroupI
 	}
 }
 
-// bringBack ends the rest of a group, which goes on while statuses of its pods are to be written. It would only be handed
+// endRest ends the rest of a group, which goes on while statuses of its pods are to be written. It would only be handed
 // back again, and all its pods be checked twice under the queue's lock.
-func (w *way) bringBack(pods []*v1.Pod, after time.Duration) {
+func (w *way) endRest(pods []*v1.Pod, after time.Duration) {
 	time.AfterFunc(after, func() {
 		if slices.ContainsFunc(pods, w.writes.has) {
 			pods = append(pods[:1], slices.DeleteFunc(pods[1:], func(pod *v1.Pod) bool { return w.current(pod) == nil })...) // for their memory
 			w.places.rest(pods, groupRest)
-			w.bringBack(pods, groupRest)
+			w.endRest(pods, groupRest)
 			return
 		}
 		for _, pod := range pods {
