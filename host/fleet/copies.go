@@ -51,7 +51,9 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 	}
 	var v *run.Version
 	if problem == nil && good.Module == nil {
-		good, problem = m.store.Read(m.Ctx, d.Key)
+		if good, problem = m.store.Read(m.Ctx, d.Key); problem != nil {
+			m.retireIfForbidden(d)
+		}
 	}
 	if problem == nil {
 		var why error

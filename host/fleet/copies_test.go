@@ -36,16 +36,18 @@ func TestRetireIfForbidden(t *testing.T) {
 
 // A copy whose module can't be loaded now may work at the next start, when policy.yaml can't be read.
 func TestUnloadableCopyRetired(t *testing.T) {
-	m, _ := testManager(t, klog.Logger{})
-	m.Mods.Check = func(*policy.Policy, string) error { return errors.New("no signature") }
-	stored := store.Copy{Key: "p", Policy: hosttest.Policy(t, "p", evicts), Module: []byte("module")}
-	m.store, m.copies = store.New(store.Options{Client: fake.NewClientset()}), locked.New([]store.Copy{stored})
-	d := &source.Document{Key: "p", Policy: hosttest.Policy(t, "p", "weight: 2")}
-	m.peek().add(d)
-	if v, _ := m.lastGood(d, errors.New("broken")); v != nil {
-		t.Fatal("want no version, got one")
-	}
-	if got, err := m.storedCopy(d); err != nil || got != nil {
-		t.Errorf("want the copy retired, got %v, %v", got, err)
+	for _, module := range [][]byte{[]byte("module"), nil} { // without one, reading the copy fails
+		m, _ := testManager(t, klog.Logger{})
+		m.Mods.Check = func(*policy.Policy, string) error { return errors.New("no signature") }
+		stored := store.Copy{Key: "p", Policy: hosttest.Policy(t, "p", evicts), Module: module}
+		m.store, m.copies = store.New(store.Options{Client: fake.NewClientset()}), locked.New([]store.Copy{stored})
+		d := &source.Document{Key: "p", Policy: hosttest.Policy(t, "p", "weight: 2")}
+		m.peek().add(d)
+		if v, _ := m.lastGood(d, errors.New("broken")); v != nil {
+			t.Fatal("want no version, got one")
+		}
+		if got, err := m.storedCopy(d); err != nil || got != nil {
+			t.Errorf("want the copy retired, got %v, %v", got, err)
+		}
 	}
 }
