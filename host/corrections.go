@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -57,6 +58,9 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 				replacePlugin(f, &fewTerms{p, cycles, f.SharedInformerFactory().Core().V1().Namespaces().Lister()})
 			case *podtopologyspread.PodTopologySpread:
 				replacePlugin(f, &quickSpread{p, cycles})
+				if valueOf[corelisters.ServiceLister](fieldOf(reflect.ValueOf(p), "services")) != nil { // else nothing watches them
+					utilruntime.HandleError(trimWorkloads(f.SharedInformerFactory()))
+				}
 			case *noderesources.Fit:
 				replacePlugin(f, &validFit{p, cycles})
 			case *noderesources.BalancedAllocation:

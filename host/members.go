@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/types"
+	policylisters "k8s.io/client-go/listers/policy/v1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -33,10 +34,13 @@ type correctedPreemption struct {
 }
 
 func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles, large *largePods) fwk.Plugin {
+	budgets := quickBudgets{p.Evaluator.PdbLister, p.Evaluator.Handler.SharedInformerFactory(), cycles}
+	p.Evaluator.PdbLister = budgets
 	groups := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator"))
 	if groups == nil { // the feature is off
 		return p
 	}
+	wrapField(groups, "pdbLister", func(policylisters.PodDisruptionBudgetLister) any { return budgets })
 	h := &searchHandle{Handle: p.Evaluator.Handler, cycles: cycles}
 	p.Evaluator.Handler, p.Evaluator.Interface = h, withoutStubs{p.Evaluator.Interface, h}
 	groups.Handle = &groupSearch{searchHandle: h, large: large}

@@ -243,20 +243,19 @@ func byNamespace(list []*policyv1.PodDisruptionBudget, victims []Victim) map[str
 func (n *tenant) fits() bool {
 	left := n.part
 	for _, b := range n.budgets {
-		if left -= comparisons(b); left < 0 {
+		if left -= 1 + Entries(b.Spec.Selector); left < 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// comparisons are those of a budget with one pod.
-func comparisons(b *policyv1.PodDisruptionBudget) int {
-	s := b.Spec.Selector
+// Entries are the labels, expressions and values of a selector, which may be nil.
+func Entries(s *metav1.LabelSelector) int {
 	if s == nil {
-		return 1
+		return 0
 	}
-	n := 1 + len(s.MatchLabels) + len(s.MatchExpressions)
+	n := len(s.MatchLabels) + len(s.MatchExpressions)
 	for _, r := range s.MatchExpressions {
 		n += len(r.Values)
 	}

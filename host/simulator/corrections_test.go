@@ -55,6 +55,7 @@ func TestCorrections(t *testing.T) {
 	t.Run("reasons", func(t *testing.T) { correctedReasons(t, corrected) })
 	t.Run("spread", func(t *testing.T) { correctedSpread(t, corrected) })
 	t.Run("spread without a policy", func(t *testing.T) { correctedSpread(t, stock) })
+	t.Run("workloads", correctedWorkloads)
 	t.Run("affinity", func(t *testing.T) { correctedAffinity(t, corrected) })
 	t.Run("terms", func(t *testing.T) { correctedTerms(t, corrected) })
 	t.Run("terms of a group", func(t *testing.T) { correctedGroupTerms(t, corrected) })

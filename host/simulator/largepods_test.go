@@ -11,13 +11,16 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/backend/cache"
@@ -195,7 +198,7 @@ func correctedCache(t *testing.T, corrected string) {
 			return []error{c.AssumePod(l, p), c.AddPod(l, moved), c.RemovePod(l, moved)}
 		},
 	} {
-		for config, want := range map[string]string{stock: "0 [x.io/invented x.io/shared]", corrected: "1 [x.io/shared]"} {
+		for config, want := range map[string]string{stock: "0 [x.io/shared]", corrected: "1 [x.io/shared]"} {
 			c := of(t, config, node("a", "4").Obj(), ours).scheduler.Cache
 			check := func(want string, errs ...error) {
 				n, err := c.Dump().Nodes["a"], errors.Join(errs...)
@@ -205,6 +208,35 @@ func correctedCache(t *testing.T, corrected string) {
 			}
 			if check(want, visit(c)...); config == corrected {
 				check("0 []", c.RemovePod(l, ours))
+			}
+		}
+	}
+}
+
+// correctedWorkloads has a Service and a ReplicaSet that keep their pods apart, unless their selectors are too long.
+func correctedWorkloads(t *testing.T) {
+	for entries, want := range map[int]string{256: "b", 257: "a"} {
+		own := map[string]string{}
+		for i := range entries {
+			own[fmt.Sprint("k", i)] = ""
+		}
+		meta := metav1.ObjectMeta{Namespace: "default", Name: "w", Annotations: own}
+		for _, workload := range []apiruntime.Object{
+			&v1.Service{ObjectMeta: meta, Spec: v1.ServiceSpec{Selector: own}},
+			&v1.ReplicationController{ObjectMeta: meta, Spec: v1.ReplicationControllerSpec{Selector: own}},
+			&appsv1.ReplicaSet{ObjectMeta: meta, Spec: appsv1.ReplicaSetSpec{Selector: &metav1.LabelSelector{MatchLabels: own}}},
+			&appsv1.StatefulSet{ObjectMeta: meta, Spec: appsv1.StatefulSetSpec{Selector: &metav1.LabelSelector{MatchLabels: own}}},
+		} {
+			kinds, _, _ := scheme.Scheme.ObjectKinds(workload)
+			s := of(t, stock, workload, node("a", "4").Label(v1.LabelHostname, "a").Obj(), node("b", "4").Label(v1.LabelHostname, "b").Obj(),
+				pod("own", "1").Node("a").Labels(own).Obj(), pod("other", "1").Node("b").Obj())
+			if d, err := s.Decide(t.Context(), pod("p", "1").Labels(own).OwnerReference("w", kinds[0]).Obj()); err != nil || d.Node != want {
+				t.Errorf("%s with %d entries: want node %s, got %+v, %v", kinds[0].Kind, entries, want, d, err)
+			}
+			resource, _ := apimeta.UnsafeGuessKindToResource(kinds[0])
+			informer, _ := s.objects.ForResource(resource)
+			if kept, err := informer.Lister().Get("default/w"); err != nil || kept.(metav1.Object).GetAnnotations() != nil {
+				t.Errorf("%s: want only the selector kept, got more, or %v", kinds[0].Kind, err)
 			}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
+	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -129,6 +130,24 @@ func testStrays(t *testing.T, e Engine) {
 		w.Load(binding(t, "default", "{}", ""))
 		w.Create(p.Priority(10).Req(cpus(4)).Obj())
 		w.Eventually("the others are evicted for "+p.GetName(), func() bool { return w.evicted().HasAll("n1", "n2") })
+		w.stop()
+	}
+}
+
+// testLongBudget has a budget that is too long to check, although it selects no pod. Only its own namespace gains by that.
+func testLongBudget(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	budget := st.MakePDB().Namespace("long").Name("b").Obj()
+	budget.Spec.Selector = st.MakeLabelSelector().In("none", make([]string, evictor.MaxLongEntries)).Obj()
+	for _, p := range []*st.PodWrapper{pod("lone"), pod("member").PodGroupName("high")} {
+		w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(objects(node("n1", "a", 4)), budget,
+			pod("lowest").Namespace("long").Label("app", "x").Node("n1").Req(cpus(2)).Obj(), pod("low").Priority(1).Node("n1").Req(cpus(2)).Obj(),
+			st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(1).Priority(10).Obj())})
+		w.Load(binding(t, "default", "{}", ""))
+		w.Create(p.Priority(10).Req(cpus(2)).Obj())
+		if w.Eventually("a pod is evicted", func() bool { return len(w.evicted()) > 0 }); !w.evicted().Has("low") {
+			t.Errorf("%s: want the pod without a budget evicted, got %v", p.GetName(), sets.List(w.evicted()))
+		}
 		w.stop()
 	}
 }

@@ -43,6 +43,7 @@ var cases = []struct {
 	{"A filter that changes its answer", testUnsteadyFilter},
 	{"A group that reserves during its search", testReservedInSearch},
 	{"A member on a node that does not exist", testStrays},
+	{"A budget that is too long", testLongBudget},
 	{"Members with long terms", testMemberTerms},
 	{"A group evicts no bystanders", testBystanders},
 	{"A rejection by the host", testUnsettled},

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package evictor
+
+import (
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const (
+	// MaxLongEntries is how many entries the long selectors of one namespace's budgets may have together.
+	MaxLongEntries = 8192
+
+	// A selector with more entries or bytes is long.
+	shortEntries = 8
+	shortBytes   = 256
+)
+
+// anyPod is quick to parse. kube-scheduler's preemption takes an empty selector for none.
+var anyPod = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "no-pod-has-this-label", Operator: metav1.LabelSelectorOpDoesNotExist}}}
+
+// Quick gives kube-scheduler's own preemption budgets that protect the same pods, but have no long selectors. That parses each
+// selector for each possible victim, in the time of the preemptor. [measured] One budget and 300 pods took 51 seconds.
+//
+// The budgets of a namespace beyond MaxLongEntries protect all its pods. Their owner gains no more by this than
+// by one budget that allows nothing.
+func Quick(budgets []*policyv1.PodDisruptionBudget, podsIn func(namespace string) []*v1.Pod) (quick []*policyv1.PodDisruptionBudget) {
+	entries := map[string]int{}
+	for _, b := range budgets {
+		if isLong(b.Spec.Selector) {
+			entries[b.Namespace] += Entries(b.Spec.Selector)
+		}
+	}
+	if len(entries) == 0 {
+		return budgets
+	}
+	pods := map[string][]*v1.Pod{}
+	for namespace, n := range entries {
+		if n > MaxLongEntries {
+			quick = append(quick, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}})
+		} else {
+			pods[namespace] = podsIn(namespace)
+		}
+	}
+	for _, b := range budgets {
+		switch {
+		case entries[b.Namespace] > MaxLongEntries:
+		case isLong(b.Spec.Selector):
+			quick = append(quick, byNames(b, pods[b.Namespace]))
+		default:
+			quick = append(quick, b)
+		}
+	}
+	return quick
+}
+
+// byNames selects all pods. It lists those that the budget doesn't cover as disrupted, and such pods take nothing from it.
+func byNames(b *policyv1.PodDisruptionBudget, pods []*v1.Pod) *policyv1.PodDisruptionBudget {
+	named := *b
+	named.Spec.Selector, named.Status.DisruptedPods = anyPod, map[string]metav1.Time{}
+	for _, pod := range pods {
+		if !covers(b, pod) {
+			named.Status.DisruptedPods[pod.Name] = metav1.Time{}
+		}
+	}
+	return &named
+}
+
+func isLong(s *metav1.LabelSelector) bool {
+	if n := Entries(s); n == 0 || n > shortEntries {
+		return n > 0
+	}
+	return s.Size() > shortBytes
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package evictor
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
+)
+
+// violating are the pods that kube-scheduler's preemption takes for protected.
+func violating(pods []*v1.Pod, budgets []*policyv1.PodDisruptionBudget) (names []string) {
+	var victims []preemption.Victim
+	for _, pod := range pods {
+		victims = append(victims, preemption.NewPodVictim(&framework.PodInfo{Pod: pod}, nil, nil))
+	}
+	found, _ := preemption.FilterVictimsWithPDBViolation(victims, budgets)
+	for _, v := range found {
+		names = append(names, v.Victim.Pods()[0].GetPod().Name)
+	}
+	return names
+}
+
+func quickFor(pods []*v1.Pod, budgets ...*policyv1.PodDisruptionBudget) []*policyv1.PodDisruptionBudget {
+	return Quick(budgets, func(namespace string) []*v1.Pod {
+		return slices.DeleteFunc(slices.Clone(pods), func(p *v1.Pod) bool { return p.Namespace != namespace })
+	})
+}
+
+// ofApp is a budget for one value of a label, which is repeated.
+func ofApp(namespace, value string, times int) *policyv1.PodDisruptionBudget {
+	selector := st.MakeLabelSelector().In("app", slices.Repeat([]string{value}, times)).Obj()
+	return &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: selector}}
+}
+
+func TestQuickLikeScheduler(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	oneOf := func(n int) string { return strings.Repeat(fmt.Sprint(random.IntN(n)), 60) }
+	for range 500 {
+		var pods []*v1.Pod
+		var budgets []*policyv1.PodDisruptionBudget
+		for i := range 12 {
+			pods = append(pods, st.MakePod().Namespace(oneOf(2)).Name(fmt.Sprint(i)).Label("app", oneOf(3)).Obj())
+		}
+		for range 5 {
+			b := ofApp(oneOf(2), oneOf(3), 1+random.IntN(2*shortEntries))
+			b.Status.DisruptionsAllowed, b.Status.DisruptedPods = random.Int32N(3), map[string]metav1.Time{fmt.Sprint(random.IntN(12)): {}}
+			budgets = append(budgets, b)
+		}
+		quick := quickFor(pods, budgets...)
+		if want, got := violating(pods, budgets), violating(pods, quick); !slices.Equal(got, want) {
+			t.Fatalf("want %v protected, got %v", want, got)
+		}
+		if slices.ContainsFunc(quick, func(b *policyv1.PodDisruptionBudget) bool { return b.Spec.Selector.Size() > shortBytes }) {
+			t.Fatalf("want no long selector, got %v", quick)
+		}
+	}
+}
+
+func TestTooLongProtectsOwnPods(t *testing.T) {
+	pods := []*v1.Pod{st.MakePod().Namespace("a").Name("a").Label("app", "x").Obj(), st.MakePod().Namespace("b").Name("b").Label("app", "x").Obj()}
+	for values, want := range map[int][]string{MaxLongEntries/2 - 1: nil, MaxLongEntries / 2: {"a"}} {
+		long := ofApp("a", "y", values)
+		if got := violating(pods, quickFor(pods, long, long, ofApp("b", "y", 100))); !slices.Equal(got, want) {
+			t.Errorf("%d values: want %v protected, got %v", values, want, got)
+		}
+	}
+}
