@@ -35,6 +35,8 @@ spec:
     expression: variables.requests.map(r, size(r)).sum()
   - name: ports
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
+  - name: hostPorts
+    expression: variables.allContainers.map(c, size(c.?ports.orValue([]).filter(p, p.?hostPort.orValue(0) > 0))).sum()
   - name: volumes
     expression: variables.spec.?volumes.orValue([]).map(v, 1 + size(v.?rbd.monitors.orValue([])) + size(v.?projected.sources.orValue([]))).sum()
   - name: claims
@@ -70,6 +72,9 @@ spec:
   - expression: oldObject != null || variables.containers <= 64
     messageExpression: >-
       "want at most 64 containers and init containers, got " + string(variables.containers) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null || variables.hostPorts <= 8
+    messageExpression: >-
+      "want at most 8 host ports, got " + string(variables.hostPorts) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null && variables.labels <= size(oldObject.metadata.?labels.orValue({})) || variables.labels <= 64
     messageExpression: >-
       "want at most 64 labels, got " + string(variables.labels) + "; use fewer, or ask an administrator for a higher limit"
@@ -94,6 +99,8 @@ spec:
   - expression: oldObject != null || variables.volumes <= 128
     messageExpression: >-
       "want at most 128 volumes, projected sources and RBD monitors, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: oldObject != null || variables.spec.?volumes.orValue([]).all(v, size(v.?persistentVolumeClaim.claimName.orValue("")) <= 253)
+    message: want names of volume claims with at most 253 characters, got a longer one; use the name of a claim
   # With larger amounts, a few pods overflow a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
   - expression: >-
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,

@@ -84,6 +84,8 @@ limitPods:
   resources: 256
   # The most ports of all containers of a pod.
   ports: 256
+  # The most host ports of all containers of a pod. With hostNetwork, each port is a host port.
+  hostPorts: 8
   # The most volumes of a pod. Each source of a `projected` volume and each monitor of an `rbd` volume also counts.
   volumes: 128
   # The most resource claims of a pod.

@@ -36,6 +36,10 @@ var podLimits = map[string]struct {
 		c := &p.Spec.Containers[0]
 		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: int32(len(c.Ports) + 1)})
 	}},
+	"host ports": {most: 8, add: func(p *corev1.Pod, _ string) {
+		c := &p.Spec.Containers[0]
+		c.Ports = append(c.Ports, corev1.ContainerPort{ContainerPort: 1, HostPort: int32(len(c.Ports) + 1)})
+	}},
 	volumeEntries: {most: 128, first: 5, add: func(p *corev1.Pod, name string) {
 		if p.Spec.Volumes == nil {
 			p.Spec.Volumes = []corev1.Volume{{Name: "rbd", VolumeSource: corev1.VolumeSource{RBD: &corev1.RBDVolumeSource{RBDImage: "i", CephMonitors: []string{"a", "b"}}}}}
@@ -118,6 +122,7 @@ func TestLimitPods(t *testing.T) {
 	limited(true)
 	w.wantAmountsLimited()
 	w.wantSelectorsLimited()
+	w.wantClaimNamesLimited()
 	for kind, limit := range podLimits {
 		w.check(create("new", kind, 0, metav1.DryRunAll))
 		want := fmt.Sprintf("want at most %d %s, got %d", limit.most, kind, limit.most+1)
@@ -215,6 +220,17 @@ func (w *world) wantSelectorsLimited() {
 			if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 				w.t.Errorf("%.50q: want the error %q, got %v", c.expression, c.want, err)
 			}
+		}
+	}
+}
+
+func (w *world) wantClaimNamesLimited() {
+	for length, allowed := range map[int]bool{253: true, 254: false} {
+		p := w.pod("new", "a")
+		p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: strings.Repeat("x", length)}}}}
+		_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		if (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "at most 253 characters") {
+			w.t.Errorf("a claim name of %d characters: want it allowed %t, got %v", length, allowed, err)
 		}
 	}
 }

@@ -32,6 +32,8 @@ spec:
     expression: variables.requests.map(r, size(r)).sum()
   - name: ports
     expression: variables.allContainers.map(c, size(c.?ports.orValue([]))).sum()
+  - name: hostPorts
+    expression: variables.allContainers.map(c, size(c.?ports.orValue([]).filter(p, p.?hostPort.orValue(0) > 0))).sum()
   - name: volumes
     expression: variables.spec.?volumes.orValue([]).map(v, 1 + size(v.?rbd.monitors.orValue([])) + size(v.?projected.sources.orValue([]))).sum()
   - name: claims
@@ -63,6 +65,7 @@ spec:
   validations:
   {{- $words := dict
     "containers" "containers and init containers"
+    "hostPorts" "host ports"
     "resources" "resource requests"
     "volumes" "volumes, projected sources and RBD monitors"
     "claims" "resource claims"
@@ -79,6 +82,8 @@ spec:
     messageExpression: >-
       "want at most {{ int $most }} {{ get $words $name | default $name }}, got " + string(variables.{{ $name }}) + "; use fewer, or ask an administrator for a higher limit"
   {{- end }}
+  - expression: oldObject != null || variables.spec.?volumes.orValue([]).all(v, size(v.?persistentVolumeClaim.claimName.orValue("")) <= 253)
+    message: want names of volume claims with at most 253 characters, got a longer one; use the name of a claim
   # With larger amounts, a few pods overflow a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
   - expression: >-
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,
