@@ -207,6 +207,7 @@ var callLimits = []limit{
 	{"size of the keys and values that a policy patches in `reserve`, bytes", abi.MaxReservedBytes, "", badResult, "and 2048 bytes", "host/world/actions_test.go TestPromised"},
 	{"labels and annotations that a policy writes in `pre_bind`, or in `bind`", abi.MaxPatchKeys, "", badResult, "want at most 64 keys", "host/world/actions_test.go TestWritten"},
 	{"size of the keys and values that a policy writes in `pre_bind`, or in `bind`, bytes", abi.MaxPatchBytes, "", badResult, "and 16384 bytes", "host/world/actions_test.go TestWritten"},
+	{"tolerations of a pod that a policy patches. With more, the pod's attempt fails.", world.MaxTolerations, "", "", "MaxTolerations", "host/world/actions_test.go TestManyTolerationsNotPatched"},
 	{"length of the name of a wait, bytes", abi.MaxHoldBytes, "", badResult, "hold: want at most 512 bytes", "host/permit_test.go TestHoldRefused"},
 	{"waiting pods in one list", world.MaxWaiting, "", "", "pods listed", "host/world/approval_test.go TestWaitingFits"},
 	{"labels of a pod in a pod group. Pods with more are shown without labels.", abi.MaxPodLabels, "", "", "incomplete", "host/world/grouparg_test.go TestGroupPods"},

@@ -314,3 +314,15 @@ func TestUnbindable(t *testing.T) {
 		}
 	}
 }
+
+func TestManyTolerationsNotPatched(t *testing.T) {
+	for tolerations, requests := range map[int]int{MaxTolerations: 1, MaxTolerations + 1: 0} {
+		pod := hosttest.Pod("p")
+		pod.Spec.Tolerations = make([]v1.Toleration, tolerations)
+		client := fake.NewClientset(pod)
+		err := (&Patch{Labels: map[string]*string{"a": nil}}).Send(t.Context(), client, pod)
+		if got := len(client.Actions()); got != requests || (err == nil) != (requests == 1) {
+			t.Errorf("%d tolerations: want %d requests, got %d and %v", tolerations, requests, got, err)
+		}
+	}
+}

@@ -167,11 +167,18 @@ var ofKubernetes = regexp.MustCompile(`(?i)(^|\.)(kubernetes|k8s)\.io/`)
 // ErrBound is why a pod that has a node isn't patched.
 var ErrBound = errors.New("it is already assigned to a node")
 
+// MaxTolerations is how many a pod may have to be patched. The API server compares each with all others, and goes on after
+// the request has timed out. [measured] In the soak, the patches of pods with 50,000 piled up for minutes.
+const MaxTolerations = 512
+
 // Send patches the pod, and only this one: not another of its name, and not once it has a node. If the
 // answer to a binding is lost, the scheduler tries the pod again, and this patch is for another node.
 func (m *Patch) Send(ctx context.Context, client kubernetes.Interface, pod *v1.Pod) error {
 	if len(m.Labels)+len(m.Annotations) == 0 {
 		return nil
+	}
+	if n := len(pod.Spec.Tolerations); n > MaxTolerations {
+		return fmt.Errorf("patch pod: want at most %d tolerations, got %d; use fewer", MaxTolerations, n)
 	}
 	body, err := json.Marshal(map[string]any{ // the API server refuses to change the UID or the node
 		"metadata": struct {
