@@ -3,31 +3,70 @@
 package host
 
 import (
+	"context"
+
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/informers"
 	policylisters "k8s.io/client-go/listers/policy/v1"
+	corehelpers "k8s.io/component-helpers/scheduling/corev1"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
+	schedutil "k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/host/evictor"
-	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// quickBudgets are the PodDisruptionBudgets for kube-scheduler's own preemption: see evictor.Quick.
+// quickBudgets is kube-scheduler's search for the victims of a lone pod, with the budgets of evictor.Quick.
 type quickBudgets struct {
-	policylisters.PodDisruptionBudgetLister
-	objects informers.SharedInformerFactory
-	cycles  *run.Cycles
+	preemption.Interface
+	cycles *run.Cycles
 }
 
-func (l quickBudgets) List(selector labels.Selector) ([]*policyv1.PodDisruptionBudget, error) {
+func (q quickBudgets) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) ([]*v1.Pod, int, *fwk.Status) {
+	if q.cycles.HasPolicies() {
+		budgets = evictor.Quick(budgets, func(yield func(*v1.Pod) bool) {
+			for _, v := range victims {
+				for _, member := range v.Pods() {
+					if v.Priority() < corehelpers.PodPriority(pod) && !yield(member.GetPod()) {
+						return
+					}
+				}
+			}
+		})
+	}
+	return q.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
+}
+
+// groupBudgets gives them to the search of a pod group, which lists the budgets before it takes any pod off its node.
+type groupBudgets struct {
+	policylisters.PodDisruptionBudgetLister
+	search *searchHandle
+}
+
+func (l groupBudgets) List(selector labels.Selector) ([]*policyv1.PodDisruptionBudget, error) {
 	budgets, err := l.PodDisruptionBudgetLister.List(selector)
-	if err != nil || !l.cycles.HasPolicies() {
+	if err != nil || l.search.snapshot == nil {
 		return budgets, err
 	}
-	return evictor.Quick(budgets, func(namespace string) []*v1.Pod {
-		pods, _ := index.Pods(l.objects, namespace).List(labels.Everything()) // an informer's lister has no errors
-		return pods
-	}), nil
+	nodes, err := l.search.snapshot.NodeInfos().List()
+	priority := priorityOf(l.search.group)
+	return evictor.Quick(budgets, func(yield func(*v1.Pod) bool) {
+		for _, ni := range nodes {
+			for _, info := range ni.GetPods() {
+				pod := info.GetPod() // a member has the priority of its group
+				if (pod.Spec.SchedulingGroup != nil || corehelpers.PodPriority(pod) < priority) && !yield(pod) {
+					return
+				}
+			}
+		}
+	}), err
+}
+
+func priorityOf(group fwk.PodGroupInfo) int32 {
+	if composite := group.GetCompositePodGroup(); composite != nil {
+		return schedutil.CompositePodGroupPriority(composite)
+	}
+	return schedutil.PodGroupPriority(group.GetPodGroup())
 }

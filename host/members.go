@@ -34,14 +34,13 @@ type correctedPreemption struct {
 }
 
 func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles, large *largePods) fwk.Plugin {
-	budgets := quickBudgets{p.Evaluator.PdbLister, p.Evaluator.Handler.SharedInformerFactory(), cycles}
-	p.Evaluator.PdbLister = budgets
+	p.Evaluator.Interface = quickBudgets{p.Evaluator.Interface, cycles}
 	groups := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator"))
 	if groups == nil { // the feature is off
 		return p
 	}
-	wrapField(groups, "pdbLister", func(policylisters.PodDisruptionBudgetLister) any { return budgets })
 	h := &searchHandle{Handle: p.Evaluator.Handler, cycles: cycles}
+	wrapField(groups, "pdbLister", func(l policylisters.PodDisruptionBudgetLister) any { return groupBudgets{l, h} })
 	p.Evaluator.Handler, p.Evaluator.Interface = h, withoutStubs{p.Evaluator.Interface, h}
 	groups.Handle = &groupSearch{searchHandle: h, large: large}
 	return correctedPreemption{p, h}
@@ -56,6 +55,7 @@ func (p correctedPreemption) PostFilter(ctx context.Context, state fwk.CycleStat
 func (p correctedPreemption) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
 	p.handle.begin()
 	defer p.handle.end()
+	p.handle.group = group
 	return p.DefaultPreemption.PodGroupPostFilter(ctx, state, group, schedule)
 }
 
@@ -63,7 +63,8 @@ func (p correctedPreemption) PodGroupPostFilter(ctx context.Context, state fwk.P
 type searchHandle struct {
 	fwk.Handle
 	cycles   *run.Cycles
-	snapshot *searchSnapshot // nil without a search or policies
+	snapshot *searchSnapshot  // nil without a search or policies
+	group    fwk.PodGroupInfo // that searches, if any
 }
 
 func (h *searchHandle) begin() {
@@ -73,7 +74,7 @@ func (h *searchHandle) begin() {
 	}
 }
 
-func (h *searchHandle) end() { h.snapshot = nil }
+func (h *searchHandle) end() { h.snapshot, h.group = nil, nil }
 
 func (h *searchHandle) MutableSnapshotSharedLister() fwk.MutableSnapshotSharedLister {
 	if h.snapshot == nil {

@@ -3,6 +3,8 @@
 package evictor
 
 import (
+	"iter"
+
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -10,7 +12,7 @@ import (
 
 const (
 	// MaxLongEntries is how many entries the long selectors of one namespace's budgets may have together.
-	MaxLongEntries = 8192
+	MaxLongEntries = 2048
 
 	// A selector with more entries or bytes is long.
 	shortEntries = 8
@@ -20,30 +22,33 @@ const (
 // anyPod is quick to parse. kube-scheduler's preemption takes an empty selector for none.
 var anyPod = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "no-pod-has-this-label", Operator: metav1.LabelSelectorOpDoesNotExist}}}
 
-// Quick gives kube-scheduler's own preemption budgets that protect the same pods, but have no long selectors. That parses each
-// selector for each possible victim, in the time of the preemptor. [measured] One budget and 300 pods took 51 seconds.
+// Quick gives kube-scheduler's own preemption budgets that protect the same possible victims, but have no long selectors. That parses
+// each selector for each of them, in the time of the preemptor. [measured] One budget and 300 pods took 51 seconds.
 //
 // The budgets of a namespace beyond MaxLongEntries protect all its pods. Their owner gains no more by this than
 // by one budget that allows nothing.
-func Quick(budgets []*policyv1.PodDisruptionBudget, podsIn func(namespace string) []*v1.Pod) (quick []*policyv1.PodDisruptionBudget) {
-	entries := map[string]int{}
-	for _, b := range budgets {
-		if isLong(b.Spec.Selector) {
-			entries[b.Namespace] += Entries(b.Spec.Selector)
-		}
-	}
-	if len(entries) == 0 {
-		return budgets
+func Quick(budgets []*policyv1.PodDisruptionBudget, victims iter.Seq[*v1.Pod]) (quick []*policyv1.PodDisruptionBudget) {
+	if len(budgets) == 0 {
+		return nil
 	}
 	pods := map[string][]*v1.Pod{}
-	for namespace, n := range entries {
-		if n > MaxLongEntries {
-			quick = append(quick, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}})
-		} else {
-			pods[namespace] = podsIn(namespace)
+	for pod := range victims {
+		pods[pod.Namespace] = append(pods[pod.Namespace], pod)
+	}
+	var relevant []*policyv1.PodDisruptionBudget
+	entries := map[string]int{}
+	for _, b := range budgets {
+		if pods[b.Namespace] == nil || entries[b.Namespace] > MaxLongEntries {
+			continue
+		}
+		if relevant = append(relevant, b); isLong(b.Spec.Selector) {
+			entries[b.Namespace] += Entries(b.Spec.Selector)
+		}
+		if entries[b.Namespace] > MaxLongEntries {
+			quick = append(quick, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}})
 		}
 	}
-	for _, b := range budgets {
+	for _, b := range relevant {
 		switch {
 		case entries[b.Namespace] > MaxLongEntries:
 		case isLong(b.Spec.Selector):

@@ -30,12 +30,6 @@ func violating(pods []*v1.Pod, budgets []*policyv1.PodDisruptionBudget) (names [
 	return names
 }
 
-func quickFor(pods []*v1.Pod, budgets ...*policyv1.PodDisruptionBudget) []*policyv1.PodDisruptionBudget {
-	return Quick(budgets, func(namespace string) []*v1.Pod {
-		return slices.DeleteFunc(slices.Clone(pods), func(p *v1.Pod) bool { return p.Namespace != namespace })
-	})
-}
-
 // ofApp is a budget for one value of a label, which is repeated.
 func ofApp(namespace, value string, times int) *policyv1.PodDisruptionBudget {
 	selector := st.MakeLabelSelector().In("app", slices.Repeat([]string{value}, times)).Obj()
@@ -56,7 +50,7 @@ func TestQuickLikeScheduler(t *testing.T) {
 			b.Status.DisruptionsAllowed, b.Status.DisruptedPods = random.Int32N(3), map[string]metav1.Time{fmt.Sprint(random.IntN(12)): {}}
 			budgets = append(budgets, b)
 		}
-		quick := quickFor(pods, budgets...)
+		quick := Quick(budgets, slices.Values(pods))
 		if want, got := violating(pods, budgets), violating(pods, quick); !slices.Equal(got, want) {
 			t.Fatalf("want %v protected, got %v", want, got)
 		}
@@ -70,8 +64,16 @@ func TestTooLongProtectsOwnPods(t *testing.T) {
 	pods := []*v1.Pod{st.MakePod().Namespace("a").Name("a").Label("app", "x").Obj(), st.MakePod().Namespace("b").Name("b").Label("app", "x").Obj()}
 	for values, want := range map[int][]string{MaxLongEntries/2 - 1: nil, MaxLongEntries / 2: {"a"}} {
 		long := ofApp("a", "y", values)
-		if got := violating(pods, quickFor(pods, long, long, ofApp("b", "y", 100))); !slices.Equal(got, want) {
+		if got := violating(pods, Quick([]*policyv1.PodDisruptionBudget{long, long, ofApp("b", "y", 100)}, slices.Values(pods))); !slices.Equal(got, want) {
 			t.Errorf("%d values: want %v protected, got %v", values, want, got)
 		}
+	}
+}
+
+// Budgets cost nothing where there is no victim.
+func TestQuickOnlyForVictims(t *testing.T) {
+	budgets := []*policyv1.PodDisruptionBudget{ofApp("a", "x", 1), ofApp("a", "x", 100), ofApp("b", "x", MaxLongEntries)}
+	if got := Quick(budgets, slices.Values([]*v1.Pod{st.MakePod().Namespace("c").Obj()})); len(got) > 0 {
+		t.Errorf("want no budgets, got %d", len(got))
 	}
 }

@@ -134,19 +134,24 @@ func testStrays(t *testing.T, e Engine) {
 	}
 }
 
-// testLongBudget has a budget that is too long to check, although it selects no pod. Only its own namespace gains by that.
+// testLongBudget has a budget that selects no pod. If it is too long to check, it protects those of its own namespace.
 func testLongBudget(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload)
+	wantVictim(t, e, evictor.MaxLongEntries-1, "lowest")
+	wantVictim(t, e, evictor.MaxLongEntries, "low")
+}
+
+func wantVictim(t *testing.T, e Engine, values int, want string) {
 	budget := st.MakePDB().Namespace("long").Name("b").Obj()
-	budget.Spec.Selector = st.MakeLabelSelector().In("none", make([]string, evictor.MaxLongEntries)).Obj()
+	budget.Spec.Selector = st.MakeLabelSelector().In("none", make([]string, values)).Obj()
 	for _, p := range []*st.PodWrapper{pod("lone"), pod("member").PodGroupName("high")} {
 		w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(objects(node("n1", "a", 4)), budget,
 			pod("lowest").Namespace("long").Label("app", "x").Node("n1").Req(cpus(2)).Obj(), pod("low").Priority(1).Node("n1").Req(cpus(2)).Obj(),
 			st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(1).Priority(10).Obj())})
 		w.Load(binding(t, "default", "{}", ""))
 		w.Create(p.Priority(10).Req(cpus(2)).Obj())
-		if w.Eventually("a pod is evicted", func() bool { return len(w.evicted()) > 0 }); !w.evicted().Has("low") {
-			t.Errorf("%s: want the pod without a budget evicted, got %v", p.GetName(), sets.List(w.evicted()))
+		if w.Eventually("a pod is evicted", func() bool { return len(w.evicted()) > 0 }); !w.evicted().Has(want) {
+			t.Errorf("%s, %d values: want %s evicted, got %v", p.GetName(), values, want, sets.List(w.evicted()))
 		}
 		w.stop()
 	}
