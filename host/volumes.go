@@ -7,12 +7,8 @@ import (
 	"fmt"
 
 	v1 "k8s.io/api/core/v1"
-	csitranslation "k8s.io/csi-translation-lib"
-	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
-	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodevolumelimits"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumebinding"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumerestrictions"
 
@@ -91,70 +87,4 @@ func (p *ownNamespace) RemovePod(ctx context.Context, state fwk.CycleState, pod 
 		return nil
 	}
 	return p.VolumeRestrictions.RemovePod(ctx, state, pod, other, ni)
-}
-
-// tolerantLimits is NodeVolumeLimits, which ends the whole attempt if any pod on a node has a faulty volume.
-type tolerantLimits struct {
-	*nodevolumelimits.CSILimits
-	cycles *run.Cycles
-}
-
-func (p *tolerantLimits) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
-	if status := p.CSILimits.Filter(ctx, state, pod, ni); !status.IsError() || !p.cycles.HasPolicies() {
-		return status
-	}
-	return p.CSILimits.Filter(ctx, state, pod, soundVolumes{ni})
-}
-
-// soundVolumes is a node whose pods have only volumes that can be counted. A claim counts whoever its owner is.
-// An inline volume that can't be translated isn't attached either.
-type soundVolumes struct{ fwk.NodeInfo }
-
-func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
-	for _, info := range n.NodeInfo.GetPods() {
-		pod := info.GetPod()
-		sound := &v1.Pod{ObjectMeta: pod.ObjectMeta}
-		for _, v := range pod.Spec.Volumes {
-			if claim := view.ClaimOf(pod, &v); claim != "" {
-				v.VolumeSource = v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}
-			} else if untranslatable(&v, pod.Namespace) {
-				continue
-			}
-			sound.Spec.Volumes = append(sound.Spec.Volumes, v)
-		}
-		pods = append(pods, &framework.PodInfo{Pod: sound})
-	}
-	return pods
-}
-
-func untranslatable(v *v1.Volume, namespace string) bool {
-	switch bytes := diskBytes(v); {
-	case bytes == 0:
-		return false
-	case bytes > maxDiskBytes:
-		return true
-	}
-	_, err := csitranslation.New().TranslateInTreeInlineVolumeToCSI(klog.Logger{}, v, namespace)
-	return err != nil
-}
-
-// maxDiskBytes is twice what the longest name of a cloud's disk needs. The API server takes a megabyte.
-const maxDiskBytes = 1 << 10
-
-// diskBytes is 0 unless NodeVolumeLimits translates the volume.
-func diskBytes(v *v1.Volume) int {
-	return v.AWSElasticBlockStore.Size() + v.AzureDisk.Size() + v.Cinder.Size() + v.GCEPersistentDisk.Size() + v.PortworxVolume.Size()
-}
-
-// shortDisks makes longer ones faulty. The plugin parses the disks of all placed pods in the attempts of others.
-type shortDisks struct {
-	nodevolumelimits.InTreeToCSITranslator
-	cycles *run.Cycles
-}
-
-func (t shortDisks) TranslateInTreeInlineVolumeToCSI(logger klog.Logger, v *v1.Volume, namespace string) (*v1.PersistentVolume, error) {
-	if bytes := diskBytes(v); bytes > maxDiskBytes && t.cycles.HasPolicies() {
-		return nil, fmt.Errorf("want at most %d bytes, got %d; check the disk's name", maxDiskBytes, bytes)
-	}
-	return t.InTreeToCSITranslator.TranslateInTreeInlineVolumeToCSI(logger, v, namespace)
 }

@@ -47,6 +47,7 @@ func TestCorrections(t *testing.T) {
 	t.Run("gates", func(t *testing.T) { correctedGate(t, corrected) })
 	t.Run("repeated claims", func(t *testing.T) { correctedRepeats(t, corrected) })
 	t.Run("extended resources", func(t *testing.T) { correctedExtended(t, corrected) })
+	t.Run("claims of placed pods", func(t *testing.T) { correctedPlacedClaims(t, corrected) })
 	t.Run("disks", func(t *testing.T) { correctedDisks(t, corrected) })
 	t.Run("terms for nodes", correctedNodeTerms)
 	t.Run("requests", func(t *testing.T) { correctedRequests(t, corrected) })
@@ -146,6 +147,32 @@ func correctedDisks(t *testing.T, corrected string) {
 	s := beside(corrected, 1024)
 	wantDecision(t, s, with("short", 1), fits)
 	wantDecision(t, s, with("long", 1025), "want at most 1024 bytes")
+}
+
+// correctedPlacedClaims has a node that can attach two volumes. Its pods share one claim, and list many that are missing.
+func correctedPlacedClaims(t *testing.T, corrected string) {
+	const pods, volumes = 50, 100
+	objects := []runtime.Object{node("a", "4").Obj(), st.MakeStorageClass().Name("class").Provisioner("d").VolumeBindingMode(storagev1.VolumeBindingWaitForFirstConsumer).Obj(),
+		st.MakeCSINode().Name("a").Driver(storagev1.CSINodeDriver{Name: "d", Allocatable: &storagev1.VolumeNodeResources{Count: new(int32(2))}}).Obj()}
+	for _, name := range []string{"shared", "x", "y"} {
+		objects = append(objects, st.MakePersistentVolumeClaim().Namespace("default").Name(name).StorageClassName(new("class")).Obj())
+	}
+	for i := range pods {
+		p := pod(fmt.Sprint(i), "0").Node("a")
+		for j := range volumes / 2 {
+			p.PVC("shared").PVC(fmt.Sprint("missing", j))
+		}
+		objects = append(objects, p.Obj())
+	}
+	allocations := func(configuration string) float64 {
+		s := of(t, configuration, objects...)
+		wantDecision(t, s, pod("shares", "1").PVC("shared").PVC("x"), fits)
+		wantDecision(t, s, pod("two", "1").PVC("x").PVC("y"), "exceed max volume count")
+		return testing.AllocsPerRun(1, func() { wantDecision(t, s, pod("one", "1").PVC("x"), fits) })
+	}
+	if got, without := allocations(corrected), allocations(stock); got > without/4 {
+		t.Errorf("want under a quarter of kube-scheduler's %v allocations, got %v", without, got)
+	}
 }
 
 func correctedNodeTerms(t *testing.T) {

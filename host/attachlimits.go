@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/tools/cache"
+	csitranslation "k8s.io/csi-translation-lib"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/nodevolumelimits"
+
+	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/view"
+)
+
+// tolerantLimits is NodeVolumeLimits, which ends the whole attempt if any pod on a node has a faulty volume. It also looks up
+// each volume of each pod on the node, and preemption repeats that for each of these pods. [measured] 900 pods took over 70 seconds.
+type tolerantLimits struct {
+	*nodevolumelimits.CSILimits
+	cycles *run.Cycles
+	claims cache.Store
+	known  sync.Map // UID → countable, in this attempt, for pods with more than fewVolumes
+}
+
+const fewVolumes = 4
+
+func (p *tolerantLimits) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
+	p.known.Clear()
+	return p.CSILimits.PreFilter(ctx, state, pod, nodes)
+}
+
+func (p *tolerantLimits) Filter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo) *fwk.Status {
+	if p.cycles.HasPolicies() {
+		ni = soundVolumes{ni, p}
+	}
+	return p.CSILimits.Filter(ctx, state, pod, ni)
+}
+
+// countable are the volumes of a pod that can be attached. A claim counts whoever its owner is, if it exists.
+type countable struct {
+	claims []*v1.PersistentVolumeClaim // each once
+	disks  []v1.Volume                 // inline ones that can be translated
+}
+
+func (p *tolerantLimits) countable(pod *v1.Pod) (c countable) {
+	if len(pod.Spec.Volumes) > fewVolumes {
+		if known, ok := p.known.Load(pod.UID); ok {
+			return known.(countable)
+		}
+		defer func() { p.known.Store(pod.UID, c) }()
+	}
+	seen := sets.New[string]()
+	for i := range pod.Spec.Volumes {
+		v := &pod.Spec.Volumes[i]
+		switch name := cutName(view.ClaimOf(pod, v)); {
+		case name == "" && translatable(v, pod.Namespace):
+			c.disks = append(c.disks, *v)
+		case name != "" && !seen.Has(name):
+			seen.Insert(name)
+			if claim, ok, _ := p.claims.GetByKey(pod.Namespace + "/" + name); ok { // a lister would format an error
+				c.claims = append(c.claims, claim.(*v1.PersistentVolumeClaim))
+			}
+		}
+	}
+	return c
+}
+
+// soundVolumes is a node whose pods have only countable volumes, and each claim once.
+type soundVolumes struct {
+	fwk.NodeInfo
+	limits *tolerantLimits
+}
+
+func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
+	seen := sets.New[*v1.PersistentVolumeClaim]()
+	for _, info := range n.NodeInfo.GetPods() {
+		c := n.limits.countable(info.GetPod())
+		volumes := slices.Clip(c.disks)
+		for _, claim := range c.claims {
+			if !seen.Has(claim) {
+				seen.Insert(claim)
+				volumes = append(volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name}}})
+			}
+		}
+		if len(volumes) > 0 {
+			pods = append(pods, &framework.PodInfo{Pod: &v1.Pod{ObjectMeta: info.GetPod().ObjectMeta, Spec: v1.PodSpec{Volumes: volumes}}})
+		}
+	}
+	return pods
+}
+
+func translatable(v *v1.Volume, namespace string) bool {
+	if bytes := diskBytes(v); bytes == 0 || bytes > maxDiskBytes {
+		return false
+	}
+	_, err := csitranslation.New().TranslateInTreeInlineVolumeToCSI(klog.Logger{}, v, namespace)
+	return err == nil
+}
+
+// maxDiskBytes is twice what the longest name of a cloud's disk needs. The API server takes a megabyte.
+const maxDiskBytes = 1 << 10
+
+// diskBytes is 0 unless NodeVolumeLimits translates the volume.
+func diskBytes(v *v1.Volume) int {
+	return v.AWSElasticBlockStore.Size() + v.AzureDisk.Size() + v.Cinder.Size() + v.GCEPersistentDisk.Size() + v.PortworxVolume.Size()
+}
+
+// shortDisks makes longer ones faulty. The plugin parses the disks of all placed pods in the attempts of others.
+type shortDisks struct {
+	nodevolumelimits.InTreeToCSITranslator
+	cycles *run.Cycles
+}
+
+func (t shortDisks) TranslateInTreeInlineVolumeToCSI(logger klog.Logger, v *v1.Volume, namespace string) (*v1.PersistentVolume, error) {
+	if bytes := diskBytes(v); bytes > maxDiskBytes && t.cycles.HasPolicies() {
+		return nil, fmt.Errorf("want at most %d bytes, got %d; check the disk's name", maxDiskBytes, bytes)
+	}
+	return t.InTreeToCSITranslator.TranslateInTreeInlineVolumeToCSI(logger, v, namespace)
+}
