@@ -101,6 +101,9 @@ spec:
       "want at most 128 volumes, projected sources and RBD monitors, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null || variables.spec.?volumes.orValue([]).all(v, size(v.?persistentVolumeClaim.claimName.orValue("")) <= 253)
     message: want names of volume claims with at most 253 characters, got a longer one; use the name of a claim
+  # Such a pod passes no filter and no policy, but the scheduler counts all that it lists.
+  - expression: oldObject != null || variables.spec.?nodeName.orValue("") == ""
+    message: want a pod without spec.nodeName, got one with it; use a node selector or node affinity
   # With larger amounts, a few pods overflow a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
   - expression: >-
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,

@@ -76,6 +76,8 @@ assignPods:
 limitPods:
   # Reject pods with very long lists or huge requests, and claims with slow device selectors, in namespaces with the label `berth.dev/limit-pods=true`. Such pods stall any kube-scheduler.
   enabled: false
+  # Allow new pods that name their node. No filter or policy checks them, so they can take volumes and host ports that others need.
+  allowNodeName: false
   # The most labels of a pod.
   labels: 64
   # The most containers of a pod, including init containers.

@@ -123,6 +123,11 @@ func TestLimitPods(t *testing.T) {
 	w.wantAmountsLimited()
 	w.wantSelectorsLimited()
 	w.wantClaimNamesLimited()
+	named := w.pod("new", "a")
+	named.Spec.NodeName = "any"
+	if _, err := pods.Create(w.ctx, named, metav1.CreateOptions{}); err == nil || !strings.Contains(err.Error(), "without spec.nodeName") {
+		t.Errorf("want a pod that names its node refused, got %v", err)
+	}
 	for kind, limit := range podLimits {
 		w.check(create("new", kind, 0, metav1.DryRunAll))
 		want := fmt.Sprintf("want at most %d %s, got %d", limit.most, kind, limit.most+1)

@@ -77,13 +77,18 @@ spec:
     "labels" "variables.labels <= size(oldObject.metadata.?labels.orValue({}))"
     "tolerations" "variables.tolerations <= size(oldObject.spec.?tolerations.orValue([]))"
     "nodeSelection" "object.spec.?nodeSelector == oldObject.spec.?nodeSelector && object.spec.?affinity == oldObject.spec.?affinity" }}
-  {{- range $name, $most := omit .Values.limitPods "enabled" "deviceSelectors" }}
+  {{- range $name, $most := omit .Values.limitPods "enabled" "allowNodeName" "deviceSelectors" }}
   - expression: oldObject != null{{ with get $notGrown $name }} && {{ . }}{{ end }} || variables.{{ $name }} <= {{ int $most }}
     messageExpression: >-
       "want at most {{ int $most }} {{ get $words $name | default $name }}, got " + string(variables.{{ $name }}) + "; use fewer, or ask an administrator for a higher limit"
   {{- end }}
   - expression: oldObject != null || variables.spec.?volumes.orValue([]).all(v, size(v.?persistentVolumeClaim.claimName.orValue("")) <= 253)
     message: want names of volume claims with at most 253 characters, got a longer one; use the name of a claim
+  {{- if not .Values.limitPods.allowNodeName }}
+  # Such a pod passes no filter and no policy, but the scheduler counts all that it lists.
+  - expression: oldObject != null || variables.spec.?nodeName.orValue("") == ""
+    message: want a pod without spec.nodeName, got one with it; use a node selector or node affinity
+  {{- end }}
   # With larger amounts, a few pods overflow a node's sum. The text is checked first, because it takes hours to compare 1e999999999.
   - expression: >-
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,
