@@ -5,10 +5,11 @@ package host
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
+	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
 	csitranslation "k8s.io/csi-translation-lib"
@@ -27,13 +28,13 @@ type tolerantLimits struct {
 	*nodevolumelimits.CSILimits
 	cycles *run.Cycles
 	claims cache.Store
-	known  sync.Map // UID → countable, in this attempt, for pods with more than fewVolumes
+	known  atomic.Pointer[sync.Map] // UID → countable, in this attempt, for pods with more than fewVolumes; nil in a profile without PreFilter
 }
 
 const fewVolumes = 4
 
 func (p *tolerantLimits) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
-	p.known.Clear()
+	p.known.Store(&sync.Map{})
 	return p.CSILimits.PreFilter(ctx, state, pod, nodes)
 }
 
@@ -51,11 +52,11 @@ type countable struct {
 }
 
 func (p *tolerantLimits) countable(pod *v1.Pod) (c countable) {
-	if len(pod.Spec.Volumes) > fewVolumes {
-		if known, ok := p.known.Load(pod.UID); ok {
-			return known.(countable)
+	if known := p.known.Load(); known != nil && len(pod.Spec.Volumes) > fewVolumes {
+		if found, ok := known.Load(pod.UID); ok {
+			return found.(countable)
 		}
-		defer func() { p.known.Store(pod.UID, c) }()
+		defer func() { known.Store(pod.UID, c) }()
 	}
 	seen := sets.New[string]()
 	for i := range pod.Spec.Volumes {
@@ -73,26 +74,28 @@ func (p *tolerantLimits) countable(pod *v1.Pod) (c countable) {
 	return c
 }
 
-// soundVolumes is a node whose pods have only countable volumes, and each claim once.
+// soundVolumes is a node with one pod for each namespace. That has the countable volumes, and each claim once.
 type soundVolumes struct {
 	fwk.NodeInfo
 	limits *tolerantLimits
 }
 
 func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
-	seen := sets.New[*v1.PersistentVolumeClaim]()
+	seen, volumes := sets.New[*v1.PersistentVolumeClaim](), map[string][]v1.Volume{}
 	for _, info := range n.NodeInfo.GetPods() {
-		c := n.limits.countable(info.GetPod())
-		volumes := slices.Clip(c.disks)
+		c, namespace := n.limits.countable(info.GetPod()), info.GetPod().Namespace
+		if len(c.disks) > 0 {
+			volumes[namespace] = append(volumes[namespace], c.disks...)
+		}
 		for _, claim := range c.claims {
 			if !seen.Has(claim) {
 				seen.Insert(claim)
-				volumes = append(volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name}}})
+				volumes[namespace] = append(volumes[namespace], v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name}}})
 			}
 		}
-		if len(volumes) > 0 {
-			pods = append(pods, &framework.PodInfo{Pod: &v1.Pod{ObjectMeta: info.GetPod().ObjectMeta, Spec: v1.PodSpec{Volumes: volumes}}})
-		}
+	}
+	for namespace, own := range volumes {
+		pods = append(pods, &framework.PodInfo{Pod: &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: v1.PodSpec{Volumes: own}}})
 	}
 	return pods
 }

@@ -14,7 +14,7 @@ const (
 	// MaxLongEntries is how many entries the long selectors of one namespace's budgets may have together.
 	MaxLongEntries = 2048
 
-	// A selector with more entries or bytes is long.
+	// A selector with more entries or bytes is long. It counts as at least shortEntries.
 	shortEntries = 8
 	shortBytes   = 256
 )
@@ -35,22 +35,24 @@ func Quick(budgets []*policyv1.PodDisruptionBudget, victims iter.Seq[*v1.Pod]) (
 	for pod := range victims {
 		pods[pod.Namespace] = append(pods[pod.Namespace], pod)
 	}
-	var relevant []*policyv1.PodDisruptionBudget
+	if len(pods) == 0 {
+		return nil
+	}
 	entries := map[string]int{}
 	for _, b := range budgets {
-		if pods[b.Namespace] == nil || entries[b.Namespace] > MaxLongEntries {
+		if pods[b.Namespace] == nil || entries[b.Namespace] > MaxLongEntries || !isLong(b.Spec.Selector) {
 			continue
 		}
-		if relevant = append(relevant, b); isLong(b.Spec.Selector) {
-			entries[b.Namespace] += Entries(b.Spec.Selector)
-		}
-		if entries[b.Namespace] > MaxLongEntries {
+		if entries[b.Namespace] += max(Entries(b.Spec.Selector), shortEntries); entries[b.Namespace] > MaxLongEntries {
 			quick = append(quick, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}})
 		}
 	}
-	for _, b := range relevant {
+	if len(entries) == 0 { // kube-scheduler parses no selector of a namespace without victims
+		return budgets
+	}
+	for _, b := range budgets {
 		switch {
-		case entries[b.Namespace] > MaxLongEntries:
+		case pods[b.Namespace] == nil || entries[b.Namespace] > MaxLongEntries:
 		case isLong(b.Spec.Selector):
 			quick = append(quick, byNames(b, pods[b.Namespace]))
 		default:

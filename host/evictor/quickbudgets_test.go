@@ -73,7 +73,7 @@ func TestTooLongProtectsOwnPods(t *testing.T) {
 // Budgets cost nothing where there is no victim.
 func TestQuickOnlyForVictims(t *testing.T) {
 	budgets := []*policyv1.PodDisruptionBudget{ofApp("a", "x", 1), ofApp("a", "x", 100), ofApp("b", "x", MaxLongEntries)}
-	if got := Quick(budgets, slices.Values([]*v1.Pod{st.MakePod().Namespace("c").Obj()})); len(got) > 0 {
-		t.Errorf("want no budgets, got %d", len(got))
+	if got := Quick(budgets, slices.Values([]*v1.Pod{st.MakePod().Namespace("c").Obj()})); !slices.Equal(got, budgets) {
+		t.Errorf("want the budgets as they are, got %d others", len(got))
 	}
 }

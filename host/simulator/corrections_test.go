@@ -168,7 +168,13 @@ func correctedPlacedClaims(t *testing.T, corrected string) {
 		s := of(t, configuration, objects...)
 		wantDecision(t, s, pod("shares", "1").PVC("shared").PVC("x"), fits)
 		wantDecision(t, s, pod("two", "1").PVC("x").PVC("y"), "exceed max volume count")
-		return testing.AllocsPerRun(1, func() { wantDecision(t, s, pod("one", "1").PVC("x"), fits) })
+		n := testing.AllocsPerRun(1, func() { wantDecision(t, s, pod("one", "1").PVC("x"), fits) })
+		late := st.MakePersistentVolumeClaim().Namespace("default").Name("missing0").StorageClassName(new("class")).Obj()
+		if err := s.objects.Core().V1().PersistentVolumeClaims().Informer().GetStore().Add(late); err != nil {
+			t.Fatal(err)
+		}
+		wantDecision(t, s, pod("after another claim", "1").PVC("x"), "exceed max volume count")
+		return n
 	}
 	if got, without := allocations(corrected), allocations(stock); got > without/4 {
 		t.Errorf("want under a quarter of kube-scheduler's %v allocations, got %v", without, got)

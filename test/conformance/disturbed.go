@@ -146,7 +146,9 @@ func wantVictim(t *testing.T, e Engine, values int, want string) {
 	budget.Spec.Selector = st.MakeLabelSelector().In("none", make([]string, values)).Obj()
 	for _, p := range []*st.PodWrapper{pod("lone"), pod("member").PodGroupName("high")} {
 		w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(objects(node("n1", "a", 4)), budget,
-			pod("lowest").Namespace("long").Label("app", "x").Node("n1").Req(cpus(2)).Obj(), pod("low").Priority(1).Node("n1").Req(cpus(2)).Obj(),
+			pod("lowest").Namespace("long").Label("app", "x").PodGroupName("lowest").Priority(20).Node("n1").Req(cpus(2)).Obj(),
+			st.MakePodGroup().Namespace("long").Name("lowest").UID("lowest").MinCount(1).Priority(0).Obj(), // this priority counts
+			pod("low").Priority(1).Node("n1").Req(cpus(2)).Obj(),
 			st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(1).Priority(10).Obj())})
 		w.Load(binding(t, "default", "{}", ""))
 		w.Create(p.Priority(10).Req(cpus(2)).Obj())
