@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
 
-	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // maxOwnerSelector is how many entries the selector of a Service or a pod's owner may have for default spreading.
@@ -55,7 +55,7 @@ func fewLabels(selector map[string]string) map[string]string {
 }
 
 func fewEntries(selector *metav1.LabelSelector) *metav1.LabelSelector {
-	if evictor.Entries(selector) > maxOwnerSelector {
+	if view.SelectorEntries(selector, maxOwnerSelector) > maxOwnerSelector {
 		return nil
 	}
 	return selector

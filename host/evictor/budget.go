@@ -4,6 +4,7 @@ package evictor
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/informers"
+
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 // MaxComparisons bounds one check, for which the scheduling cycle waits. A victim is compared with
@@ -243,23 +246,16 @@ func byNamespace(list []*policyv1.PodDisruptionBudget, victims []Victim) map[str
 func (n *tenant) fits() bool {
 	left := n.part
 	for _, b := range n.budgets {
-		if left -= 1 + Entries(b.Spec.Selector); left < 0 {
+		if left -= comparisons(b); left < 0 {
 			return false
 		}
 	}
 	return true
 }
 
-// Entries are the labels, expressions and values of a selector, which may be nil.
-func Entries(s *metav1.LabelSelector) int {
-	if s == nil {
-		return 0
-	}
-	n := len(s.MatchLabels) + len(s.MatchExpressions)
-	for _, r := range s.MatchExpressions {
-		n += len(r.Values)
-	}
-	return n
+// comparisons are those of a budget with one pod.
+func comparisons(b *policyv1.PodDisruptionBudget) int {
+	return 1 + view.SelectorEntries(b.Spec.Selector, math.MaxInt)
 }
 
 // promise adds the victims to a spending, and drops from it the budgets that have changed or are gone.

@@ -46,7 +46,7 @@ func (c *census) counter(left int) func(*policyv1.PodDisruptionBudget) int32 {
 		if c == nil {
 			return 0
 		}
-		missing, each := b.Status.CurrentHealthy, 1+Entries(b.Spec.Selector)
+		missing, each := b.Status.CurrentHealthy, comparisons(b)
 		for _, pod := range pods() {
 			if left -= each; left < 0 {
 				return 0

@@ -8,6 +8,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/berth-scheduler/berth/host/view"
 )
 
 const (
@@ -43,7 +45,7 @@ func Quick(budgets []*policyv1.PodDisruptionBudget, victims iter.Seq[*v1.Pod]) (
 		if pods[b.Namespace] == nil || entries[b.Namespace] > MaxLongEntries || !isLong(b.Spec.Selector) {
 			continue
 		}
-		if entries[b.Namespace] += max(Entries(b.Spec.Selector), shortEntries); entries[b.Namespace] > MaxLongEntries {
+		if entries[b.Namespace] += max(view.SelectorEntries(b.Spec.Selector, MaxLongEntries), shortEntries); entries[b.Namespace] > MaxLongEntries {
 			quick = append(quick, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}})
 		}
 	}
@@ -75,8 +77,5 @@ func byNames(b *policyv1.PodDisruptionBudget, pods []*v1.Pod) *policyv1.PodDisru
 }
 
 func isLong(s *metav1.LabelSelector) bool {
-	if n := Entries(s); n == 0 || n > shortEntries {
-		return n > 0
-	}
-	return s.Size() > shortBytes
+	return view.SelectorEntries(s, shortEntries) > shortEntries || s.Size() > shortBytes
 }

@@ -67,7 +67,7 @@ func Entries(pod *v1.Pod) int {
 }
 
 func spreadEntries(c *v1.TopologySpreadConstraint, most int) int {
-	return 1 + selectorEntries(c.LabelSelector, most) + len(c.MatchLabelKeys)
+	return 1 + SelectorEntries(c.LabelSelector, most) + len(c.MatchLabelKeys)
 }
 
 // containerEntries stops counting above most, as the functions below do.
@@ -168,13 +168,13 @@ func termEntries(a *v1.Affinity, most int) (n int) {
 }
 
 func (t term) entries(most int) int {
-	return 1 + len(t.Namespaces) + selectorEntries(t.LabelSelector, most) + selectorEntries(t.NamespaceSelector, most)
+	return 1 + len(t.Namespaces) + SelectorEntries(t.LabelSelector, most) + SelectorEntries(t.NamespaceSelector, most)
 }
 
 // NamespaceEntries counts the keys and values in the namespace selectors of affinity terms.
 func NamespaceEntries(a *v1.Affinity) (n int) {
 	for s := range NamespaceSelectors(a) {
-		n += selectorEntries(s, math.MaxInt)
+		n += SelectorEntries(s, math.MaxInt)
 	}
 	return n
 }
@@ -183,14 +183,15 @@ func NamespaceEntries(a *v1.Affinity) (n int) {
 func NamespaceSelectors(a *v1.Affinity) iter.Seq[*metav1.LabelSelector] {
 	return func(yield func(*metav1.LabelSelector) bool) {
 		for t := range termsOf(a) {
-			if selectorEntries(t.NamespaceSelector, 0) > 0 && !yield(t.NamespaceSelector) {
+			if SelectorEntries(t.NamespaceSelector, 0) > 0 && !yield(t.NamespaceSelector) {
 				return
 			}
 		}
 	}
 }
 
-func selectorEntries(s *metav1.LabelSelector, most int) int {
+// SelectorEntries counts the labels, expressions and values of a selector, which may be nil. It may stop above most.
+func SelectorEntries(s *metav1.LabelSelector, most int) int {
 	if s == nil {
 		return 0
 	}
