@@ -81,23 +81,33 @@ type soundVolumes struct {
 }
 
 func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
-	seen, volumes := sets.New[*v1.PersistentVolumeClaim](), map[string][]v1.Volume{}
-	for _, info := range n.NodeInfo.GetPods() {
-		c, namespace := n.limits.countable(info.GetPod()), info.GetPod().Namespace
-		if len(c.disks) > 0 {
-			volumes[namespace] = append(volumes[namespace], c.disks...)
-		}
+	placed := n.NodeInfo.GetPods()
+	seen, namespaces := make(sets.Set[*v1.PersistentVolumeClaim], len(placed)), map[string]countable{}
+	for _, info := range placed {
+		c, all := n.limits.countable(info.GetPod()), namespaces[info.GetPod().Namespace]
 		for _, claim := range c.claims {
 			if !seen.Has(claim) {
 				seen.Insert(claim)
-				volumes[namespace] = append(volumes[namespace], v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name}}})
+				all.claims = append(all.claims, claim)
 			}
 		}
+		if all.disks = append(all.disks, c.disks...); len(all.claims)+len(all.disks) > 0 {
+			namespaces[info.GetPod().Namespace] = all
+		}
 	}
-	for namespace, own := range volumes {
-		pods = append(pods, &framework.PodInfo{Pod: &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: v1.PodSpec{Volumes: own}}})
+	for namespace, all := range namespaces {
+		pods = append(pods, &framework.PodInfo{Pod: &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: v1.PodSpec{Volumes: all.volumes()}}})
 	}
 	return pods
+}
+
+// volumes never grows its list, because a Volume is large. [measured: BenchmarkAttachLimits]
+func (c countable) volumes() []v1.Volume {
+	volumes, sources := make([]v1.Volume, len(c.claims), len(c.claims)+len(c.disks)), make([]v1.PersistentVolumeClaimVolumeSource, len(c.claims))
+	for i, claim := range c.claims {
+		sources[i].ClaimName, volumes[i].PersistentVolumeClaim = claim.Name, &sources[i]
+	}
+	return append(volumes, c.disks...)
 }
 
 func translatable(v *v1.Volume, namespace string) bool {
