@@ -33,8 +33,18 @@ type nodeCache struct {
 	ports map[hostPort]int // how often each is taken; a search of the node would take as long as its tenants like
 
 	nodesMu *sync.RWMutex
-	nodes   reflect.Value // a map by name
-	delta   reflect.Value // how the numbers of each claim's pods have changed since the last snapshot
+	nodes   cachedNodes // reached by lockNodes only
+}
+
+// cachedNodes are private fields of the scheduler's cache.
+type cachedNodes struct {
+	byName reflect.Value
+	delta  reflect.Value // how the numbers of each claim's pods have changed since the last snapshot
+}
+
+func (c *nodeCache) lockNodes() cachedNodes {
+	c.nodesMu.Lock()
+	return c.nodes
 }
 
 type hostPort struct {
@@ -49,7 +59,7 @@ func correctCache(c cache.Cache, cycles *run.Cycles) cache.Cache {
 	if !mu.IsValid() || !nodes.IsValid() || !delta.IsValid() {
 		return c
 	}
-	return &nodeCache{Cache: c, cycles: cycles, ports: map[hostPort]int{}, nodesMu: valueOf[*sync.RWMutex](mu.Addr()), nodes: nodes, delta: delta}
+	return &nodeCache{Cache: c, cycles: cycles, ports: map[hostPort]int{}, nodesMu: valueOf[*sync.RWMutex](mu.Addr()), nodes: cachedNodes{nodes, delta}}
 }
 
 func (c *nodeCache) AssumePod(logger klog.Logger, pod *v1.Pod) error {
@@ -97,26 +107,26 @@ func (c *nodeCache) move(change func(klog.Logger, *v1.Pod) error, logger klog.Lo
 	err := change(logger, pod)
 	after, _ := c.GetPod(pod)
 
-	c.nodesMu.Lock()
+	nodes := c.lockNodes()
 	defer c.nodesMu.Unlock()
-	hidden.restore(valueOf[map[string]int](c.delta))
+	hidden.restore(valueOf[map[string]int](nodes.delta))
 	c.count(after, 1)
 	c.count(before, -1)
-	if node := c.nodeOf(after); node != nil {
+	if node := nodes.of(after); node != nil {
 		dropZeros(node, after)
 	}
-	if node := c.nodeOf(before); node != nil && (after == nil || after.Spec.NodeName != before.Spec.NodeName) {
+	if node := nodes.of(before); node != nil && (after == nil || after.Spec.NodeName != before.Spec.NodeName) {
 		c.left(node, before)
 	}
 	return err
 }
 
-// nodeOf is the cache's own entry, nil if there is none. It needs nodesMu.
-func (c *nodeCache) nodeOf(pod *v1.Pod) *framework.NodeInfo {
+// of is the cache's own entry for a pod's node, nil if there is none.
+func (n cachedNodes) of(pod *v1.Pod) *framework.NodeInfo {
 	if pod == nil {
 		return nil
 	}
-	return valueOf[*framework.NodeInfo](fieldOf(c.nodes.MapIndex(reflect.ValueOf(pod.Spec.NodeName)), "info"))
+	return valueOf[*framework.NodeInfo](fieldOf(n.byName.MapIndex(reflect.ValueOf(pod.Spec.NodeName)), "info"))
 }
 
 // hiddenClaims are the counts of claims that nodes had before a change.
@@ -127,13 +137,13 @@ type hiddenClaims struct {
 
 // hideClaims leaves the nodes of a pod's versions only the pod's own claims. [measured] 500 changes took 49 seconds beside 100 pods.
 func (c *nodeCache) hideClaims(versions ...*v1.Pod) (h hiddenClaims) {
-	c.nodesMu.Lock()
+	nodes := c.lockNodes()
 	defer c.nodesMu.Unlock()
 	for _, pod := range versions {
 		if pod != nil {
 			h.own = slices.AppendSeq(h.own, framework.PodPVCKeys(pod))
 		}
-		if node := c.nodeOf(pod); node != nil && len(node.PVCRefCounts) > 0 {
+		if node := nodes.of(pod); node != nil && len(node.PVCRefCounts) > 0 {
 			if h.counts == nil {
 				h.counts = map[*framework.NodeInfo]map[string]int{}
 			}

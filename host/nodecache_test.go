@@ -79,7 +79,7 @@ func TestClaimsOfOthersUntouched(t *testing.T) {
 	c.AddNode(l, st.MakeNode().Name("n").Obj())
 	want := func(delta map[string]int, errs ...error) {
 		t.Helper()
-		if got, err := valueOf[map[string]int](c.delta), errors.Join(errs...); !maps.Equal(got, delta) || err != nil {
+		if got, err := valueOf[map[string]int](c.nodes.delta), errors.Join(errs...); !maps.Equal(got, delta) || err != nil {
 			t.Errorf("want %v, got %v, %v", delta, got, err)
 		}
 	}
@@ -121,8 +121,8 @@ func TestNodesShrink(t *testing.T) {
 		}
 	}
 	c.ports = nil // one map for all nodes, like delta
-	delta := len(valueOf[map[string]int](c.delta))
-	c.delta.SetZero()
+	delta := len(valueOf[map[string]int](c.nodes.delta))
+	c.nodes.delta.SetZero()
 	if each := (hosttest.LiveHeap() - before) / nodes; each > most || delta > 0 || c.NodeCount() != nodes {
 		t.Errorf("want at most %d bytes per node and no claims, got %d and %d", most, each, delta)
 	}
