@@ -37,12 +37,27 @@ func (e *Encoder) OtherPod(dst []byte, o Other) ([]byte, error) {
 	return b, err
 }
 
+// A placed member of a PodGroup has less room. A search for victims moves the whole group for each of its nodes.
+// [measured] With 900 members of 3,000 annotations, no search ended in time.
+const (
+	MaxMemberEntries = 512
+	MaxMemberBytes   = 8 << 10 // of one section
+)
+
+func roomOfOther(pod *v1.Pod) (entries, bytes int) {
+	if pod.Spec.SchedulingGroup != nil && pod.Spec.NodeName != "" {
+		return MaxMemberEntries, MaxMemberBytes
+	}
+	return maxOthers, MaxRecordBytes
+}
+
 func (e *Encoder) otherSections(o Other) {
 	pod, total := o.GetPod(), o.CalculateResource()
 	e.owner = pod.Namespace
 	e.podMeta(pod)
 	e.full = false
-	large := Entries(pod) > maxOthers // it would take too long to find out which sections have room
+	entries, bytes := roomOfOther(pod)
+	large := Entries(pod) > entries // it would take too long to find out which sections have room
 	for i := range abi.PodSections {
 		section, at := &abi.PodSections[i], len(e.w.b)
 		switch {
@@ -65,7 +80,7 @@ func (e *Encoder) otherSections(o Other) {
 		default:
 			e.podSection(section.Index, pod)
 		}
-		if section.List && (e.full || len(e.w.b)-at > e.room()) { // it must leave as much to the following ones
+		if section.List && (e.full || len(e.w.b)-at > bytes || len(e.w.b)-at > e.room()) { // it must leave as much to the following ones
 			e.takeBack(section.Index, at)
 			e.asOnNode(section.Index, o, total)
 			e.settle(section, at)

@@ -146,3 +146,35 @@ func TestOtherPodPromised(t *testing.T) {
 		}
 	}
 }
+
+// A search for victims moves all members of a group for each node, so their records stay short.
+func TestOtherPodOfGroup(t *testing.T) {
+	empty := func(n int) map[string]string {
+		notes := numbered(n)
+		for key := range notes {
+			notes[key] = ""
+		}
+		return notes
+	}
+	for name, c := range map[string]struct {
+		notes map[string]string
+		cut   bool
+	}{
+		"most entries": {empty(view.MaxMemberEntries - 2), false},
+		"more entries": {empty(view.MaxMemberEntries - 1), true},
+		"a long value": {map[string]string{"a": strings.Repeat("x", view.MaxMemberBytes/2)}, false},
+		"a longer one": {map[string]string{"a": strings.Repeat("x", view.MaxMemberBytes)}, true},
+	} {
+		for role, p := range map[string]*st.PodWrapper{"member": st.MakePod().PodGroupName("g").Node("n"), "nominated": st.MakePod().PodGroupName("g"), "lone": st.MakePod().Node("n")} {
+			table, ni := newTable(), nodeInfo(&v1.Node{}, p.Label("team", "a").Annotations(c.notes).Annotation("card", "3").Obj())
+			rec, _ := view.NewEncoder(table, []string{"node.pods/card", "pod.labels", "pod.annotations"}).OtherPod(nil, firstOf(ni))
+			want, cut := len(c.notes)+1, c.cut && role == "member"
+			if cut {
+				want = 1
+			}
+			if lens, marked := sections(t, rec, table, abi.PodSections); lens["pod.annotations"] != want || lens["pod.labels"] != 1 || slices.Contains(marked, "pod.annotations") != cut {
+				t.Errorf("%s, %s: want %d annotations and a label, got %v, marked %v", role, name, want, lens, marked)
+			}
+		}
+	}
+}
