@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"math"
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -34,7 +35,7 @@ func (q quickBudgets) SelectVictimsOnNode(ctx context.Context, state fwk.CycleSt
 					}
 				}
 			}
-		})
+		}, evictor.MaxNodeChecks)
 	}
 	return q.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 }
@@ -61,7 +62,7 @@ func (l groupBudgets) List(selector labels.Selector) ([]*policyv1.PodDisruptionB
 				}
 			}
 		}
-	}), err
+	}, math.MaxInt), err // they are checked once, not for each node
 }
 
 func priorityOf(group fwk.PodGroupInfo) int32 {

@@ -48,9 +48,12 @@ func TestQuickLikeScheduler(t *testing.T) {
 		for range 5 {
 			b := ofApp(oneOf(2), oneOf(3), 1+random.IntN(2*shortEntries))
 			b.Status.DisruptionsAllowed, b.Status.DisruptedPods = random.Int32N(3), map[string]metav1.Time{fmt.Sprint(random.IntN(12)): {}}
+			if random.IntN(8) == 0 {
+				b.Spec.Selector = []*metav1.LabelSelector{nil, {}}[random.IntN(2)]
+			}
 			budgets = append(budgets, b)
 		}
-		quick := Quick(budgets, slices.Values(pods))
+		quick := Quick(budgets, slices.Values(pods), MaxNodeChecks)
 		if want, got := violating(pods, budgets), violating(pods, quick); !slices.Equal(got, want) {
 			t.Fatalf("want %v protected, got %v", want, got)
 		}
@@ -64,16 +67,41 @@ func TestTooLongProtectsOwnPods(t *testing.T) {
 	pods := []*v1.Pod{st.MakePod().Namespace("a").Name("a").Label("app", "x").Obj(), st.MakePod().Namespace("b").Name("b").Label("app", "x").Obj()}
 	for values, want := range map[int][]string{MaxLongEntries/2 - 1: nil, MaxLongEntries / 2: {"a"}} {
 		long := ofApp("a", "y", values)
-		if got := violating(pods, Quick([]*policyv1.PodDisruptionBudget{long, long, ofApp("b", "y", 100)}, slices.Values(pods))); !slices.Equal(got, want) {
+		if got := violating(pods, Quick([]*policyv1.PodDisruptionBudget{long, long, ofApp("b", "y", 100)}, slices.Values(pods), MaxNodeChecks)); !slices.Equal(got, want) {
 			t.Errorf("%d values: want %v protected, got %v", values, want, got)
 		}
 	}
 }
 
-// Budgets cost nothing where there is no victim.
+// Only budgets that the victims could break are left to parse.
 func TestQuickOnlyForVictims(t *testing.T) {
-	budgets := []*policyv1.PodDisruptionBudget{ofApp("a", "x", 1), ofApp("a", "x", 100), ofApp("b", "x", MaxLongEntries)}
-	if got := Quick(budgets, slices.Values([]*v1.Pod{st.MakePod().Namespace("c").Obj()})); !slices.Equal(got, budgets) {
-		t.Errorf("want the budgets as they are, got %d others", len(got))
+	roomy := ofApp("a", "x", 1)
+	roomy.Status.DisruptionsAllowed = 1
+	budgets := []*policyv1.PodDisruptionBudget{roomy, ofApp("a", "y", 1), ofApp("a", "y", 100), ofApp("b", "x", MaxLongEntries)}
+	if got := Quick(budgets, slices.Values([]*v1.Pod{st.MakePod().Namespace("a").Label("app", "x").Obj()}), MaxNodeChecks); len(got) > 0 {
+		t.Errorf("want no budget, got %d", len(got))
+	}
+}
+
+// Each budget protects one pod of a gang.
+func TestManyBudgetsOfGang(t *testing.T) {
+	for _, c := range []struct{ pods, budgets, protected, left int }{
+		{512, MaxNodeChecks / 512, MaxNodeChecks / 512, MaxNodeChecks / 512},
+		{512, MaxNodeChecks/512 + 1, 512, 1},
+		{5000, fewBudgets, fewBudgets, fewBudgets},
+		{5000, fewBudgets + 1, 5000, 1},
+	} {
+		pods := []*v1.Pod{st.MakePod().Namespace("other").Label("app", "0").Obj()}
+		var budgets []*policyv1.PodDisruptionBudget
+		for i := range c.pods {
+			pods = append(pods, st.MakePod().Namespace("a").Name(fmt.Sprint(i)).Label("app", fmt.Sprint(i)).Obj())
+		}
+		for i := range c.budgets {
+			budgets = append(budgets, ofApp("a", fmt.Sprint(i), 1))
+		}
+		quick := Quick(budgets, slices.Values(pods), MaxNodeChecks)
+		if got := len(violating(pods, quick)); got != c.protected || len(quick) != c.left {
+			t.Errorf("%+v: got %d pods protected by %d budgets", c, got, len(quick))
+		}
 	}
 }
