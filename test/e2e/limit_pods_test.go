@@ -122,7 +122,7 @@ func TestLimitPods(t *testing.T) {
 	limited(true)
 	w.wantAmountsLimited()
 	w.wantSelectorsLimited()
-	w.wantClaimNamesLimited()
+	w.wantVolumesLimited()
 	named := w.pod("new", "a")
 	named.Spec.NodeName = "any"
 	if _, err := pods.Create(w.ctx, named, metav1.CreateOptions{}); err == nil || !strings.Contains(err.Error(), "without spec.nodeName") {
@@ -229,13 +229,28 @@ func (w *world) wantSelectorsLimited() {
 	}
 }
 
-func (w *world) wantClaimNamesLimited() {
-	for length, allowed := range map[int]bool{253: true, 254: false} {
+func (w *world) wantVolumesLimited() {
+	const inline = "use a PersistentVolumeClaim"
+	claim := func(length int) corev1.VolumeSource {
+		return corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: strings.Repeat("x", length)}}
+	}
+	for _, c := range []struct {
+		source corev1.VolumeSource
+		want   string
+	}{
+		{claim(253), ""},
+		{claim(254), "at most 253 characters"},
+		{corev1.VolumeSource{AWSElasticBlockStore: &corev1.AWSElasticBlockStoreVolumeSource{VolumeID: "d"}}, inline},
+		{corev1.VolumeSource{AzureDisk: &corev1.AzureDiskVolumeSource{DiskName: "d", DataDiskURI: "https://d"}}, inline},
+		{corev1.VolumeSource{Cinder: &corev1.CinderVolumeSource{VolumeID: "d"}}, inline},
+		{corev1.VolumeSource{GCEPersistentDisk: &corev1.GCEPersistentDiskVolumeSource{PDName: "d"}}, inline},
+		{corev1.VolumeSource{PortworxVolume: &corev1.PortworxVolumeSource{VolumeID: "d"}}, inline},
+	} {
 		p := w.pod("new", "a")
-		p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: strings.Repeat("x", length)}}}}
+		p.Spec.Volumes = []corev1.Volume{{Name: "v", VolumeSource: c.source}}
 		_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-		if (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "at most 253 characters") {
-			w.t.Errorf("a claim name of %d characters: want it allowed %t, got %v", length, allowed, err)
+		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			w.t.Errorf("%v: want the error %q, got %v", c.source, c.want, err)
 		}
 	}
 }

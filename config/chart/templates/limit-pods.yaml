@@ -84,6 +84,11 @@ spec:
   {{- end }}
   - expression: oldObject != null || variables.spec.?volumes.orValue([]).all(v, size(v.?persistentVolumeClaim.claimName.orValue("")) <= 253)
     message: want names of volume claims with at most 253 characters, got a longer one; use the name of a claim
+  # They count for the limit of attached volumes, also if they don't exist, and no quota covers them.
+  - expression: >-
+      oldObject != null || !variables.spec.?volumes.orValue([]).exists(v,
+        has(v.awsElasticBlockStore) || has(v.azureDisk) || has(v.cinder) || has(v.gcePersistentDisk) || has(v.portworxVolume))
+    message: want no volume of the type awsElasticBlockStore, azureDisk, cinder, gcePersistentDisk or portworxVolume, got one; use a PersistentVolumeClaim
   {{- if not .Values.limitPods.allowNodeName }}
   # Such a pod passes no filter and no policy, but the scheduler counts all that it lists.
   - expression: oldObject != null || variables.spec.?nodeName.orValue("") == ""
