@@ -50,6 +50,7 @@ func TestDetours(t *testing.T) {
 		{"\x7f", "\xd0\x70\xd0\x70" + odd + "\x1c\x01\x70\xd1\x0f", 32, opSelectType},                                                               // of references
 		{"\x7c", "\x0f\x1b", 64, opUnreachable}, {"\x7c", "\x0c\x00\x1b", 64, opUnreachable}, {"\x7c", odd + "\x0e\x00\x00\x1b", 64, opUnreachable}, // in dead code
 		{"\x7f", "\x67\x6a", 32, opSelect}, {"\x7f", "\x68\x6a", 32, opSelect}, {"\x7e", "\x79\x7c", 64, opSelect}, {"\x7e", "\x7a\x7c", 64, opSelect},
+		{"\x7f", "\x69\x6a", 32, opI64Popcnt},
 		{"\x7d", odd + "\x1b", 32, opF32FromI32}, {"\x7d", odd + "\x1c\x01\x7d", 32, opF32FromI32},
 		{"\x7c", odd + "\x1b", 64, opF64FromI64}, {"\x7c", odd + "\x1c\x01\x7c", 64, opF64FromI64},
 	} {
@@ -71,6 +72,18 @@ func TestDetours(t *testing.T) {
 			if err := run.Call(got); (err == nil) != (trap == nil) || err == nil && got[0]&mask != want[0]&mask {
 				t.Errorf("%x of %x: want %x and %v, got %x and %v", c.code, params, want, trap, got[0], err)
 			}
+		}
+	}
+}
+
+// Without its detour, this fails on arm64.
+func TestOnesOfSignedLoad(t *testing.T) {
+	const storeOnes = "\x41\x00\x41\x7f\x36\x00\x00"
+	for _, load := range []string{"\x2c", "\x2e"} {
+		i, _ := instanceOf(t, recursion("", storeOnes+"\x41\x00"+load+"\x00\x00\x69"))
+		run, _ := i.Func("run")
+		if got := []uint64{0}; run.Call(got) != nil || got[0] != 32 {
+			t.Errorf("%x: want 32 bits set, got %d", load, got[0])
 		}
 	}
 }

@@ -49,6 +49,7 @@ const (
 	opI64GeU      byte = 0x5a
 	opI32Clz      byte = 0x67
 	opI32Ctz      byte = 0x68
+	opI32Popcnt   byte = 0x69
 	opI32Add      byte = 0x6a
 	opI32Sub      byte = 0x6b
 	opI32Mul      byte = 0x6c
@@ -58,6 +59,7 @@ const (
 	opI32Or       byte = 0x72
 	opI64Clz      byte = 0x79
 	opI64Ctz      byte = 0x7a
+	opI64Popcnt   byte = 0x7b
 	opI64Add      byte = 0x7c
 	opI64Sub      byte = 0x7d
 	opI64Mul      byte = 0x7e
@@ -71,6 +73,7 @@ const (
 	opF32Copysign byte = 0x98
 	opF64Mul      byte = 0xa2
 	opF64Copysign byte = 0xa6
+	opI32Wrap     byte = 0xa7
 	opI64ExtendU  byte = 0xad
 	opF32OfI64S   byte = 0xb4 // these four convert
 	opF32OfI64U   byte = 0xb5

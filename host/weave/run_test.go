@@ -388,8 +388,8 @@ func TestVersion(t *testing.T) {
 	for seed := range uint64(20) {
 		hash.Write(wovenOf(t, generate(seed), weave.DefaultLimits()))
 	}
-	hash.Write(wovenOf(t, repeated("\x1b\x43abcd\x41\x00\x1b\x6f\x82\xb5\xba\x98\xa6\x67\x7a\x71\x48", 1, 100), weave.DefaultLimits())) // detours
-	const version, sum = "berth-weave-11", "4ae53715fac8835f"
+	hash.Write(wovenOf(t, repeated("\x1b\x43abcd\x41\x00\x1b\x6f\x82\xb5\xba\x98\xa6\x67\x69\x7a\x71\x48", 1, 100), weave.DefaultLimits())) // detours
+	const version, sum = "berth-weave-12", "65ba717392818d09"
 	if got := hex.EncodeToString(hash.Sum(nil))[:16]; weave.Version != version || got != sum {
 		t.Errorf("the output changed: raise Version and record it here: %q, %q", weave.Version, got)
 	}
