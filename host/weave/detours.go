@@ -23,7 +23,7 @@ var detours = [256]detour{
 	opF32Copysign: width32.copysign, opF64Copysign: width64.copysign,
 	// amd64 without BMI: the operand gets back into a register only if it isn't 0. It may be an address whose bounds were checked.
 	opI32Clz: width32.zeros, opI32Ctz: width32.zeros, opI64Clz: width64.zeros, opI64Ctz: width64.zeros,
-	// arm64, also with enough registers: after a signed load, all 64 bits are counted (TestOnesOfSignedLoad).
+	// arm64, also with enough registers: after a signed load, all 64 bits are counted.
 	opI32Popcnt: func(w *rewriter, _ []byte) { w.out.op(opI64ExtendU, opI64Popcnt, opI32Wrap) },
 }
 

@@ -76,18 +76,6 @@ func TestDetours(t *testing.T) {
 	}
 }
 
-// Without its detour, this fails on arm64.
-func TestOnesOfSignedLoad(t *testing.T) {
-	const storeOnes = "\x41\x00\x41\x7f\x36\x00\x00"
-	for _, load := range []string{"\x2c", "\x2e"} {
-		i, _ := instanceOf(t, recursion("", storeOnes+"\x41\x00"+load+"\x00\x00\x69"))
-		run, _ := i.Func("run")
-		if got := []uint64{0}; run.Call(got) != nil || got[0] != 32 {
-			t.Errorf("%x: want 32 bits set, got %d", load, got[0])
-		}
-	}
-}
-
 // A branch on each comparison of a&b with 0, in both orders, and with whatever stands between them.
 func TestMaskedComparisons(t *testing.T) {
 	reference := interpreter(t)

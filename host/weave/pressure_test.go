@@ -22,16 +22,17 @@ func FuzzRegisters(f *testing.F) {
 		ops = append(ops, operation{"\x1b", t + t + "\x7f", t})
 	}
 	for op := range ops {
-		f.Add(uint8(op), uint64(0))
+		f.Add(uint8(op), uint64(0), false)
+		f.Add(uint8(op), uint64(2), true) // without its detour, i32.popcnt goes wrong on arm64
 	}
 	// These go wrong without detours: the remainders on arm64, the others on amd64. A change of crowded needs new ones.
 	for op, seed := range map[byte]uint64{opI32RemU: 46, opI64RemS: 33, opI64RemU: 46, opF32Copysign: 95, opF64Copysign: 90, opF64OfI64U: 4550} {
-		f.Add(op-opNumFirst, seed)
+		f.Add(op-opNumFirst, seed, false)
 	}
-	f.Add(uint8(len(ops)-2), uint64(184)) // select of f32
-	f.Add(uint8(len(ops)-1), uint64(175)) // and of f64
-	f.Fuzz(func(t *testing.T, op uint8, seed uint64) {
-		g := &crowded{Rand: rand.New(rand.NewPCG(seed, 0))}
+	f.Add(uint8(len(ops)-2), uint64(184), false) // select of f32
+	f.Add(uint8(len(ops)-1), uint64(175), false) // and of f64
+	f.Fuzz(func(t *testing.T, op uint8, seed uint64, narrow bool) {
+		g := &crowded{Rand: rand.New(rand.NewPCG(seed, 0)), narrow: narrow}
 		g.ops = []operation{ops[int(op)%len(ops)], ops[g.IntN(len(ops))]}
 		s := g.module()
 		plain, err := interpreter(t).Instantiate(t.Context(), s.wasm())
@@ -59,6 +60,7 @@ func interpreter(t testing.TB) wazero.Runtime {
 type crowded struct {
 	*rand.Rand
 	ops    []operation
+	narrow bool   // integers are loaded from fewer bytes, which can leave other bits in their registers
 	each   uint32 // locals of each of numberTypes, behind the parameter
 	stored uint32 // bytes of memory in use
 	out    code
@@ -78,7 +80,7 @@ func (g *crowded) module() sections {
 	}
 	for local := range 4 * g.each {
 		g.address()
-		g.out.op(opLoadFirst+byte(local/g.each), 0, 0)
+		g.out.op(g.load(local/g.each), 0, 0)
 		g.out.with(opLocalSet, 1+local)
 	}
 	g.statements(4)
@@ -89,6 +91,15 @@ func (g *crowded) module() sections {
 	}
 	return recursion("", "").with(secFunction, vec("\x01", "\x00")).with(secData, vec("\x00\x41\x00\x0b"+str(string(data)))).
 		with(secCode, vec(fn(vec(groups...), string(g.out)+"\x20\x00"), fn("", "")))
+}
+
+// load is an instruction for one of numberTypes.
+func (g *crowded) load(t uint32) byte {
+	narrow := [...]string{"\x2c\x2d\x2e\x2f", "\x30\x31\x32\x33\x34\x35"}
+	if g.narrow && int(t) < len(narrow) {
+		return narrow[t][g.IntN(len(narrow[t]))]
+	}
+	return opLoadFirst + byte(t)
 }
 
 func (g *crowded) local(t byte) uint32 { return 1 + uint32(typeI32-t)*g.each + g.Uint32N(g.each) }
