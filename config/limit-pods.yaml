@@ -101,7 +101,7 @@ spec:
       "want at most 128 volumes, projected sources and RBD monitors, got " + string(variables.volumes) + "; use fewer, or ask an administrator for a higher limit"
   - expression: oldObject != null || variables.spec.?volumes.orValue([]).all(v, size(v.?persistentVolumeClaim.claimName.orValue("")) <= 253)
     message: want names of volume claims with at most 253 characters, got a longer one; use the name of a claim
-  # They count for the limit of attached volumes, also if they don't exist, and no quota covers them.
+  # Inline cloud disks count for the limit of attached volumes, even if they don't exist. No quota covers them.
   - expression: >-
       oldObject != null || !variables.spec.?volumes.orValue([]).exists(v,
         has(v.awsElasticBlockStore) || has(v.azureDisk) || has(v.cinder) || has(v.gcePersistentDisk) || has(v.portworxVolume))

@@ -4,7 +4,6 @@ package host
 
 import (
 	"context"
-	"math"
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -35,7 +34,7 @@ func (q quickBudgets) SelectVictimsOnNode(ctx context.Context, state fwk.CycleSt
 					}
 				}
 			}
-		}, evictor.MaxNodeChecks)
+		}, true)
 	}
 	return q.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 }
@@ -62,7 +61,7 @@ func (l groupBudgets) List(selector labels.Selector) ([]*policyv1.PodDisruptionB
 				}
 			}
 		}
-	}, math.MaxInt), err // they are checked once, not for each node
+	}, false), err
 }
 
 func priorityOf(group fwk.PodGroupInfo) int32 {

@@ -23,18 +23,22 @@ const (
 	// MaxNodeChecks is a namespace's possible victims of one node times the budgets that they could break. It may always have fewBudgets.
 	MaxNodeChecks = 8192
 	fewBudgets    = 8
+
+	fewChecks = 512 // with short selectors, these take at most about 10 ms
 )
 
 // anyPod is quick to parse. kube-scheduler's preemption takes an empty selector for none.
 var anyPod = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "no-pod-has-this-label", Operator: metav1.LabelSelectorOpDoesNotExist}}}
 
-// Quick gives kube-scheduler's own preemption budgets that protect the same possible victims, but are few and quick to parse. That parses
-// each selector for each of them, in the time of the preemptor. [measured] One long budget and 300 pods took 51 seconds.
-// 50 short ones took 31 seconds with a gang of 900, which is a possible victim on each of its nodes.
+// Quick gives kube-scheduler's own preemption budgets that protect the same possible victims, but are quick to parse. Preemption
+// parses each selector for each victim, in the time of the preemptor. [measured] One long budget and 300 pods took 51 seconds.
 //
-// A namespace gets one budget that protects all its pods if it is beyond MaxLongEntries, or needs more than mostChecks.
-// Its owner gains no more by this than by one budget that allows nothing.
-func Quick(budgets []*policyv1.PodDisruptionBudget, victims iter.Seq[*v1.Pod], mostChecks int) (quick []*policyv1.PodDisruptionBudget) {
+// A lone pod's search does so perNode, and a gang is a possible victim on each of its nodes. There, many short
+// selectors are also too slow. [measured] 50 budgets and a gang of 900 took 31 seconds.
+//
+// A namespace beyond MaxLongEntries or MaxNodeChecks gets one budget that protects all its pods. Its owner gains no more
+// by this than by one budget that allows nothing.
+func Quick(budgets []*policyv1.PodDisruptionBudget, victims iter.Seq[*v1.Pod], perNode bool) (quick []*policyv1.PodDisruptionBudget) {
 	if len(budgets) == 0 {
 		return nil
 	}
@@ -48,17 +52,17 @@ func Quick(budgets []*policyv1.PodDisruptionBudget, victims iter.Seq[*v1.Pod], m
 		}
 	}
 	for namespace, budgets := range own {
-		named, ok := breakable(budgets, pods[namespace], max(mostChecks/len(pods[namespace]), fewBudgets))
+		same, ok := quickOfNamespace(budgets, pods[namespace], perNode && len(budgets)*len(pods[namespace]) > fewChecks)
 		if !ok {
-			named = []*policyv1.PodDisruptionBudget{{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}}}
+			same = []*policyv1.PodDisruptionBudget{{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}}}
 		}
-		quick = append(quick, named...)
+		quick = append(quick, same...)
 	}
 	return quick
 }
 
-// breakable are those of a namespace's budgets that don't allow to evict all the pods. It is false if they are too many or too long.
-func breakable(budgets []*policyv1.PodDisruptionBudget, pods []*v1.Pod, most int) (named []*policyv1.PodDisruptionBudget, ok bool) {
+// quickOfNamespace replaces the long budgets, or with many all of them. It is false beyond a limit.
+func quickOfNamespace(budgets []*policyv1.PodDisruptionBudget, pods []*v1.Pod, many bool) (quick []*policyv1.PodDisruptionBudget, ok bool) {
 	entries := 0
 	for _, b := range budgets {
 		if isLong(b.Spec.Selector) {
@@ -67,34 +71,40 @@ func breakable(budgets []*policyv1.PodDisruptionBudget, pods []*v1.Pod, most int
 			}
 		}
 	}
-	covered := make([]bool, len(pods))
 	for _, b := range budgets {
-		if b.Spec.Selector.Size() == 0 {
-			continue
-		}
-		left := b.Status.DisruptionsAllowed
-		for i, pod := range pods {
-			if covered[i] = covers(b, pod); covered[i] {
-				left--
-			}
-		}
-		if left >= 0 {
-			continue
-		}
-		if len(named) == most {
+		switch {
+		case !many && !isLong(b.Spec.Selector):
+			quick = append(quick, b)
+		case !breakable(b, pods):
+		case many && len(quick) == max(MaxNodeChecks/len(pods), fewBudgets):
 			return nil, false
+		default:
+			quick = append(quick, byNames(b, pods))
 		}
-		named = append(named, byNames(b, pods, covered))
 	}
-	return named, true
+	return quick, true
+}
+
+// breakable says whether a budget covers more of the pods than it allows to be evicted.
+func breakable(b *policyv1.PodDisruptionBudget, pods []*v1.Pod) bool {
+	if b.Spec.Selector.Size() == 0 {
+		return false
+	}
+	left := b.Status.DisruptionsAllowed
+	for i := 0; i < len(pods) && left >= 0; i++ {
+		if covers(b, pods[i]) {
+			left--
+		}
+	}
+	return left < 0
 }
 
 // byNames selects all pods. It lists those that the budget doesn't cover as disrupted, and such pods take nothing from it.
-func byNames(b *policyv1.PodDisruptionBudget, pods []*v1.Pod, covered []bool) *policyv1.PodDisruptionBudget {
+func byNames(b *policyv1.PodDisruptionBudget, pods []*v1.Pod) *policyv1.PodDisruptionBudget {
 	named := *b
 	named.Spec.Selector, named.Status.DisruptedPods = anyPod, map[string]metav1.Time{}
-	for i, pod := range pods {
-		if !covered[i] {
+	for _, pod := range pods {
+		if !covers(b, pod) {
 			named.Status.DisruptedPods[pod.Name] = metav1.Time{}
 		}
 	}

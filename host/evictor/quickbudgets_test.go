@@ -39,21 +39,25 @@ func ofApp(namespace, value string, times int) *policyv1.PodDisruptionBudget {
 func TestQuickLikeScheduler(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	oneOf := func(n int) string { return strings.Repeat(fmt.Sprint(random.IntN(n)), 60) }
-	for range 500 {
+	for round := range 300 {
 		var pods []*v1.Pod
 		var budgets []*policyv1.PodDisruptionBudget
-		for i := range 12 {
+		size := []int{12, 2 * fewChecks}[round%10/9]
+		for i := range size {
 			pods = append(pods, st.MakePod().Namespace(oneOf(2)).Name(fmt.Sprint(i)).Label("app", oneOf(3)).Obj())
 		}
+		pods[0].Labels = nil
 		for range 5 {
 			b := ofApp(oneOf(2), oneOf(3), 1+random.IntN(2*shortEntries))
-			b.Status.DisruptionsAllowed, b.Status.DisruptedPods = random.Int32N(3), map[string]metav1.Time{fmt.Sprint(random.IntN(12)): {}}
-			if random.IntN(8) == 0 {
+			b.Status.DisruptionsAllowed, b.Status.DisruptedPods = random.Int32N(int32(size/4)), map[string]metav1.Time{fmt.Sprint(random.IntN(12)): {}}
+			if random.IntN(4) == 0 {
+				b.Spec.Selector.MatchExpressions[0].Operator = metav1.LabelSelectorOpNotIn
+			} else if random.IntN(6) == 0 {
 				b.Spec.Selector = []*metav1.LabelSelector{nil, {}}[random.IntN(2)]
 			}
 			budgets = append(budgets, b)
 		}
-		quick := Quick(budgets, slices.Values(pods), MaxNodeChecks)
+		quick := Quick(budgets, slices.Values(pods), true)
 		if want, got := violating(pods, budgets), violating(pods, quick); !slices.Equal(got, want) {
 			t.Fatalf("want %v protected, got %v", want, got)
 		}
@@ -67,19 +71,26 @@ func TestTooLongProtectsOwnPods(t *testing.T) {
 	pods := []*v1.Pod{st.MakePod().Namespace("a").Name("a").Label("app", "x").Obj(), st.MakePod().Namespace("b").Name("b").Label("app", "x").Obj()}
 	for values, want := range map[int][]string{MaxLongEntries/2 - 1: nil, MaxLongEntries / 2: {"a"}} {
 		long := ofApp("a", "y", values)
-		if got := violating(pods, Quick([]*policyv1.PodDisruptionBudget{long, long, ofApp("b", "y", 100)}, slices.Values(pods), MaxNodeChecks)); !slices.Equal(got, want) {
+		if got := violating(pods, Quick([]*policyv1.PodDisruptionBudget{long, long, ofApp("b", "y", 100)}, slices.Values(pods), true)); !slices.Equal(got, want) {
 			t.Errorf("%d values: want %v protected, got %v", values, want, got)
 		}
 	}
 }
 
-// Only budgets that the victims could break are left to parse.
+// Short budgets stay as they are, unless a search would parse them very often. Then only those stay that the victims could break.
 func TestQuickOnlyForVictims(t *testing.T) {
 	roomy := ofApp("a", "x", 1)
-	roomy.Status.DisruptionsAllowed = 1
+	roomy.Status.DisruptionsAllowed = fewChecks
 	budgets := []*policyv1.PodDisruptionBudget{roomy, ofApp("a", "y", 1), ofApp("a", "y", 100), ofApp("b", "x", MaxLongEntries)}
-	if got := Quick(budgets, slices.Values([]*v1.Pod{st.MakePod().Namespace("a").Label("app", "x").Obj()}), MaxNodeChecks); len(got) > 0 {
-		t.Errorf("want no budget, got %d", len(got))
+	for _, c := range []struct {
+		pods    int
+		perNode bool
+		want    int
+	}{{1, true, 2}, {fewChecks, false, 2}, {fewChecks, true, 0}} {
+		pods := slices.Repeat([]*v1.Pod{st.MakePod().Namespace("a").Label("app", "x").Obj()}, c.pods)
+		if got := Quick(budgets, slices.Values(pods), c.perNode); !slices.Equal(got, budgets[:c.want]) {
+			t.Errorf("%+v: got %d budgets, or changed ones", c, len(got))
+		}
 	}
 }
 
@@ -99,7 +110,7 @@ func TestManyBudgetsOfGang(t *testing.T) {
 		for i := range c.budgets {
 			budgets = append(budgets, ofApp("a", fmt.Sprint(i), 1))
 		}
-		quick := Quick(budgets, slices.Values(pods), MaxNodeChecks)
+		quick := Quick(budgets, slices.Values(pods), true)
 		if got := len(violating(pods, quick)); got != c.protected || len(quick) != c.left {
 			t.Errorf("%+v: got %d pods protected by %d budgets", c, got, len(quick))
 		}

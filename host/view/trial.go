@@ -30,7 +30,7 @@ func (e *Encoder) Trial(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
 func (e *Encoder) EndTrials() { e.tried, e.moved = nil, nil }
 
 // maxMovedBytes is the room for the records of pods that trials add or remove.
-const maxMovedBytes = 1000 * MaxMemberBytes
+const maxMovedBytes = 8 << 20
 
 // keepMoved keeps a pod's record during trials. A search moves each pod several times.
 func (e *Encoder) keepMoved(pod *v1.Pod, record []byte) {

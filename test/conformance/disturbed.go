@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 	clienttesting "k8s.io/client-go/testing"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -134,18 +135,28 @@ func testStrays(t *testing.T, e Engine) {
 	}
 }
 
-// testLongBudget has a budget that selects no pod. If it is too long to check, it protects those of its own namespace.
+// testLongBudget has budgets that select no pod which takes room. If they are too long or too many to check, they protect their whole namespace.
 func testLongBudget(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload)
-	wantVictim(t, e, evictor.MaxLongEntries-1, "lowest")
-	wantVictim(t, e, evictor.MaxLongEntries, "low")
+	long := func(values int) []runtime.Object {
+		budget := st.MakePDB().Namespace("long").Name("b").Obj()
+		budget.Spec.Selector = st.MakeLabelSelector().In("none", make([]string, values)).Obj()
+		return []runtime.Object{budget}
+	}
+	wantVictims(t, e, long(evictor.MaxLongEntries-1), "lowest", "lowest")
+	wantVictims(t, e, long(evictor.MaxLongEntries), "low", "low")
+
+	var many []runtime.Object // each protects a pod that takes no room
+	for i := 0; i*i <= evictor.MaxNodeChecks; i++ {
+		name := fmt.Sprint("p", i)
+		many = append(many, st.MakePDB().Namespace("long").Name(name).MatchLabel("app", name).Obj(), pod(name).Namespace("long").Label("app", name).Node("n1").Obj())
+	}
+	wantVictims(t, e, many, "low", "lowest")
 }
 
-func wantVictim(t *testing.T, e Engine, values int, want string) {
-	budget := st.MakePDB().Namespace("long").Name("b").Obj()
-	budget.Spec.Selector = st.MakeLabelSelector().In("none", make([]string, values)).Obj()
-	for _, p := range []*st.PodWrapper{pod("lone"), pod("member").PodGroupName("high")} {
-		w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(objects(node("n1", "a", 4)), budget,
+func wantVictims(t *testing.T, e Engine, budgets []runtime.Object, ofLone, ofGroup string) {
+	for p, want := range map[*st.PodWrapper]string{pod("lone"): ofLone, pod("member").PodGroupName("high"): ofGroup} {
+		w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(append(objects(node("n1", "a", 4)), budgets...),
 			pod("lowest").Namespace("long").Label("app", "x").PodGroupName("lowest").Priority(20).Node("n1").Req(cpus(2)).Obj(),
 			st.MakePodGroup().Namespace("long").Name("lowest").UID("lowest").MinCount(1).Priority(0).Obj(), // this priority counts
 			pod("low").Priority(1).Node("n1").Req(cpus(2)).Obj(),
@@ -153,7 +164,7 @@ func wantVictim(t *testing.T, e Engine, values int, want string) {
 		w.Load(binding(t, "default", "{}", ""))
 		w.Create(p.Priority(10).Req(cpus(2)).Obj())
 		if w.Eventually("a pod is evicted", func() bool { return len(w.evicted()) > 0 }); !w.evicted().Has(want) {
-			t.Errorf("%s, %d values: want %s evicted, got %v", p.GetName(), values, want, sets.List(w.evicted()))
+			t.Errorf("%s, %d objects: want %s evicted, got %v", p.GetName(), len(budgets), want, sets.List(w.evicted()))
 		}
 		w.stop()
 	}
