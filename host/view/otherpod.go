@@ -154,9 +154,10 @@ func (e *Encoder) asOnNode(index uint32, o Other, total fwk.PodResource) {
 	case index == abi.PodAnnotations:
 		notes, _ := e.declaredNotes(pod)
 		shown.Annotations = maps.Collect(maps.All(notes))
+		_, room := roomOfOther(pod)
 		for _, key := range e.reads.PodAnnotations { // few, and they may protect the pod
-			if value, ok := pod.Annotations[key]; ok && !slices.Contains(e.reads.OnNode, key) {
-				shown.Annotations[key] = value
+			if value, ok := pod.Annotations[key]; ok && len(value) <= room && !slices.Contains(e.reads.OnNode, key) {
+				shown.Annotations[key], room = value, room-len(value)
 			}
 		}
 	case index == abi.PodOwners:
