@@ -85,7 +85,7 @@ type CycleState struct {
 	owned    []bool   // states[i] was made for this clone
 	scores   *scoreSet
 	ranks    map[*fwk.Placement][]rank // of a group's own points: a rank a policy
-	moves    []world.Move              // by AddPod and RemovePod, if a policy counts pods
+	moves    map[int]world.Moves       // by index in cycle.policies, for those that count pods
 
 	noted        *PolicyScores
 	nodeMix      mixture[int64] // by token
@@ -94,7 +94,7 @@ type CycleState struct {
 
 // Part is a policy's part in this state of the cycle.
 func (cs *CycleState) Part(i int) Part {
-	return Part{Cp: cs.Policies[i], scene: &cs.Scene, state: &cs.states[i], owned: &cs.owned[i], moves: cs.moves, preempts: cs.preempts}
+	return Part{Cp: cs.Policies[i], scene: &cs.Scene, state: &cs.states[i], owned: &cs.owned[i], moves: cs.moves[i], preempts: cs.preempts}
 }
 
 // Ask asks a policy at a point; see part.ask. A policy that is excluded is only told how the attempt has ended.
@@ -118,6 +118,10 @@ func (cs *CycleState) Ask(i int, p abi.Point, say func(t *Talk) (*fwk.Status, er
 func (cs *CycleState) Clone() fwk.StateData {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+	moves := maps.Clone(cs.moves)
+	for i := range moves {
+		moves[i] = moves[i].Clone()
+	}
 	return cs.trial.add(&CycleState{
 		Cycle:    cs.Cycle,
 		origin:   cmp.Or(cs.origin, cs),
@@ -127,7 +131,7 @@ func (cs *CycleState) Clone() fwk.StateData {
 		states:   slices.Clone(cs.states),
 		owned:    make([]bool, len(cs.owned)),
 		scores:   cs.scores,
-		moves:    slices.Clip(cs.moves),
+		moves:    moves,
 	})
 }
 
@@ -447,14 +451,16 @@ func (c *Cycle) lookedUp(cp *CyclePolicy, filtered *uint64) (known uint64) {
 	return known
 }
 
-// note keeps a pod that AddPod or RemovePod is about, if a policy counts it.
+// note counts a pod that AddPod or RemovePod is about.
 func (cs *CycleState) note(pod *v1.Pod, ni fwk.NodeInfo, by int) {
-	move := world.Move{Pod: pod, Node: ni.Node(), By: by}
-	for _, cp := range cs.Policies {
-		if cp.Version != nil && slices.ContainsFunc(cp.Counts, func(c abi.PodCount) bool { return move.Changes(c, cs.Pod) }) {
-			cs.moves = append(cs.moves, move)
-			return
+	for i, cp := range cs.Policies {
+		if cp.Version == nil || len(cp.Counts) == 0 {
+			continue
 		}
+		if cs.moves == nil {
+			cs.moves = map[int]world.Moves{}
+		}
+		cs.moves[i] = cs.moves[i].Add(cp.Counts, cs.Pod, pod, ni.Node(), by)
 	}
 }
 

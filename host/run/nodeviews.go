@@ -329,14 +329,14 @@ func (r *records) recallPod(c *world.Scene, record string) {
 }
 
 // setMoved is setPod for a state in which other pods came or went.
-func (x *views) setMoved(in *guest.Instance, c *world.Scene, moves []world.Move, declared []abi.PodCount) error {
+func (x *views) setMoved(in *guest.Instance, c *world.Scene, moves world.Moves, declared []abi.PodCount) error {
 	counts, err := c.PodCounts(declared)
 	if err != nil {
 		return err
 	}
 	r := x.lock()
 	defer x.mu.Unlock()
-	record, err := r.encoder.Pod(r.buf[:0], c.Pod, world.Moved(counts, declared, c.Pod, moves)...)
+	record, err := r.encoder.Pod(r.buf[:0], c.Pod, moves.Applied(counts)...)
 	if err != nil {
 		return guest.Unfit(err)
 	}

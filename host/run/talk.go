@@ -20,9 +20,9 @@ import (
 type Part struct {
 	Cp    *CyclePolicy
 	scene *world.Scene
-	state *uint32      // handle of what the policy keeps for the cycle; 0 is nothing
-	owned *bool        // *state was made for this copy
-	moves []world.Move // by AddPod and RemovePod, if a policy counts pods
+	state *uint32     // handle of what the policy keeps for the cycle; 0 is nothing
+	owned *bool       // *state was made for this copy
+	moves world.Moves // by AddPod and RemovePod, if a policy counts pods
 
 	preempts bool // see CycleState
 }

@@ -5,6 +5,7 @@ package world
 import (
 	"errors"
 	"maps"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -249,38 +250,47 @@ func (s *Scene) PodCounts(declared []abi.PodCount) ([]view.PodCount, error) {
 // errUncounted is what a pod meets before all pods and nodes were seen.
 var errUncounted = errors.New("the pods aren't counted yet")
 
-// Move is a pod that AddPod or RemovePod is about.
-type Move struct {
-	Pod  *v1.Pod
-	Node *v1.Node
-	By   int // 1 or -1
-}
+// Moves are by how much AddPod and RemovePod have changed each declared count of a policy, by domain; nil if they haven't.
+// A search for victims can move thousands of pods, and the policy gets the counts after each.
+type Moves []map[string]int
 
-// Changes says whether the move changes a count for a pod.
-func (m Move) Changes(c abi.PodCount, pod *v1.Pod) bool {
-	kind, has := kindOf(c, pod)
-	other, counts := kindOf(c, m.Pod)
-	_, in := m.Node.Labels[c.By]
-	return has && counts && in && other == kind && m.Pod.DeletionTimestamp == nil
-}
-
-// Moved are counts after moves.
-func Moved(counts []view.PodCount, declared []abi.PodCount, pod *v1.Pod, moves []Move) []view.PodCount {
-	after := make([]view.PodCount, len(counts))
+// Add notes that another pod comes to a node, or with -1 leaves it.
+func (m Moves) Add(declared []abi.PodCount, pod, other *v1.Pod, node *v1.Node, by int) Moves {
 	for i, c := range declared {
-		after[i] = view.PodCount{Domains: counts[i].Domains, Pods: maps.Clone(counts[i].Pods)}
-		for _, m := range moves {
-			if !m.Changes(c, pod) {
-				continue
-			}
-			domain := m.Node.Labels[c.By]
-			if after[i].Pods == nil {
-				after[i].Pods = map[string]int{}
-			}
-			if after[i].Pods[domain] += m.By; after[i].Pods[domain] <= 0 {
-				delete(after[i].Pods, domain)
+		kind, has := kindOf(c, pod)
+		otherKind, counts := kindOf(c, other)
+		domain, in := node.Labels[c.By]
+		if !has || !counts || !in || otherKind != kind || other.DeletionTimestamp != nil {
+			continue
+		}
+		for len(m) < len(declared) {
+			m = append(m, map[string]int{})
+		}
+		m[i][domain] += by
+	}
+	return m
+}
+
+// Clone shares nothing.
+func (m Moves) Clone() (clone Moves) {
+	for _, domains := range m {
+		clone = append(clone, maps.Clone(domains))
+	}
+	return clone
+}
+
+// Applied are the declared counts after the moves.
+func (m Moves) Applied(counts []view.PodCount) []view.PodCount {
+	after := slices.Clone(counts)
+	for i, domains := range m {
+		pods := make(map[string]int, len(counts[i].Pods))
+		maps.Copy(pods, counts[i].Pods)
+		for domain, by := range domains {
+			if pods[domain] += by; pods[domain] <= 0 {
+				delete(pods, domain)
 			}
 		}
+		after[i].Pods = pods
 	}
 	return after
 }

@@ -244,3 +244,20 @@ func TestAssumedOnce(t *testing.T) {
 		t.Errorf("want another sum only for another node, got %d and %d", same, other)
 	}
 }
+
+// Moves take room for each domain, however many pods have moved. A clone's moves are its own.
+func TestMoves(t *testing.T) {
+	declared := []abi.PodCount{{Label: "app", By: "rack"}, {Label: "app", By: "rack", Cluster: true}}
+	before := []view.PodCount{{Domains: 2, Pods: map[string]int{"a": 1}}, {Domains: 2, Pods: map[string]int{"a": 1001}}}
+	pod, other := st.MakePod().Namespace("own").Label("app", "x").Obj(), st.MakePod().Namespace("other").Label("app", "x").Obj()
+	a, b := st.MakeNode().Label("rack", "a").Obj(), st.MakeNode().Label("rack", "b").Obj()
+	var moves Moves
+	for range 1000 {
+		moves = moves.Add(declared, pod, other, a, -1)
+	}
+	clone := moves.Clone().Add(declared, pod, pod, a, -1).Add(declared, pod, pod, b, 1)
+	const want = "[map[] map[a:-1000]] [{2 map[a:1]} {2 map[a:1]}] [{2 map[b:1]} {2 map[b:1]}] [{2 map[a:1]} {2 map[a:1001]}]"
+	if got := fmt.Sprint(moves, moves.Applied(before), clone.Applied(before), before); got != want {
+		t.Errorf("want %s, got %s", want, got)
+	}
+}
