@@ -3,7 +3,7 @@
 package host
 
 import (
-	"context"
+	"iter"
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -15,31 +15,22 @@ import (
 	schedutil "k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/berth-scheduler/berth/host/evictor"
-	"github.com/berth-scheduler/berth/host/run"
 )
 
-// quickBudgets is kube-scheduler's search for the victims of a lone pod, with the budgets of evictor.Quick.
-type quickBudgets struct {
-	preemption.Interface
-	cycles *run.Cycles
-}
-
-func (q quickBudgets) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) ([]*v1.Pod, int, *fwk.Status) {
-	if q.cycles.HasPolicies() {
-		budgets = evictor.Quick(budgets, func(yield func(*v1.Pod) bool) {
-			for _, v := range victims {
-				for _, member := range v.Pods() {
-					if v.Priority() < corehelpers.PodPriority(pod) && !yield(member.GetPod()) {
-						return
-					}
+// lowerPods are those that a lone pod may evict from a node.
+func lowerPods(pod *v1.Pod, victims []*preemption.DomainVictim) iter.Seq[*v1.Pod] {
+	return func(yield func(*v1.Pod) bool) {
+		for _, v := range victims {
+			for _, member := range v.Pods() {
+				if v.Priority() < corehelpers.PodPriority(pod) && !yield(member.GetPod()) {
+					return
 				}
 			}
-		}, true)
+		}
 	}
-	return q.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 }
 
-// groupBudgets gives them to the search of a pod group, which lists the budgets before it takes any pod off its node.
+// groupBudgets gives the budgets of evictor.Quick to the search of a pod group, which lists the budgets before it takes any pod off its node.
 type groupBudgets struct {
 	policylisters.PodDisruptionBudgetLister
 	search *searchHandle
@@ -52,7 +43,7 @@ func (l groupBudgets) List(selector labels.Selector) ([]*policyv1.PodDisruptionB
 	}
 	nodes, err := l.search.snapshot.NodeInfos().List()
 	priority := priorityOf(l.search.group)
-	return evictor.Quick(budgets, func(yield func(*v1.Pod) bool) {
+	return new(evictor.Quick).Budgets(budgets, func(yield func(*v1.Pod) bool) {
 		for _, ni := range nodes {
 			for _, info := range ni.GetPods() {
 				pod := info.GetPod() // a member has the priority of its group
@@ -61,7 +52,7 @@ func (l groupBudgets) List(selector labels.Selector) ([]*policyv1.PodDisruptionB
 				}
 			}
 		}
-	}, false), err
+	}), err
 }
 
 func priorityOf(group fwk.PodGroupInfo) int32 {

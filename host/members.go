@@ -18,6 +18,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/defaultpreemption"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
+	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -34,15 +35,12 @@ type correctedPreemption struct {
 }
 
 func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles, large *largePods) fwk.Plugin {
-	p.Evaluator.Interface = quickBudgets{p.Evaluator.Interface, cycles}
-	groups := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator"))
-	if groups == nil { // the feature is off
-		return p
-	}
 	h := &searchHandle{Handle: p.Evaluator.Handler, cycles: cycles}
-	wrapField(groups, "pdbLister", func(l policylisters.PodDisruptionBudgetLister) any { return groupBudgets{l, h} })
-	p.Evaluator.Handler, p.Evaluator.Interface = h, withoutStubs{p.Evaluator.Interface, h}
-	groups.Handle = &groupSearch{searchHandle: h, large: large}
+	p.Evaluator.Interface = loneSearch{p.Evaluator.Interface, h}
+	if groups := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator")); groups != nil { // else the feature is off
+		wrapField(groups, "pdbLister", func(l policylisters.PodDisruptionBudgetLister) any { return groupBudgets{l, h} })
+		p.Evaluator.Handler, groups.Handle = h, &groupSearch{searchHandle: h, large: large}
+	}
 	return correctedPreemption{p, h}
 }
 
@@ -64,6 +62,7 @@ type searchHandle struct {
 	fwk.Handle
 	cycles   *run.Cycles
 	snapshot *searchSnapshot  // nil without a search or policies
+	budgets  *evictor.Quick   // nil without a search or policies
 	group    fwk.PodGroupInfo // that searches, if any
 }
 
@@ -71,10 +70,11 @@ func (h *searchHandle) begin() {
 	if h.cycles.HasPolicies() {
 		s := h.Handle.MutableSnapshotSharedLister()
 		h.snapshot = &searchSnapshot{s, sync.OnceValue(func() map[types.UID]stub { return stubsIn(s.NodeInfos()) })}
+		h.budgets = &evictor.Quick{PerNode: true}
 	}
 }
 
-func (h *searchHandle) end() { h.snapshot, h.group = nil, nil }
+func (h *searchHandle) end() { h.snapshot, h.budgets, h.group = nil, nil, nil }
 
 func (h *searchHandle) MutableSnapshotSharedLister() fwk.MutableSnapshotSharedLister {
 	if h.snapshot == nil {
@@ -139,17 +139,20 @@ func (s *searchSnapshot) AddPod(victim fwk.PodInfo, node string) error {
 	return s.MutableSnapshotSharedLister.AddPod(victim, node)
 }
 
-// withoutStubs is the search of a lone pod.
-type withoutStubs struct {
+// loneSearch is the search of a lone pod on one node. It gets no stubs, and the budgets of evictor.Quick.
+type loneSearch struct {
 	preemption.Interface
 	handle *searchHandle
 }
 
-func (w withoutStubs) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) ([]*v1.Pod, int, *fwk.Status) {
+func (w loneSearch) SelectVictimsOnNode(ctx context.Context, state fwk.CycleState, pod *v1.Pod, ni fwk.NodeInfo, victims []*preemption.DomainVictim, budgets []*policyv1.PodDisruptionBudget) ([]*v1.Pod, int, *fwk.Status) {
 	for _, v := range victims {
 		for _, member := range v.Pods() {
 			w.handle.snapshot.restore(member)
 		}
+	}
+	if quick := w.handle.budgets; quick != nil {
+		budgets = quick.Budgets(budgets, lowerPods(pod, victims))
 	}
 	return w.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 }

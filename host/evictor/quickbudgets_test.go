@@ -57,7 +57,7 @@ func TestQuickLikeScheduler(t *testing.T) {
 			}
 			budgets = append(budgets, b)
 		}
-		quick := Quick(budgets, slices.Values(pods), true)
+		quick := (&Quick{PerNode: true}).Budgets(budgets, slices.Values(pods))
 		if want, got := violating(pods, budgets), violating(pods, quick); !slices.Equal(got, want) {
 			t.Fatalf("want %v protected, got %v", want, got)
 		}
@@ -71,7 +71,7 @@ func TestTooLongProtectsOwnPods(t *testing.T) {
 	pods := []*v1.Pod{st.MakePod().Namespace("a").Name("a").Label("app", "x").Obj(), st.MakePod().Namespace("b").Name("b").Label("app", "x").Obj()}
 	for values, want := range map[int][]string{MaxLongEntries/2 - 1: nil, MaxLongEntries / 2: {"a"}} {
 		long := ofApp("a", "y", values)
-		if got := violating(pods, Quick([]*policyv1.PodDisruptionBudget{long, long, ofApp("b", "y", 100)}, slices.Values(pods), true)); !slices.Equal(got, want) {
+		if got := violating(pods, (&Quick{PerNode: true}).Budgets([]*policyv1.PodDisruptionBudget{long, long, ofApp("b", "y", 100)}, slices.Values(pods))); !slices.Equal(got, want) {
 			t.Errorf("%d values: want %v protected, got %v", values, want, got)
 		}
 	}
@@ -88,7 +88,7 @@ func TestQuickOnlyForVictims(t *testing.T) {
 		want    int
 	}{{1, true, 2}, {fewChecks, false, 2}, {fewChecks, true, 0}} {
 		pods := slices.Repeat([]*v1.Pod{st.MakePod().Namespace("a").Label("app", "x").Obj()}, c.pods)
-		if got := Quick(budgets, slices.Values(pods), c.perNode); !slices.Equal(got, budgets[:c.want]) {
+		if got := (&Quick{PerNode: c.perNode}).Budgets(budgets, slices.Values(pods)); !slices.Equal(got, budgets[:c.want]) {
 			t.Errorf("%+v: got %d budgets, or changed ones", c, len(got))
 		}
 	}
@@ -110,9 +110,21 @@ func TestManyBudgetsOfGang(t *testing.T) {
 		for i := range c.budgets {
 			budgets = append(budgets, ofApp("a", fmt.Sprint(i), 1))
 		}
-		quick := Quick(budgets, slices.Values(pods), true)
+		quick := (&Quick{PerNode: true}).Budgets(budgets, slices.Values(pods))
 		if got := len(violating(pods, quick)); got != c.protected || len(quick) != c.left {
 			t.Errorf("%+v: got %d pods protected by %d budgets", c, got, len(quick))
 		}
+	}
+}
+
+// Each member is compared once in a search, and not for each node. The changed labels would show a second comparison.
+func TestMembersComparedOnce(t *testing.T) {
+	pods := []*v1.Pod{st.MakePod().Name("member").PodGroupName("g").Label("app", "x").Obj(), st.MakePod().Name("lone").Label("app", "x").Obj()}
+	search, budgets := &Quick{PerNode: true}, []*policyv1.PodDisruptionBudget{ofApp("", "x", 100)}
+	for _, want := range [][]string{{"member", "lone"}, {"member"}} {
+		if got := violating(pods, search.Budgets(budgets, slices.Values(pods))); !slices.Equal(got, want) {
+			t.Errorf("want %v protected, got %v", want, got)
+		}
+		pods[0].Labels["app"], pods[1].Labels["app"] = "y", "y"
 	}
 }
