@@ -23,7 +23,7 @@ var RecordHead = Struct{"record_head", 16, []Field{
 	{"kind", RecordKind, U32, "node 1, pod 2"},
 	{"size", RecordSizeField, U32, "bytes of the record, a multiple of 8"},
 	{"sections", RecordSections, U32, "entries of the section table behind this head"},
-	{"incomplete", RecordIncomplete, U32, "bit i is set where section i should hold more than there is room for: the section is empty then, or on a node lacks some images or some namespaces' entries, or in add_pod and remove_pod has only what its node shows of the pod, declared annotations and the labels of declared aggregates"},
+	{"incomplete", RecordIncomplete, U32, "bit i is set where section i should hold more than there is room for: the section is empty then, or on a node lacks some images or some namespaces' entries, or in add_pod and remove_pod has only what its node shows of the pod, the declared annotations that fit and the labels of declared aggregates"},
 }}
 
 // A list section starts with {u32 count, u32 stride}; entries follow.

@@ -33,7 +33,7 @@ func TestLongErrorsCut(t *testing.T) {
 		s := &scheduler.Scheduler{SchedulePod: func(context.Context, framework.Framework, fwk.CycleState, *framework.QueuedPodInfo) (scheduler.ScheduleResult, error) {
 			return scheduler.ScheduleResult{}, c.err
 		}}
-		cutErrors(s, &h.cycles)
+		Wrap(h, s)
 		_, got := s.SchedulePod(t.Context(), nil, nil, nil)
 		if !c.cut && got != c.err || c.cut && got.Error() != long[1:]+"..." || run.Foreign(fwk.AsStatus(got)) != run.Foreign(fwk.AsStatus(c.err)) {
 			t.Errorf("%s: want it cut %t and of the same kind, got %T of %d bytes", name, c.cut, got, len(fwk.AsStatus(got).Message()))

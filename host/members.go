@@ -28,7 +28,7 @@ import (
 //   - It parses their affinity terms again, for a lone preemptor once for each of their nodes. So it gets stubs
 //     without terms. The snapshot's parsed pods take their places before any node or plugin sees them.
 
-// correctedPreemption is DefaultPreemption with such a snapshot, while there are policies.
+// correctedPreemption is DefaultPreemption with such a snapshot and the budgets of evictor.Quick, while there are policies.
 type correctedPreemption struct {
 	*defaultpreemption.DefaultPreemption
 	handle *searchHandle

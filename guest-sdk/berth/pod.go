@@ -19,8 +19,8 @@ func (p Pod) identity() item { return item{p.rec, section(p.rec, abi.PodIdentity
 
 // Incomplete says that a section has more than a policy can be shown. The pod that is decided about
 // is always whole. The other pod of AddPod and RemovePod may not be. The section then has only the entries
-// that its node shows of it, declared annotations and the labels of declared aggregates.
-// If you protect pods by a label in RemovePod, also protect those whose labels are incomplete, or accept their eviction.
+// that its node shows of it, the declared annotations that fit and the labels of declared aggregates.
+// If you protect pods by a label or annotation in RemovePod, also protect those whose section is incomplete, or accept their eviction.
 func (p Pod) Incomplete(s Section) bool { return incomplete(p.rec, podSections, s) }
 
 // Namespace is the pod's namespace.

@@ -4,6 +4,7 @@ package evictor
 
 import (
 	"iter"
+	"slices"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -68,9 +69,10 @@ func (q *Quick) Budgets(budgets []*policyv1.PodDisruptionBudget, victims iter.Se
 	return quick
 }
 
-// ofNamespace replaces the long budgets, and the short ones if they are many. It is false beyond a limit.
+// ofNamespace leaves budgets as they are if that is quick. Else it drops those that the pods can't break, and replaces
+// the others by names if they are long or parsed for each node. It is false beyond a limit.
 func (q *Quick) ofNamespace(budgets []*policyv1.PodDisruptionBudget, pods []*v1.Pod) (quick []*policyv1.PodDisruptionBudget, ok bool) {
-	entries, many := 0, q.PerNode && len(budgets)*len(pods) > fewChecks
+	entries := 0
 	for _, b := range budgets {
 		if isLong(b.Spec.Selector) {
 			if entries += max(view.SelectorEntries(b.Spec.Selector, MaxLongEntries), shortEntries); entries > MaxLongEntries {
@@ -78,55 +80,62 @@ func (q *Quick) ofNamespace(budgets []*policyv1.PodDisruptionBudget, pods []*v1.
 			}
 		}
 	}
-	if entries == 0 && !many {
+	if entries == 0 && len(budgets)*len(pods) <= fewChecks && !slices.ContainsFunc(pods, q.returns) {
 		return budgets, true
 	}
-	covered, takes := make([][]bool, len(pods)), make([]int32, len(budgets))
-	for p, pod := range pods {
-		covered[p] = q.coverage(budgets, pod)
-		for i, is := range covered[p] {
-			if is {
+	takes := make([]int32, len(budgets))
+	for _, pod := range pods {
+		covered := q.coverage(budgets, pod)
+		for i := range budgets {
+			if covered(i) {
 				takes[i]++
 			}
 		}
 	}
 	for i, b := range budgets {
 		switch {
-		case !many && !isLong(b.Spec.Selector):
-			quick = append(quick, b)
 		case takes[i] <= b.Status.DisruptionsAllowed:
-		case many && len(quick) == max(MaxNodeChecks/len(pods), fewBudgets):
+		case !q.PerNode && !isLong(b.Spec.Selector): // each would need the names of all pods in the cluster
+			quick = append(quick, b)
+		case q.PerNode && len(quick) == max(MaxNodeChecks/len(pods), fewBudgets):
 			return nil, false
 		default:
-			quick = append(quick, byNames(b, pods, func(p int) bool { return covered[p][i] }))
+			quick = append(quick, byNames(b, pods, func(pod *v1.Pod) bool { return q.coverage(budgets, pod)(i) }))
 		}
 	}
 	return quick, true
 }
 
-// coverage says which budgets of its namespace a pod's eviction takes from. [measured] To find that out for each
-// node of a gang took 13 seconds with one long budget.
-func (q *Quick) coverage(budgets []*policyv1.PodDisruptionBudget, pod *v1.Pod) []bool {
-	if known, ok := q.members.Load(pod); ok {
-		return known.([]bool)
+// returns says whether a pod may be a victim again, on another node.
+func (q *Quick) returns(pod *v1.Pod) bool { return q.PerNode && pod.Spec.SchedulingGroup != nil }
+
+// coverage says which budgets of its namespace a pod's eviction takes from, by their index. [measured] To find that
+// out for each node of a gang took 13 seconds with one long budget.
+func (q *Quick) coverage(budgets []*policyv1.PodDisruptionBudget, pod *v1.Pod) func(int) bool {
+	covered := func(i int) bool {
+		s := budgets[i].Spec.Selector
+		return s != nil && len(s.MatchLabels)+len(s.MatchExpressions) > 0 && covers(budgets[i], pod)
 	}
-	covered := make([]bool, len(budgets))
-	for i, b := range budgets {
-		s := b.Spec.Selector
-		covered[i] = s != nil && len(s.MatchLabels)+len(s.MatchExpressions) > 0 && covers(b, pod)
+	if !q.returns(pod) {
+		return covered
 	}
-	if q.PerNode && pod.Spec.SchedulingGroup != nil {
-		q.members.Store(pod, covered)
+	known, ok := q.members.Load(pod)
+	if !ok {
+		all := make([]bool, len(budgets))
+		for i := range all {
+			all[i] = covered(i)
+		}
+		known, _ = q.members.LoadOrStore(pod, func(i int) bool { return all[i] })
 	}
-	return covered
+	return known.(func(int) bool)
 }
 
 // byNames selects all pods. It lists those that the budget doesn't cover as disrupted, and such pods take nothing from it.
-func byNames(b *policyv1.PodDisruptionBudget, pods []*v1.Pod, covered func(int) bool) *policyv1.PodDisruptionBudget {
+func byNames(b *policyv1.PodDisruptionBudget, pods []*v1.Pod, covered func(*v1.Pod) bool) *policyv1.PodDisruptionBudget {
 	named := *b
 	named.Spec.Selector, named.Status.DisruptedPods = anyPod, map[string]metav1.Time{}
-	for p, pod := range pods {
-		if !covered(p) {
+	for _, pod := range pods {
+		if !covered(pod) {
 			named.Status.DisruptedPods[pod.Name] = metav1.Time{}
 		}
 	}

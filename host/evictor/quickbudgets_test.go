@@ -46,7 +46,7 @@ func TestQuickLikeScheduler(t *testing.T) {
 		for i := range size {
 			pods = append(pods, st.MakePod().Namespace(oneOf(2)).Name(fmt.Sprint(i)).Label("app", oneOf(3)).Obj())
 		}
-		pods[0].Labels = nil
+		pods[0].Labels, pods[1].Spec.SchedulingGroup = nil, &v1.PodSchedulingGroup{}
 		for range 5 {
 			b := ofApp(oneOf(2), oneOf(3), 1+random.IntN(2*shortEntries))
 			b.Status.DisruptionsAllowed, b.Status.DisruptedPods = random.Int32N(int32(size/4)), map[string]metav1.Time{fmt.Sprint(random.IntN(12)): {}}
@@ -57,7 +57,7 @@ func TestQuickLikeScheduler(t *testing.T) {
 			}
 			budgets = append(budgets, b)
 		}
-		quick := (&Quick{PerNode: true}).Budgets(budgets, slices.Values(pods))
+		quick := (&Quick{PerNode: random.IntN(2) == 0}).Budgets(budgets, slices.Values(pods))
 		if want, got := violating(pods, budgets), violating(pods, quick); !slices.Equal(got, want) {
 			t.Fatalf("want %v protected, got %v", want, got)
 		}
@@ -81,15 +81,23 @@ func TestTooLongProtectsOwnPods(t *testing.T) {
 func TestQuickOnlyForVictims(t *testing.T) {
 	roomy := ofApp("a", "x", 1)
 	roomy.Status.DisruptionsAllowed = fewChecks
-	budgets := []*policyv1.PodDisruptionBudget{roomy, ofApp("a", "y", 1), ofApp("a", "y", 100), ofApp("b", "x", MaxLongEntries)}
+	budgets := []*policyv1.PodDisruptionBudget{ofApp("a", "x", 1), roomy, ofApp("a", "y", 1), ofApp("b", "x", MaxLongEntries)}
 	for _, c := range []struct {
-		pods    int
-		perNode bool
-		want    int
-	}{{1, true, 2}, {fewChecks, false, 2}, {fewChecks, true, 0}} {
-		pods := slices.Repeat([]*v1.Pod{st.MakePod().Namespace("a").Label("app", "x").Obj()}, c.pods)
-		if got := (&Quick{PerNode: c.perNode}).Budgets(budgets, slices.Values(pods)); !slices.Equal(got, budgets[:c.want]) {
-			t.Errorf("%+v: got %d budgets, or changed ones", c, len(got))
+		pods             int
+		perNode, members bool
+		left             int
+		replaced         bool
+	}{
+		{1, true, false, 3, false}, {1, false, true, 3, false}, {1, true, true, 1, true},
+		{fewChecks, false, false, 1, false}, {fewChecks, true, false, 1, true},
+	} {
+		pod := st.MakePod().Namespace("a").Label("app", "x")
+		if c.members {
+			pod.PodGroupName("g")
+		}
+		got := (&Quick{PerNode: c.perNode}).Budgets(budgets, slices.Values(slices.Repeat([]*v1.Pod{pod.Obj()}, c.pods)))
+		if len(got) != c.left || slices.Equal(got, budgets[:c.left]) == c.replaced {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

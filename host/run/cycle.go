@@ -85,7 +85,7 @@ type CycleState struct {
 	owned    []bool   // states[i] was made for this clone
 	scores   *scoreSet
 	ranks    map[*fwk.Placement][]rank // of a group's own points: a rank a policy
-	moves    map[int]world.Moves       // by index in cycle.policies, for those that count pods
+	moves    []world.Moves             // by index in cycle.policies; nil until a policy that counts pods has any
 
 	noted        *PolicyScores
 	nodeMix      mixture[int64] // by token
@@ -94,7 +94,11 @@ type CycleState struct {
 
 // Part is a policy's part in this state of the cycle.
 func (cs *CycleState) Part(i int) Part {
-	return Part{Cp: cs.Policies[i], scene: &cs.Scene, state: &cs.states[i], owned: &cs.owned[i], moves: cs.moves[i], preempts: cs.preempts}
+	part := Part{Cp: cs.Policies[i], scene: &cs.Scene, state: &cs.states[i], owned: &cs.owned[i], preempts: cs.preempts}
+	if cs.moves != nil {
+		part.moves = cs.moves[i]
+	}
+	return part
 }
 
 // Ask asks a policy at a point; see part.ask. A policy that is excluded is only told how the attempt has ended.
@@ -118,7 +122,7 @@ func (cs *CycleState) Ask(i int, p abi.Point, say func(t *Talk) (*fwk.Status, er
 func (cs *CycleState) Clone() fwk.StateData {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	moves := maps.Clone(cs.moves)
+	moves := slices.Clone(cs.moves)
 	for i := range moves {
 		moves[i] = moves[i].Clone()
 	}
@@ -458,7 +462,7 @@ func (cs *CycleState) note(pod *v1.Pod, ni fwk.NodeInfo, by int) {
 			continue
 		}
 		if cs.moves == nil {
-			cs.moves = map[int]world.Moves{}
+			cs.moves = make([]world.Moves, len(cs.Policies))
 		}
 		cs.moves[i] = cs.moves[i].Add(cp.Counts, cs.Pod, pod, ni.Node(), by)
 	}

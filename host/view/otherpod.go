@@ -155,7 +155,8 @@ func (e *Encoder) asOnNode(index uint32, o Other, total fwk.PodResource) {
 		notes, _ := e.declaredNotes(pod)
 		shown.Annotations = maps.Collect(maps.All(notes))
 		_, room := roomOfOther(pod)
-		for _, key := range e.reads.PodAnnotations { // few, and they may protect the pod
+		shorter := func(a, b string) int { return len(pod.Annotations[a]) - len(pod.Annotations[b]) }
+		for _, key := range slices.SortedStableFunc(slices.Values(e.reads.PodAnnotations), shorter) { // few, and they may protect the pod
 			if value, ok := pod.Annotations[key]; ok && len(value) <= room && !slices.Contains(e.reads.OnNode, key) {
 				shown.Annotations[key], room = value, room-len(value)
 			}

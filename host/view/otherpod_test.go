@@ -182,7 +182,7 @@ func TestOtherPodOfGroup(t *testing.T) {
 // A member's long annotation is left out even if it is declared, and takes no room from the others.
 func TestDeclaredAnnotationsOfMember(t *testing.T) {
 	half := strings.Repeat("x", view.MaxMemberBytes/2)
-	pod := st.MakePod().PodGroupName("g").Node("n").Annotations(map[string]string{"a": strings.Repeat(half, 50), "b": half, "c": half + "x", "protected": "yes"})
+	pod := st.MakePod().PodGroupName("g").Node("n").Annotations(map[string]string{"a": half + half, "b": half, "c": half + "x", "protected": "yes"})
 	table, reads := newTable(), strings.Fields("pod.annotations/a pod.annotations/b pod.annotations/c pod.annotations/protected")
 	rec, _ := view.NewEncoder(table, reads).OtherPod(nil, firstOf(nodeInfo(&v1.Node{}, pod.Obj())))
 	if lens, marked := sections(t, rec, table, abi.PodSections); lens["pod.annotations"] != 2 || len(marked) != 1 || len(rec) > view.MaxMemberBytes {

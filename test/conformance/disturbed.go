@@ -137,12 +137,16 @@ func testStrays(t *testing.T, e Engine) {
 
 // testLongBudget has budgets that select no pod which takes room. If they are too long or too many to check, they protect their whole namespace.
 func testLongBudget(t *testing.T, e Engine) {
-	gates(t, features.GenericWorkload)
 	long := func(values int) []runtime.Object {
 		budget := st.MakePDB().Namespace("long").Name("b").Obj()
 		budget.Spec.Selector = st.MakeLabelSelector().In("none", make([]string, values)).Obj()
 		return []runtime.Object{budget}
 	}
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: append(long(evictor.MaxLongEntries), node("n1", "a", 4), // without pod groups
+		pod("lowest").Namespace("long").Label("app", "x").Node("n1").Req(cpus(2)).Obj(), pod("low").Priority(1).Node("n1").Req(cpus(2)).Obj())})
+	w.wantVictim(t, pod("lone"), "low")
+
+	gates(t, features.GenericWorkload)
 	wantVictims(t, e, long(evictor.MaxLongEntries-1), "lowest", "lowest")
 	wantVictims(t, e, long(evictor.MaxLongEntries), "low", "low")
 
@@ -155,19 +159,25 @@ func testLongBudget(t *testing.T, e Engine) {
 }
 
 func wantVictims(t *testing.T, e Engine, budgets []runtime.Object, ofLone, ofGroup string) {
+	t.Helper()
 	for p, want := range map[*st.PodWrapper]string{pod("lone"): ofLone, pod("member").PodGroupName("high"): ofGroup} {
 		w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(append(objects(node("n1", "a", 4)), budgets...),
 			pod("lowest").Namespace("long").Label("app", "x").PodGroupName("lowest").Priority(20).Node("n1").Req(cpus(2)).Obj(),
 			st.MakePodGroup().Namespace("long").Name("lowest").UID("lowest").MinCount(1).Priority(0).Obj(), // this priority counts
 			pod("low").Priority(1).Node("n1").Req(cpus(2)).Obj(),
 			st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(1).Priority(10).Obj())})
-		w.Load(binding(t, "default", "{}", ""))
-		w.Create(p.Priority(10).Req(cpus(2)).Obj())
-		if w.Eventually("a pod is evicted", func() bool { return len(w.evicted()) > 0 }); !w.evicted().Has(want) {
-			t.Errorf("%s, %d objects: want %s evicted, got %v", p.GetName(), len(budgets), want, sets.List(w.evicted()))
-		}
-		w.stop()
+		w.wantVictim(t, p, want)
 	}
+}
+
+func (w *World) wantVictim(t *testing.T, p *st.PodWrapper, want string) {
+	t.Helper()
+	w.Load(binding(t, "default", "{}", ""))
+	w.Create(p.Priority(10).Req(cpus(2)).Obj())
+	if w.Eventually("a pod is evicted", func() bool { return len(w.evicted()) > 0 }); !w.evicted().Has(want) {
+		t.Errorf("%s: want %s evicted, got %v", p.GetName(), want, sets.List(w.evicted()))
+	}
+	w.stop()
 }
 
 // testMemberTerms has a group of victims whose anti-affinity alone keeps a pod off both nodes. The search uses the terms as
