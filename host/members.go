@@ -62,19 +62,17 @@ type searchHandle struct {
 	fwk.Handle
 	cycles   *run.Cycles
 	snapshot *searchSnapshot  // nil without a search or policies
-	budgets  *evictor.Quick   // nil without a search or policies
 	group    fwk.PodGroupInfo // that searches, if any
 }
 
 func (h *searchHandle) begin() {
 	if h.cycles.HasPolicies() {
 		s := h.Handle.MutableSnapshotSharedLister()
-		h.snapshot = &searchSnapshot{s, sync.OnceValue(func() map[types.UID]stub { return stubsIn(s.NodeInfos()) })}
-		h.budgets = &evictor.Quick{PerNode: true}
+		h.snapshot = &searchSnapshot{s, sync.OnceValue(func() map[types.UID]stub { return stubsIn(s.NodeInfos()) }), &evictor.Quick{PerNode: true}}
 	}
 }
 
-func (h *searchHandle) end() { h.snapshot, h.budgets, h.group = nil, nil, nil }
+func (h *searchHandle) end() { h.snapshot, h.group = nil, nil }
 
 func (h *searchHandle) MutableSnapshotSharedLister() fwk.MutableSnapshotSharedLister {
 	if h.snapshot == nil {
@@ -85,7 +83,8 @@ func (h *searchHandle) MutableSnapshotSharedLister() fwk.MutableSnapshotSharedLi
 
 type searchSnapshot struct {
 	fwk.MutableSnapshotSharedLister
-	stubs func() map[types.UID]stub
+	stubs   func() map[types.UID]stub
+	budgets *evictor.Quick // of a lone pod
 }
 
 type stub struct {
@@ -151,8 +150,8 @@ func (w loneSearch) SelectVictimsOnNode(ctx context.Context, state fwk.CycleStat
 			w.handle.snapshot.restore(member)
 		}
 	}
-	if quick := w.handle.budgets; quick != nil {
-		budgets = quick.Budgets(budgets, lowerPods(pod, victims))
+	if s := w.handle.snapshot; s != nil {
+		budgets = s.budgets.Budgets(budgets, lowerPods(pod, victims))
 	}
 	return w.Interface.SelectVictimsOnNode(ctx, state, pod, ni, victims, budgets)
 }

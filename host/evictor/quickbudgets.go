@@ -113,8 +113,7 @@ func (q *Quick) returns(pod *v1.Pod) bool { return q.PerNode && pod.Spec.Schedul
 // out for each node of a gang took 13 seconds with one long budget.
 func (q *Quick) coverage(budgets []*policyv1.PodDisruptionBudget, pod *v1.Pod) func(int) bool {
 	covered := func(i int) bool {
-		s := budgets[i].Spec.Selector
-		return s != nil && len(s.MatchLabels)+len(s.MatchExpressions) > 0 && covers(budgets[i], pod)
+		return view.SelectorEntries(budgets[i].Spec.Selector, 0) > 0 && covers(budgets[i], pod)
 	}
 	if !q.returns(pod) {
 		return covered

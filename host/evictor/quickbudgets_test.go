@@ -39,7 +39,7 @@ func ofApp(namespace, value string, times int) *policyv1.PodDisruptionBudget {
 func TestQuickLikeScheduler(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	oneOf := func(n int) string { return strings.Repeat(fmt.Sprint(random.IntN(n)), 60) }
-	for round := range 300 {
+	for round := range 500 {
 		var pods []*v1.Pod
 		var budgets []*policyv1.PodDisruptionBudget
 		size := []int{12, 2 * fewChecks}[round%10/9]

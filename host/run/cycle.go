@@ -85,7 +85,7 @@ type CycleState struct {
 	owned    []bool   // states[i] was made for this clone
 	scores   *scoreSet
 	ranks    map[*fwk.Placement][]rank // of a group's own points: a rank a policy
-	moves    []world.Moves             // by index in cycle.policies; nil until a policy that counts pods has any
+	moves    []world.Moves             // by index in cycle.policies; nil before AddPod and RemovePod, or if no policy counts pods
 
 	noted        *PolicyScores
 	nodeMix      mixture[int64] // by token
