@@ -16,10 +16,25 @@ import (
 // When one pod of a node changes, the node is encoded again in the next attempt, whoever's that is. Tenants decide how
 // long the lists and terms of their pods take, so those of unchanged pods are copied from the last record.
 
-// Stamps say which versions of pods a node's record has. They keep no pod in memory.
-type Stamps struct {
+// Stamps say which versions of pods a node's record has. They keep no pod in memory. Each policy has
+// them for each node, so they take one word where no pods are read. [measured: BenchmarkMemory]
+type Stamps struct{ kept *stamps }
+
+type stamps struct {
 	pods, terms []uint64 // for each entry of these sections
 	crowd       int      // how many pods the node had when they were found to have no room; 0 if they have
+}
+
+// keep replaces them with a copy of s.
+func (to *Stamps) keep(s *stamps) {
+	if len(s.pods)+len(s.terms)+s.crowd == 0 {
+		to.kept = nil
+		return
+	}
+	if to.kept == nil {
+		to.kept = new(stamps)
+	}
+	*to.kept = stamps{append(to.kept.pods[:0], s.pods...), append(to.kept.terms[:0], s.terms...), s.crowd}
 }
 
 // To try the pods of such a node again takes up to 50 ms. That is done when mustLeave have left, or few remain.

@@ -42,7 +42,7 @@ type Encoder struct {
 
 	w              writer
 	last           []byte // see NodeAgain
-	before, stamps Stamps // of last, and of this record
+	before, stamps stamps // of last, and of this record
 	next           int    // see entriesBefore
 	owner          string // namespace whose share of the strings is used; "" for the cluster's own
 	full           bool   // a string didn't fit
@@ -81,19 +81,19 @@ func (e *Encoder) Node(dst []byte, ni fwk.NodeInfo) ([]byte, error) {
 // NodeAgain is Node for a node of which this Encoder made the record last, when
 // the Node object was the same and only its pods may have been others: what follows
 // from the object alone is taken from there, and so are the lists and terms of unchanged pods. last isn't
-// changed, and must not overlap dst's free space. stamps are those of last, and become those of the new record.
-func (e *Encoder) NodeAgain(dst []byte, ni fwk.NodeInfo, last []byte, stamps *Stamps) ([]byte, error) {
+// changed, and must not overlap dst's free space. pods are the stamps of last, and become those of the new record.
+func (e *Encoder) NodeAgain(dst []byte, ni fwk.NodeInfo, last []byte, pods *Stamps) ([]byte, error) {
 	if ni == nil || ni.Node() == nil {
 		return dst, errors.New("view of a node: want a node, got a node info without one")
 	}
 	head := nodeHead(last)
-	e.owner, e.last, e.stamps = "", last, Stamps{pods: e.stamps.pods[:0], terms: e.stamps.terms[:0]}
-	if last != nil {
-		e.before = *stamps
+	e.owner, e.last, e.stamps = "", last, stamps{pods: e.stamps.pods[:0], terms: e.stamps.terms[:0]}
+	if last != nil && pods.kept != nil {
+		e.before = *pods.kept
 	}
 	record, err := e.record(dst, abi.NodeRecord, abi.NodeSections, head, "node", ni.Node(), func() { e.nodeSections(ni, head != nil) })
-	if err == nil && stamps != nil {
-		*stamps = Stamps{append(stamps.pods[:0], e.stamps.pods...), append(stamps.terms[:0], e.stamps.terms...), e.stamps.crowd}
+	if err == nil && pods != nil {
+		pods.keep(&e.stamps)
 	}
 	return record, err
 }
@@ -187,7 +187,7 @@ func (e *Encoder) release() {
 	e.pairs, e.amounts, e.rows = emptied(e.pairs), emptied(e.amounts), emptied(e.rows)
 	e.ports, e.images, e.names = emptied(e.ports), emptied(e.images), emptied(e.names)
 	clear(e.chosen)
-	e.w, e.last, e.before = writer{}, nil, Stamps{}
+	e.w, e.last, e.before = writer{}, nil, stamps{}
 }
 
 // emptied is a scratch buffer for the next record. That of a very large object is dropped: all
