@@ -57,6 +57,10 @@
 //
 // Instructions that an engine is known to compile wrongly are written with others: see detours.go.
 //
+// # Data
+//
+// Data segments that lie close together are joined, which makes instances smaller: see data.go.
+//
 // # What is refused
 //
 // A guest imports functions only and has one memory at most. Exceptions, tail

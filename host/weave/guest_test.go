@@ -117,6 +117,13 @@ func goInstance(tb testing.TB, m engine.Module) *guest {
 	return g
 }
 
+// firstMemory is that of a new instance.
+func firstMemory(tb testing.TB, m engine.Module) string {
+	memory := instance(tb, m, nil).Memory()
+	all, _ := memory.Read(0, memory.Size())
+	return string(all)
+}
+
 func TestGoGuest(t *testing.T) {
 	e := newEngine(t)
 	wasm := buildGuest(t)
@@ -130,9 +137,11 @@ func TestGoGuest(t *testing.T) {
 		t.Errorf("weaving the same again gives something else: %v", err)
 	}
 
-	plain := goInstance(t, compiled(t, e, wasm, wasi.HostFuncs()...))
-	module := compiled(t, e, woven.Wasm, wasi.HostFuncs()...)
-	first, second := goInstance(t, module), goInstance(t, module)
+	unwoven, module := compiled(t, e, wasm, wasi.HostFuncs()...), compiled(t, e, woven.Wasm, wasi.HostFuncs()...)
+	if firstMemory(t, unwoven) != firstMemory(t, module) {
+		t.Error("want the same memory from joined data segments, got another")
+	}
+	plain, first, second := goInstance(t, unwoven), goInstance(t, module), goInstance(t, module)
 	for _, tt := range []struct {
 		name  string
 		param uint64

@@ -28,6 +28,16 @@ func repeated(code string, perFunction, size int) []byte {
 		"\x0a" + sized(uleb(n)+strings.Repeat(body, n)))
 }
 
+// scattered is a module with so many data segments of one byte, and gaps of some bytes between them.
+func scattered(segments, gap int) []byte {
+	data := binary.AppendUvarint(nil, uint64(segments))
+	for i := range segments {
+		at := 1<<21 + i*(1+gap) // takes four bytes, and has no sign in them
+		data = append(binary.AppendUvarint(append(data, 0, 0x41), uint64(at)), 0x0b, 1, 'x')
+	}
+	return append(binary.AppendUvarint([]byte("\x00asm\x01\x00\x00\x00\x05\x03\x01\x00\x01\x0b"), uint64(len(data))), data...)
+}
+
 // allocated is how many bytes the process has allocated so far.
 func allocated() int64 {
 	var stats runtime.MemStats
@@ -45,6 +55,18 @@ func TestWeavingMemory(t *testing.T) {
 		}
 		return strings.Repeat("\x03\x40", loops) + string(sets) + strings.Repeat("\x0b", loops)
 	}
+	check := func(name string, module []byte) {
+		before := allocated()
+		_, err := weave.Weave(module, weave.DefaultLimits())
+		took := allocated() - before
+		t.Logf("%s: %d MiB for a module of %d MiB: %v", name, took>>20, len(module)>>20, err)
+		if most := weave.Memory(len(module)); took > most {
+			t.Errorf("%s: want at most %d bytes, got %d", name, most, took)
+		}
+	}
+	for _, gap := range []int{64, 65} {
+		check("data", scattered(weave.DefaultLimits().DataSegments, gap))
+	}
 	for _, test := range []struct {
 		name, code  string
 		perFunction int
@@ -60,14 +82,7 @@ func TestWeavingMemory(t *testing.T) {
 		{"detours", "\xa6", 100000},
 	} {
 		for _, part := range []int{1, 2, 3, 14, 64} { // a smaller one may grow more
-			module := repeated(test.code, test.perFunction, weave.DefaultLimits().ModuleBytes/part)
-			before := allocated()
-			_, err := weave.Weave(module, weave.DefaultLimits())
-			took := allocated() - before
-			t.Logf("%s: %d MiB for a module of %d MiB: %v", test.name, took>>20, len(module)>>20, err)
-			if most := weave.Memory(len(module)); took > most {
-				t.Errorf("%s: want at most %d bytes, got %d", test.name, most, took)
-			}
+			check(test.name, repeated(test.code, test.perFunction, weave.DefaultLimits().ModuleBytes/part))
 		}
 	}
 }

@@ -389,7 +389,8 @@ func TestVersion(t *testing.T) {
 		hash.Write(wovenOf(t, generate(seed), weave.DefaultLimits()))
 	}
 	hash.Write(wovenOf(t, repeated("\x1b\x43abcd\x41\x00\x1b\x6f\x82\xb5\xba\x98\xa6\x67\x69\x7a\x71\x48", 1, 100), weave.DefaultLimits())) // detours
-	const version, sum = "berth-weave-12", "65ba717392818d09"
+	hash.Write(wovenOf(t, scattered(3, 64), weave.DefaultLimits()))
+	const version, sum = "berth-weave-13", "a7f090167f17261f"
 	if got := hex.EncodeToString(hash.Sum(nil))[:16]; weave.Version != version || got != sum {
 		t.Errorf("the output changed: raise Version and record it here: %q, %q", weave.Version, got)
 	}
