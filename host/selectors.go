@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
+	"k8s.io/apimachinery/pkg/util/validation"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -83,6 +84,9 @@ func (p *briefAffinity) PreFilter(ctx context.Context, state fwk.CycleState, pod
 }
 
 func (p *briefAffinity) PreScore(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) *fwk.Status {
+	if err := checkPreferred(pod.Spec.Affinity); err != nil && p.cycles.HasPolicies() {
+		return fwk.AsStatus(err)
+	}
 	status := p.NodeAffinity.PreScore(ctx, state, pod, nodes)
 	if nested, ok := errors.AsType[utilerrors.Aggregate](status.AsError()); ok && p.cycles.HasPolicies() {
 		if all := utilerrors.Flatten(nested).Errors(); len(all) > mostAffinityErrors {
@@ -90,6 +94,24 @@ func (p *briefAffinity) PreScore(ctx context.Context, state fwk.CycleState, pod 
 		}
 	}
 	return status
+}
+
+// checkPreferred finds a value that is too long for a label. The plugin refuses it, too, but first
+// matches all of it with a pattern and quotes it.
+func checkPreferred(a *v1.Affinity) error {
+	if a == nil || a.NodeAffinity == nil {
+		return nil
+	}
+	for _, term := range a.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
+		for _, e := range term.Preference.MatchExpressions {
+			for _, value := range e.Values {
+				if len(value) > validation.LabelValueMaxLength {
+					return fmt.Errorf("preferred node affinity for %q: want values of at most %d bytes, got %d; use the value of a label", e.Key, validation.LabelValueMaxLength, len(value))
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // fewTerms is InterPodAffinity. It keeps an entry for each required term and each placed pod that matches, and for each term and

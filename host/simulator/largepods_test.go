@@ -268,8 +268,9 @@ func correctedSpread(t *testing.T, config string) {
 
 func correctedAffinity(t *testing.T, corrected string) {
 	s := of(t, corrected, node("a", "4").Obj(), node("b", "4").Obj())
-	for invalid, want := range map[int]string{0: fits, 8: "values[8]", 9: "and 8 more errors"} {
-		in := v1.NodeSelectorRequirement{Key: "k", Operator: v1.NodeSelectorOpIn, Values: append([]string{"valid"}, slices.Repeat([]string{"?"}, invalid)...)}
+	invalid, longest := slices.Repeat([]string{"?"}, 9), strings.Repeat("x", 63)
+	for want, values := range map[string][]string{fits: {longest}, "at most 63 bytes, got 64": {longest + "x"}, "values[8]": invalid[:8], "and 8 more errors": invalid} {
+		in := v1.NodeSelectorRequirement{Key: "k", Operator: v1.NodeSelectorOpIn, Values: append([]string{"valid"}, values...)}
 		p := pod("p", "1")
 		p.Spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{PreferredDuringSchedulingIgnoredDuringExecution: []v1.PreferredSchedulingTerm{
 			{Weight: 1, Preference: v1.NodeSelectorTerm{MatchExpressions: []v1.NodeSelectorRequirement{in}}},
