@@ -131,8 +131,8 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 	result := validate.NewSchemaValidator(compiled, nil, "config", formats).Validate(config)
 	var problems Problems
 	for _, e := range result.Errors {
-		if p := configProblem(e, compiled); !sumsUp(e) && !slices.Contains(problems, p) {
-			problems = append(problems, p)
+		if !sumsUp(e) {
+			problems = append(problems, configProblem(e, compiled))
 		}
 	}
 	if len(problems) == 0 {
@@ -141,7 +141,7 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 	slices.SortFunc(problems, func(a, b Problem) int {
 		return cmp.Or(strings.Compare(a.Field, b.Field), strings.Compare(a.Message, b.Message))
 	})
-	return problems
+	return slices.Compact(problems)
 }
 
 // sumsUp says whether an error only repeats that a part of allOf has one.
