@@ -3,9 +3,13 @@
 package host
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"reflect"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -13,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/feature"
@@ -85,6 +90,36 @@ func TestAttachLimitsLikeStock(t *testing.T) {
 }
 
 // The node has 30 ordinary pods with one claim each.
+// Of all types of volumes, Berth and limit-pods take those for inline disks that the plugin counts.
+func TestInlineDisks(t *testing.T) {
+	rules, err := os.ReadFile("../config/limit-pods.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for field := range reflect.TypeFor[v1.VolumeSource]().Fields() {
+		v := v1.Volume{Name: "v"}
+		reflect.ValueOf(&v.VolumeSource).Elem().FieldByIndex(field.Index).Set(reflect.New(field.Type.Elem()))
+		limits, asked := attachLimits(t, 1, 0), false
+		wrapField(limits.CSILimits, "translator", func(t nodevolumelimits.InTreeToCSITranslator) any { return notedDisks{t, &asked} })
+		limits.CSILimits.Filter(t.Context(), framework.NewCycleState(), st.MakePod().Volume(v).Obj(), nodeWithPods())
+
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if disk, refused := diskBytes(&v) > 0, bytes.Contains(rules, []byte("has(v."+name+")")); disk != asked || refused != asked {
+			t.Errorf("%s: want it a disk: %t, got %t from diskBytes and %t from limit-pods", name, asked, disk, refused)
+		}
+	}
+}
+
+type notedDisks struct {
+	nodevolumelimits.InTreeToCSITranslator
+	asked *bool
+}
+
+func (n notedDisks) TranslateInTreeInlineVolumeToCSI(klog.Logger, *v1.Volume, string) (*v1.PersistentVolume, error) {
+	*n.asked = true
+	return nil, errors.New("noted")
+}
+
 func BenchmarkAttachLimits(b *testing.B) {
 	ours := attachLimits(b, 39, 31)
 	pods := make([]*v1.Pod, 31)
