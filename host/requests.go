@@ -95,7 +95,9 @@ func (q *requests) inTurn(r *http.Request) (*http.Response, error) {
 	switch {
 	case r.URL.Query().Has("watch"): // has no limit, as in client-go
 	case !q.shared(): // kube-scheduler's own order
-		err = q.wait(r.Context(), r, "")
+		if err = q.wait(r.Context(), r, ""); err == nil && q.cycles.HadPolicies() { // the last one may have lost a permission
+			err = moot(r.Context())
+		}
 	default:
 		r, err = q.await(r)
 	}

@@ -224,6 +224,20 @@ func TestRequestsEndWithPermission(t *testing.T) {
 	}
 }
 
+// The only policy is in mode Shadow by now, so requests take no turns.
+func TestRequestsEndWithLastPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, last := newStreet(t, "aa"), &world.Client{Name: "last"}
+		l.way.cycles.Swap(run.NewActiveSet(2, nil))
+		j := l.jam()
+		j.ctx = whilePermitted(j.ctx, last, abi.IntentPatch)
+		time.AfterFunc(time.Second, last.Stop)
+		if _, _, err := j.send(http.MethodPatch, "/api/v1/namespaces/a/pods/p1"); err == nil || !strings.Contains(err.Error(), "last: action patch") {
+			t.Errorf("want the request dropped, got %v", err)
+		}
+	})
+}
+
 // claiming is a framework that updates a claim.
 type claiming struct {
 	framework.Framework
