@@ -33,10 +33,17 @@ func LabelsOf(ns *v1.Namespace) labels.Set {
 // namespaceOf are the labels of a pod's namespace. They are nil if it isn't known, or no
 // policy asks for them.
 func (s *ActiveSet) namespaceOf(pod *v1.Pod) labels.Set {
-	if !s.SelectsNamespaces || s.Namespaces == nil {
+	if !s.SelectsNamespaces {
 		return nil
 	}
-	ns, err := s.Namespaces.Get(pod.Namespace)
+	return s.labelsOf(pod.Namespace)
+}
+
+func (s *ActiveSet) labelsOf(namespace string) labels.Set {
+	if s.Namespaces == nil {
+		return nil
+	}
+	ns, err := s.Namespaces.Get(namespace)
 	if err != nil {
 		return nil
 	}

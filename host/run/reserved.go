@@ -132,11 +132,10 @@ func (c *Cycle) Excludes(cp *CyclePolicy) bool {
 		return false
 	}
 	newest := cp.Rules.Load()
-	if newest == nil || newest == cp.Policy {
+	if newest == nil || newest == cp.Policy || cp.Policy.SameMatch(newest) {
 		return false
 	}
-	namespace := c.Cycles.Active.Load().namespaceOf(c.Pod)
-	return !newest.Matches(c.Profile, c.Pod, namespace) && cp.Policy.Matches(c.Profile, c.Pod, namespace)
+	return !newest.Matches(c.Profile, c.Pod, c.Cycles.Active.Load().labelsOf(c.Pod.Namespace))
 }
 
 // Promises says whether a policy has asked for a patch at reserve.
