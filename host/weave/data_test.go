@@ -11,7 +11,9 @@ func TestJoinedData(t *testing.T) {
 	at := func(address int64, text string) string {
 		return string(appendS64([]byte{0, opI32Const}, address)) + "\x0b" + str(text)
 	}
-	data := func(segments ...string) sections { return valid().without(secDataCount).with(secData, vec(segments...)) }
+	data := func(segments ...string) sections {
+		return valid().without(secDataCount).with(secData, vec(segments...))
+	}
 	gap := strings.Repeat("\x00", maxGap)
 	for name, test := range map[string]struct {
 		module sections
