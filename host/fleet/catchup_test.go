@@ -10,12 +10,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/source"
@@ -191,6 +193,46 @@ func TestAdoptCopies(t *testing.T) {
 			t.Errorf("want the leader's copy not retired, got %v", err)
 		}
 	})
+}
+
+// A standby has its version from the store, and can't load the one that the leader has stored since.
+func TestCopyOfLastLeader(t *testing.T) {
+	metrics.Register()
+	const head = "apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\n"
+	for name, c := range map[string]struct {
+		next   string // the spec of a later policy.yaml
+		err    error  // of its module
+		stored string // the module that a restart finds
+	}{
+		"it is allowed":            {evicts + "\nweight: 2", errors.New("broken"), "leader's"},
+		"it loses a permission":    {"weight: 2", errors.New("broken"), ""},
+		"the update is taken back": {"", nil, "standby's"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			v, module := testVersion(t, "p", ""), []byte("leader's")
+			m, leader := standby(t, 0, func(s *store.Store) {
+				s.Save(store.Copy{Key: v.Key, Name: "p", PolicyYAML: []byte(head + "spec: {" + evicts + "}"), Module: module, ModuleDigest: source.Digest(module)})
+			})
+			s := m.peek().add(&source.Document{Key: v.Key, Name: "p", Policy: hosttest.Policy(t, "p", evicts), Err: source.ErrUnread})
+			s.current, s.outcome.State = v, store.Outdated
+			takeOver(m)
+
+			module = []byte("standby's")
+			v.Module.Digest = source.Digest(module)
+			m.Set(source.Document{
+				Key: v.Key, Name: "p", Ref: &v1.ObjectReference{}, Policy: hosttest.Policy(t, "p", c.next), PolicyYAML: []byte(head),
+				Module: module, ModuleDigest: v.Module.Digest, Err: c.err,
+			})
+			synctest.Wait()
+			var got string
+			if stored, err := leader.Read(t.Context(), v.Key); err == nil {
+				got = string(stored.Module)
+			}
+			if got != c.stored || s.current != v {
+				t.Errorf("%s: want the module %q stored, got %q; the version still decides: %t", name, c.stored, got, s.current == v)
+			}
+		})
+	}
 }
 
 // The stored copy may be older than what a standby has read.

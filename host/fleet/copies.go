@@ -134,6 +134,17 @@ func (m *Manager) retireIfForbidden(d *source.Document) {
 	}
 }
 
+// boundOtherCopy has the rules hold for a stored version that isn't v. Another leader may have stored one that can't be loaded here.
+func (m *Manager) boundOtherCopy(v *run.Version, rules *policy.Policy) {
+	if m.store == nil {
+		return
+	}
+	digest, own := v.Module.Digest, v.Policy // a standby would keep v in memory
+	m.store.RetireIf(v.Key, func(c *store.Copy) bool {
+		return (c.ModuleDigest != digest || !c.Policy.Equal(own)) && mayBeForbidden(c, rules) != nil
+	})
+}
+
 // mayBeForbidden is module.CheckRights for a copy whose module isn't loaded, and is therefore taken to need all its permissions.
 func mayBeForbidden(c *store.Copy, rules *policy.Policy) error {
 	if slices.ContainsFunc(c.Policy.Permissions, func(p policy.Permission) bool { return !rules.Allows(p) }) {

@@ -31,7 +31,8 @@ type effects struct {
 	forbidden bool          // replaced has no right to go on, nor to come back
 	grace     *run.Version  // has none either, but goes on for a while
 	excluded  bool          // a version that was just loaded has no right to start
-	confirmed bool          // the document is that of the version that decides
+	rules     bool          // a newer policy.yaml was read
+	confirmed bool          // an update was taken back: the document is that of the version that decides
 	removed   string        // key whose source is gone
 	report    bool          // the policy's status
 }
@@ -123,7 +124,7 @@ func (m *Manager) note(e *effects) {
 		metrics.RenewOwn(s.name, abi.MaxMetrics)
 		m.Logger.Info("Policy active", "policy", s.name, "source", s.key, "digest", e.next.Module.Digest, "version", e.next.Desc.Version, "policyHash", e.next.Policy.Hash())
 		m.saveCopy(s)
-	case e.confirmed && s.retired: // an update was taken back
+	case e.confirmed:
 		m.saveCopy(s)
 	case e.removed != "" && s != nil:
 		m.Logger.Info("Policy removed", "policy", s.name, "source", s.key)
@@ -131,6 +132,8 @@ func (m *Manager) note(e *effects) {
 	if e.forbidden || e.grace != nil { // the process may end before the grace does
 		s.retired = true
 		m.retireCopy(s.key)
+	} else if e.rules && s.current != nil {
+		m.boundOtherCopy(s.current, s.rules)
 	}
 	if e.removed != "" {
 		m.deleteCopies(e.removed, s)

@@ -69,13 +69,14 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 		s.off, e.standing, e.changed = true, s, []string{s.name}
 	default:
 		e.standing = s
-		off, narrow, shadow := s.off, s.narrow, s.shadow()
+		off, narrow, shadow, rules := s.off, s.narrow, s.shadow(), s.rules
 		s.heed(d)
 		s.bind()
 		if s.current != nil && s.forbids(s.current) != nil {
 			e.grace = s.current
 		}
-		if s.off != off || s.narrow != narrow || s.shadow() != shadow {
+		e.rules = s.rules != rules
+		if s.off != off || s.narrow != narrow || s.shadow() != shadow || e.rules && s.current == nil {
 			e.changed = []string{s.name}
 		}
 	}
@@ -243,7 +244,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		s.heed(&source.Document{Policy: next.Policy})
 	}
 	s.bind()
-	e.confirmed = next == nil && err == nil && old != nil && s.forbids(old) == nil
+	e.confirmed = next == nil && err == nil && old != nil && s.forbids(old) == nil && (s.retired || s.outcome.State != store.Active)
 	told, outcome := !s.doc.Seen.Equal(d.Seen), s.outcome
 	s.take(d, p.namesake(d.Name, d))
 	s.outcome, s.config = s.outcomeOf(err, p.off), errors.As(err, new(module.ConfigError))

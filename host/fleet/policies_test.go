@@ -71,6 +71,7 @@ func TestDecisions(t *testing.T) {
 		"another version":                            {[]input{good("a", "")}, good("a", "weight: 2"), "a", "changed a; next a; replaced a; report"},
 		"fewer pods are left to it at once":          {[]input{good("a", "")}, told("a", "match: {schedulerNames: [x]}", false), "a narrowed", "changed a; load a"},
 		"the same pods are left to it":               {[]input{good("a", "")}, told("a", "weight: 2", false), "a", "load a"},
+		"a failed one blocks fewer pods at once":     {[]input{bad("a", "")}, told("a", "match: {schedulerNames: [x]}", false), "a without version", "changed a; load a"},
 		"it isn't allowed any more":                  {[]input{good("a", "")}, told("a", "module: {digest: "+source.Digest(nil)+"}", false), "a", "load a; grace a"},
 		"the next one takes too long":                {[]input{good("a", ""), told("a", "module: {digest: "+source.Digest(nil)+"}", false)}, func(p *policies) effects { return p.overdue(current(p, "a")) }, "a without version", "changed a; err module: want it loaded within 1m0s; replaced a; forbidden; report"},
 		"it is turned off at once":                   {[]input{good("a", "")}, told("a", "suspend: true", false), "a off", "changed a; load a"},

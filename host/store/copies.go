@@ -29,6 +29,7 @@ type pendingCopy struct {
 	remove     bool
 	of         types.UID // the source whose copies are removed; empty for any
 	retire     bool
+	retireIf   func(*Copy) bool // is asked about the copy that is there, unless this process has another one to write
 	copy       *Copy
 	ifMissing  bool // a copy that is there stays: another leader may have written it since
 	// quarantine is written after copy; nil with setQuarantine lifts it.
@@ -117,8 +118,12 @@ func (s *Store) Contradicts(ctx context.Context, key, digest string, p *policy.P
 	if err != nil {
 		return false, err
 	}
-	stored, damaged := policy.ParseNamed([]byte(cm.Data[source.PolicyFile]), cm.Annotations[annotationName])
+	stored, damaged := policyOf(cm)
 	return cm.Labels[labelState] == stateRetired || cm.Annotations[annotationModule] != digest || damaged == nil && !stored.Equal(p), nil
+}
+
+func policyOf(cm *v1.ConfigMap) (*policy.Policy, error) {
+	return policy.ParseNamed([]byte(cm.Data[source.PolicyFile]), cm.Annotations[annotationName])
 }
 
 // Abandon leaves the copies of a key as they are, whatever was to be written.
@@ -195,6 +200,12 @@ func (s *Store) SetQuarantine(key string, q *Quarantine) {
 // good one needs. Saving the same version again undoes this.
 func (s *Store) Retire(key string) {
 	s.want(key, func(p *pendingCopy) { *p = pendingCopy{retire: true} })
+}
+
+// RetireIf is Retire for a copy that is forbidden when this process leads. The copy has only its policy and its
+// module's digest. A later call replaces the question, and Save ends it.
+func (s *Store) RetireIf(key string, forbidden func(*Copy) bool) {
+	s.want(key, func(p *pendingCopy) { p.retireIf = forbidden })
 }
 
 // Delete removes the copies of a source that is gone. Those of another UID stay, unless uid is empty:
@@ -276,6 +287,16 @@ func (s *Store) writeCopy(ctx context.Context, key string) error {
 // writePending also keeps p.noted up to date.
 func (s *Store) writePending(ctx context.Context, key string, p *pendingCopy) error {
 	name := copyName(stateLastGood, s.options.Owner, key)
+	if p.retireIf != nil && !p.remove && !p.retire && (p.copy == nil || p.ifMissing) {
+		cm, err := s.get(ctx, stateLastGood, key)
+		if ignoreNotFound(err) != nil {
+			return err
+		}
+		if err == nil {
+			stored, damaged := policyOf(cm)
+			p.retire = damaged == nil && p.retireIf(&Copy{ModuleDigest: cm.Annotations[annotationModule], Policy: stored})
+		}
+	}
 	switch {
 	case p.remove:
 		return s.removeCopies(ctx, key, p)
