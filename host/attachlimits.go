@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/tools/cache"
 	csitranslation "k8s.io/csi-translation-lib"
 	"k8s.io/klog/v2"
@@ -26,12 +27,16 @@ import (
 // each volume of each pod on the node, and preemption repeats that for each of these pods. [measured] 900 pods took over 70 seconds.
 type tolerantLimits struct {
 	*nodevolumelimits.CSILimits
-	cycles *run.Cycles
-	claims cache.Store
-	known  atomic.Pointer[sync.Map] // UID → countable, in this attempt, for pods with more than fewVolumes; nil in a profile without PreFilter
+	cycles          *run.Cycles
+	claims, volumes cache.Store
+	known           atomic.Pointer[sync.Map] // UID → countable, in this attempt, for pods with more than fewVolumes; nil in a profile without PreFilter
 }
 
 const fewVolumes = 4
+
+func tolerant(p *nodevolumelimits.CSILimits, cycles *run.Cycles, core coreinformers.Interface) *tolerantLimits {
+	return &tolerantLimits{CSILimits: p, cycles: cycles, claims: core.PersistentVolumeClaims().Informer().GetStore(), volumes: core.PersistentVolumes().Informer().GetStore()}
+}
 
 func (p *tolerantLimits) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
 	p.known.Store(&sync.Map{})
@@ -45,7 +50,7 @@ func (p *tolerantLimits) Filter(ctx context.Context, state fwk.CycleState, pod *
 	return p.CSILimits.Filter(ctx, state, pod, ni)
 }
 
-// countable are the volumes of a pod that can be attached. A claim counts whoever its owner is, if it exists.
+// countable are the volumes of a pod that can be attached. A claim counts whoever its owner is, if it exists and can get its volume.
 type countable struct {
 	claims []*v1.PersistentVolumeClaim // each once
 	disks  []v1.Volume                 // inline ones that can be translated
@@ -66,12 +71,22 @@ func (p *tolerantLimits) countable(pod *v1.Pod) (c countable) {
 			c.disks = append(c.disks, *v)
 		case name != "" && !seen.Has(name):
 			seen.Insert(name)
-			if claim, ok, _ := p.claims.GetByKey(pod.Namespace + "/" + name); ok { // a lister would format an error
+			if claim, ok, _ := p.claims.GetByKey(pod.Namespace + "/" + name); ok && !p.taken(claim.(*v1.PersistentVolumeClaim)) { // a lister would format an error
 				c.claims = append(c.claims, claim.(*v1.PersistentVolumeClaim))
 			}
 		}
 	}
 	return c
+}
+
+// taken says whether a claim names a volume that belongs to another claim. Such a claim needs no quota of the volume's class.
+func (p *tolerantLimits) taken(claim *v1.PersistentVolumeClaim) bool {
+	volume, ok, _ := p.volumes.GetByKey(cutName(claim.Spec.VolumeName))
+	if !ok {
+		return false
+	}
+	owner := volume.(*v1.PersistentVolume).Spec.ClaimRef
+	return owner != nil && (owner.Namespace != claim.Namespace || owner.Name != claim.Name)
 }
 
 // soundVolumes is a node with one pod for each namespace. That has the countable volumes, and each claim once.

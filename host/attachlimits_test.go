@@ -39,6 +39,7 @@ func attachLimits(t testing.TB, limit int32, claims int) *tolerantLimits {
 		volume := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(i)}}
 		volume.Spec.CSI = &v1.CSIPersistentVolumeSource{Driver: "d", VolumeHandle: volume.Name}
 		claim := st.MakePersistentVolumeClaim().Namespace(fmt.Sprint(i % 2)).Name(fmt.Sprint(i / 2)).VolumeName(volume.Name).Obj()
+		volume.Spec.ClaimRef = &v1.ObjectReference{Namespace: claim.Namespace, Name: claim.Name}
 		err = errors.Join(err, core.PersistentVolumes().Informer().GetStore().Add(volume), core.PersistentVolumeClaims().Informer().GetStore().Add(claim))
 	}
 	if err != nil {
@@ -53,7 +54,7 @@ func attachLimits(t testing.TB, limit int32, claims int) *tolerantLimits {
 		t.Fatal(err)
 	}
 	h, _, _ := testHost(&run.Entry{Name: "any"})
-	return &tolerantLimits{CSILimits: stock.(*nodevolumelimits.CSILimits), cycles: &h.cycles, claims: core.PersistentVolumeClaims().Informer().GetStore()}
+	return tolerant(stock.(*nodevolumelimits.CSILimits), &h.cycles, core)
 }
 
 func nodeWithPods(pods ...*v1.Pod) fwk.NodeInfo {
@@ -86,6 +87,21 @@ func TestAttachLimitsLikeStock(t *testing.T) {
 	}
 	if fits[true] < 100 || fits[false] < 100 {
 		t.Errorf("want both answers often, got %v", fits)
+	}
+}
+
+// A placed pod's claim names the volume of the claim 1/1. The node has room for one volume.
+func TestClaimsOfOthersVolumes(t *testing.T) {
+	for key, counts := range map[string]bool{"1/1": true, "0/1": false, "1/other": false} {
+		ours := attachLimits(t, 1, 2)
+		namespace, name, _ := strings.Cut(key, "/")
+		if err := ours.claims.Add(st.MakePersistentVolumeClaim().Namespace(namespace).Name(name).VolumeName("3").Obj()); err != nil {
+			t.Fatal(err)
+		}
+		ni := nodeWithPods(st.MakePod().Namespace(namespace).PVC(name).Obj())
+		if status := ours.Filter(t.Context(), nil, st.MakePod().Namespace("0").PVC("0").Obj(), ni); status.IsRejected() != counts {
+			t.Errorf("%s: want it to count: %t, got %v", key, counts, status)
+		}
 	}
 }
 

@@ -49,7 +49,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 			case *nodevolumelimits.CSILimits:
 				cutNames(p)
 				wrapField(p, "translator", func(t nodevolumelimits.InTreeToCSITranslator) any { return shortDisks{t, cycles} })
-				replacePlugin(f, &tolerantLimits{CSILimits: p, cycles: cycles, claims: f.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Informer().GetStore()})
+				replacePlugin(f, tolerant(p, cycles, f.SharedInformerFactory().Core().V1()))
 			case *defaultpreemption.DefaultPreemption:
 				replacePlugin(f, correctPreemption(p, cycles, &h.largePods))
 			case *nodeaffinity.NodeAffinity:
