@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 )
 
 // groupSearch is the handle of kube-scheduler's preemption for pod groups, in the scheduling goroutine. That puts back all pods
@@ -57,3 +58,19 @@ func (s *groupSearch) RunPreFilterExtensionRemovePod(ctx context.Context, state 
 }
 
 func refusedByOthers(status *fwk.Status) bool { return !status.IsSuccess() && status.Plugin() != Name }
+
+// firstError is a group's search that fails with one error. kube-scheduler joins that error with itself once for each member
+// that did fit, and each time its text doubles. [measured] A group of 40 pods used up 23 GiB.
+type firstError struct{ *preemption.PodGroupEvaluator }
+
+func (e firstError) Preempt(ctx context.Context, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
+	result, status := e.PodGroupEvaluator.Preempt(ctx, group, schedule)
+	for status.IsError() {
+		joined, ok := status.AsError().(interface{ Unwrap() []error })
+		if !ok {
+			break
+		}
+		status = fwk.AsStatus(joined.Unwrap()[0])
+	}
+	return result, status
+}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // kube-scheduler's preemption lists the placed members of each PodGroup whose pods are evicted together, whatever their priority.
@@ -40,6 +41,7 @@ func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycle
 	if groups := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator")); groups != nil { // else the feature is off
 		wrapField(groups, "pdbLister", func(l policylisters.PodDisruptionBudgetLister) any { return groupBudgets{l, h} })
 		p.Evaluator.Handler, groups.Handle = h, &groupSearch{searchHandle: h, large: large}
+		fieldOf(reflect.ValueOf(p), "podGroupEvaluator").Set(reflect.ValueOf(firstError{groups}))
 	}
 	return correctedPreemption{p, h}
 }
@@ -53,8 +55,16 @@ func (p correctedPreemption) PostFilter(ctx context.Context, state fwk.CycleStat
 func (p correctedPreemption) PodGroupPostFilter(ctx context.Context, state fwk.PodGroupCycleState, group fwk.PodGroupInfo, schedule fwk.PodGroupSchedulingFunc) (*fwk.PodGroupPostFilterResult, *fwk.Status) {
 	p.handle.begin()
 	defer p.handle.end()
-	p.handle.group = group
-	return p.DefaultPreemption.PodGroupPostFilter(ctx, state, group, schedule)
+	s := p.handle.snapshot
+	if s == nil {
+		return p.DefaultPreemption.PodGroupPostFilter(ctx, state, group, schedule)
+	}
+	p.handle.group, s.absent = group, &world.Absent{}
+	simulate := p.handle.cycles.Without(s.absent, schedule)
+	return p.DefaultPreemption.PodGroupPostFilter(ctx, state, group, func(ctx context.Context) (*fwk.PodGroupAssignments, *fwk.Status) {
+		s.absent = nil // policies are told of each pod that leaves from now on
+		return simulate(ctx)
+	})
 }
 
 // searchHandle is that of searches for victims, which begin and end in the scheduling goroutine.
@@ -68,7 +78,7 @@ type searchHandle struct {
 func (h *searchHandle) begin() {
 	if h.cycles.HasPolicies() {
 		s := h.Handle.MutableSnapshotSharedLister()
-		h.snapshot = &searchSnapshot{s, sync.OnceValue(func() map[types.UID]stub { return stubsIn(s.NodeInfos()) }), &evictor.Quick{PerNode: true}}
+		h.snapshot = &searchSnapshot{s, sync.OnceValue(func() map[types.UID]stub { return stubsIn(s.NodeInfos()) }), &evictor.Quick{PerNode: true}, nil}
 	}
 }
 
@@ -85,6 +95,7 @@ type searchSnapshot struct {
 	fwk.MutableSnapshotSharedLister
 	stubs   func() map[types.UID]stub
 	budgets *evictor.Quick // of a lone pod
+	absent  *world.Absent  // of a group, until its simulation
 }
 
 type stub struct {
@@ -129,6 +140,11 @@ func (s *searchSnapshot) restore(victim fwk.PodInfo) {
 func (s *searchSnapshot) RemovePod(logger klog.Logger, pod *v1.Pod, node string) error {
 	if parsed := s.behind(pod); parsed != nil {
 		pod = parsed.Pod
+	}
+	if s.absent != nil {
+		if ni, err := s.NodeInfos().Get(node); err == nil { // else RemovePod reports it
+			s.absent.Add(pod, ni.Node())
+		}
 	}
 	return s.MutableSnapshotSharedLister.RemovePod(logger, pod, node)
 }

@@ -158,14 +158,15 @@ func (t *groupTalk) dryRun(ctx context.Context, without []podOnNode) (answer map
 	defer func() {
 		err = errors.Join(err, lister.EndMutations(), h.cycles.EndSimulation(t.handle))
 	}()
+	absent := &world.Absent{}
 	for _, p := range without {
-		if reason := t.removePod(ctx, lister, p); reason != "" {
+		if reason := t.removePod(ctx, lister, p, absent); reason != "" {
 			return map[string]any{"code": int64(abi.UnschedulableAndUnresolvable), "reasons": []string{reason}, "nodes": map[string]any{}}, nil
 		}
 	}
 	h.cycles.StartSimulation()
 	begun := time.Now()
-	assignments, s := t.schedule(ctx)
+	assignments, s := h.cycles.Without(absent, t.schedule)(ctx)
 	t.simulated += time.Since(begun)
 	nodes := map[string]any{}
 	if s.IsSuccess() && assignments != nil {
@@ -179,7 +180,7 @@ func (t *groupTalk) dryRun(ctx context.Context, without []podOnNode) (answer map
 }
 
 // removePod takes a pod out of the snapshot. It says why it can't.
-func (t *groupTalk) removePod(ctx context.Context, lister fwk.MutableSnapshotSharedLister, p podOnNode) string {
+func (t *groupTalk) removePod(ctx context.Context, lister fwk.MutableSnapshotSharedLister, p podOnNode, absent *world.Absent) string {
 	ni, err := lister.NodeInfos().Get(p.node)
 	if err != nil {
 		return fmt.Sprintf("there is no node %q", p.node)
@@ -191,6 +192,7 @@ func (t *groupTalk) removePod(ctx context.Context, lister fwk.MutableSnapshotSha
 		if t.spares(pi.GetPod()) {
 			return ""
 		}
+		absent.Add(pi.GetPod(), ni.Node())
 		if err := lister.RemovePod(klog.FromContext(ctx), pi.GetPod(), p.node); err != nil {
 			return err.Error()
 		}

@@ -165,6 +165,7 @@ type stage struct {
 	open       []*Cycle         // begun, and not known to have ended: one, or those of group
 	group      *groupCycle      // that the scheduler is at
 	simulating bool             // this host runs a simulation that looks for victims
+	absent     *world.Absent    // in such a simulation, also one of kube-scheduler
 	own        int              // cycles that group had when the simulation began
 	overran    expiring[string] // groups with sets of nodes that weren't tried, by key
 	kinds      kinds
@@ -242,7 +243,7 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 	}
 	s.count++
 	c := &Cycle{
-		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Pod: pod, Heavy: Heavy(pod), Now: x.world.Clock(), Nodes: len(nodes), Group: group.number(), Listed: x.world.GroupFuel(pod)},
+		Scene:  world.Scene{World: x.world, ID: s.count, Profile: profile, Pod: pod, Heavy: Heavy(pod), Now: x.world.Clock(), Nodes: len(nodes), Group: group.number(), Absent: s.absent, Listed: x.world.GroupFuel(pod)},
 		Cycles: x, Serial: set.Serial, group: group, Policies: policies, without: without,
 	}
 	c.sampling = samplingOf(&c.Scene)

@@ -3,6 +3,7 @@
 package run
 
 import (
+	"context"
 	"runtime"
 	"slices"
 	"sync"
@@ -253,6 +254,19 @@ func (x *Cycles) LeaveGroup(c *Cycle) {
 	c.group.failed = sets.New[types.UID]()
 	for _, p := range c.Pods {
 		c.group.failed.Insert(p.UID)
+	}
+}
+
+// Without is a group's simulation in which the policies' counts of pods lack the absent ones.
+func (x *Cycles) Without(absent *world.Absent, simulate fwk.PodGroupSchedulingFunc) fwk.PodGroupSchedulingFunc {
+	set := func(to *world.Absent) {
+		defer x.mu.Unlock()
+		x.lock().absent = to
+	}
+	return func(ctx context.Context) (*fwk.PodGroupAssignments, *fwk.Status) {
+		set(absent)
+		defer set(nil)
+		return simulate(ctx)
 	}
 }
 

@@ -47,6 +47,7 @@ type records struct {
 	buf, spare  []byte
 	pod         []byte
 	podCycle    uint64 // cycle whose pod is in pod
+	podGroup    uint64 // of that cycle
 	counts      []abi.PodCount
 	copiedBytes uint64 // of views, into all instances
 
@@ -308,7 +309,7 @@ func (r *records) podOf(c *world.Scene) ([]byte, error) {
 	if r.podCycle == c.ID {
 		return r.pod, nil
 	}
-	r.encoder.EndTrials()
+	r.turnTo(c)
 	counts, err := c.PodCounts(r.counts)
 	if err != nil {
 		return nil, err
@@ -322,9 +323,17 @@ func (r *records) podOf(c *world.Scene) ([]byte, error) {
 	return record, nil
 }
 
+// turnTo ends the trials of other attempts. A group's search for victims turns to each member for each pod that it puts back.
+func (r *records) turnTo(c *world.Scene) {
+	if c.Group == 0 || c.Group != r.podGroup {
+		r.encoder.EndTrials()
+	}
+	r.podGroup = c.Group
+}
+
 // recallPod takes a record that is known to be that of a cycle's pod.
 func (r *records) recallPod(c *world.Scene, record string) {
-	r.encoder.EndTrials()
+	r.turnTo(c)
 	r.pod, r.podCycle = append(r.pod[:0], record...), c.ID
 }
 

@@ -15,12 +15,14 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	fwk "k8s.io/kube-scheduler/framework"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // However many large objects of one namespace a call reads, it has fuel left for those of others.
@@ -365,4 +367,27 @@ func TestTriedPodsNotKept(t *testing.T) {
 	}
 	runtime.KeepAlive(x)
 	runtime.KeepAlive(gate)
+}
+
+// A group's search for victims reserves each member again and again. The pods on their nodes are encoded once.
+func TestNeighboursOfGroupEncodedOnce(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: brittle})
+	neighbour := hosttest.PodOn("n0", "tenant", "neighbour", nil)
+	ni := framework.NewNodeInfo(neighbour)
+	ni.SetNode(x.nodes[0].Node())
+	for i, c := range []struct {
+		group   uint64
+		encoded bool
+	}{{1, true}, {1, false}, {2, true}} {
+		cs := x.host.cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("member"), x.nodes)
+		cs.Group, cs.Absent = c.group, &world.Absent{}
+		label := fmt.Sprint("label-", i)
+		neighbour.Labels = map[string]string{label: ""} // no real pod changes in place
+		if s := cs.Ask(0, abi.Reserve, func(t *Talk) (*fwk.Status, error) { return t.About(ni) }); !s.IsSuccess() {
+			t.Fatal(s)
+		}
+		if encoded := slices.Contains(x.versions[0].views.table().Since(0), label); encoded != c.encoded {
+			t.Errorf("member %d, of group %d: want the neighbour encoded: %t", i, c.group, c.encoded)
+		}
+	}
 }

@@ -481,5 +481,6 @@ func (t *Talk) show(slot uint32, ni fwk.NodeInfo) (ref guest.NodeRef, misleads b
 	case resident:
 		return t.shown.resident(t.inst, slot, ni, c.Group, anyway)
 	}
-	return t.shown.scratch(t.inst, slot, ni, p == abi.AddPod || p == abi.RemovePod || p == abi.Filter && !c.Simulated())
+	searches := c.Absent != nil // a group's search also reserves each member for each pod that it puts back
+	return t.shown.scratch(t.inst, slot, ni, searches || p == abi.AddPod || p == abi.RemovePod || p == abi.Filter && !c.Simulated())
 }

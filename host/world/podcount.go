@@ -69,6 +69,17 @@ func kindOf(c abi.PodCount, pod *v1.Pod) (podKind, bool) {
 	return podKind{pod.Namespace, value}, ok
 }
 
+// placeOf is where a pod on a node is counted, if at all. As in the scheduler's own spreading, a
+// pod that is being deleted isn't there any more.
+func placeOf(c abi.PodCount, pod *v1.Pod, node *v1.Node) (_ podKind, domain string, counted bool) {
+	if node == nil || pod.DeletionTimestamp != nil {
+		return podKind{}, "", false
+	}
+	kind, labelled := kindOf(c, pod)
+	domain, in := node.Labels[c.By]
+	return kind, domain, labelled && in
+}
+
 // useCounts keeps counts for one more version.
 func (a *aggregates) useCounts(w *World, counts []abi.PodCount) {
 	if len(counts) == 0 {
@@ -186,16 +197,10 @@ func (d *domainCounts) place(uid types.UID, node string, there bool) {
 	}
 }
 
-// count adds a pod to a count, or takes it out. As in the scheduler's own spreading, a
-// pod that is being deleted isn't there any more.
+// count adds a pod to a count, or takes it out.
 func (d *domainCounts) count(c abi.PodCount, p counted, sign int) {
-	node := d.nodes[p.node]
-	if node == nil || p.pod.DeletionTimestamp != nil {
-		return
-	}
-	domain, ok := node.Labels[c.By]
-	kind, counts := kindOf(c, p.pod)
-	if !ok || !counts {
+	kind, domain, ok := placeOf(c, p.pod, d.nodes[p.node])
+	if !ok {
 		return
 	}
 	if s := d.pods[c][kind].add(domain, sign); s.pods != 0 || len(s.others) > 0 {
@@ -235,6 +240,7 @@ func (s *Scene) PodCounts(declared []abi.PodCount) ([]view.PodCount, error) {
 			if n, ok = s.World.Aggregates.countFor(s.Pod, d); !ok {
 				return nil, errUncounted
 			}
+			s.Absent.subtract(n.Pods, s.Pod, d)
 		}
 		if list[i] = n; s.left {
 			continue
@@ -258,9 +264,8 @@ type Moves []map[string]int
 func (m Moves) Add(declared []abi.PodCount, pod, other *v1.Pod, node *v1.Node, by int) Moves {
 	for i, c := range declared {
 		kind, has := kindOf(c, pod)
-		otherKind, counts := kindOf(c, other)
-		domain, in := node.Labels[c.By]
-		if !has || !counts || !in || otherKind != kind || other.DeletionTimestamp != nil {
+		otherKind, domain, counts := placeOf(c, other, node)
+		if !has || !counts || otherKind != kind {
 			continue
 		}
 		for len(m) < len(declared) {

@@ -24,10 +24,11 @@ type Scene struct {
 	Nodes   int       // in the snapshot
 
 	// Group is the number of the pod group's cycle that it is a part of, 0 for a pod by itself.
-	Group uint64
-	Order []int32 // places in World.Index of what PreFilter narrowed the nodes to, until Pause; nil is all
-	Node  *Given  // at Reserve, if a policy is asked beside later cycles
-	Slot  uint32  // of Node
+	Group  uint64
+	Absent *Absent // if the group is simulated in a search for victims
+	Order  []int32 // places in World.Index of what PreFilter narrowed the nodes to, until Pause; nil is all
+	Node   *Given  // at Reserve, if a policy is asked beside later cycles
+	Slot   uint32  // of Node
 
 	Info   fwk.PodGroupInfo // of a group's own points, as are pods
 	Pods   []*v1.Pod

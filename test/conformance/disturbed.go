@@ -19,6 +19,7 @@ import (
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/host/evictor"
+	bm "github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -216,7 +217,7 @@ func testMemberTerms(t *testing.T, e Engine) {
 func testBystanders(t *testing.T, e Engine) {
 	gates(t, features.GenericWorkload)
 	s := Setting{Run: true, Gang: true, Fit: true, Claims: true, Objects: append(boundClaim("default", "data"),
-		st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(1).Priority(10).Obj())}
+		st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(3).Priority(10).Obj())}
 	for name, size := range map[string]int{"a": 1, "b": 1, "c": 1, "large": 4} {
 		s.Objects = append(s.Objects, node(name, "a", size), pod(name).Node(name).Req(cpus(1)).Obj())
 	}
@@ -225,10 +226,50 @@ func testBystanders(t *testing.T, e Engine) {
 	w.Scheduler.Profiles[profile] = afterSimulation{w.Scheduler.Profiles[profile], func() {
 		_ = w.Informers.Core().V1().PersistentVolumeClaims().Informer().GetStore().Delete(s.Objects[0])
 	}}
-	w.Create(pod("p").PodGroupName("g").Priority(10).Req(cpus(4)).PVC("data").Obj())
+	member := func(name string) *st.PodWrapper { return pod(name).PodGroupName("g").Priority(10) }
+	w.Create(member("fits-1").Obj(), member("fits-2").Obj(), member("p").Req(cpus(4)).PVC("data").Obj())
 	w.Eventually("the search has ended", func() bool { return len(w.evicted()) > 0 || w.Events.has("p: FailedScheduling: ", "stopped fitting") })
 	if len(w.evicted()) > 0 {
 		t.Errorf("want no victim, got %v", sets.List(w.evicted()))
+	}
+	if w.Events.has("p: FailedScheduling: ", "not found\npod p stopped fitting") { // it would double with each member that fits
+		t.Errorf("want the error once, got %s", w.Events.all())
+	}
+}
+
+// testGroupCounts has a policy that counts a group's peers by zone. The search for victims begins without those that it may evict.
+func testGroupCounts(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	peer := func(name, node string, priority int32) *st.PodWrapper {
+		return pod(name).Label("group", "g").Node(node).Priority(priority)
+	}
+	for name, c := range map[string]struct {
+		placed []runtime.Object
+		policy bool // chooses the victims
+		victim string
+	}{
+		"a peer must leave":       {[]runtime.Object{pod("fixed").Node("b1").Priority(20).Req(cpus(4)).Obj()}, false, "peer"},
+		"a policy finds that out": {[]runtime.Object{pod("fixed").Node("b1").Priority(20).Req(cpus(4)).Obj()}, true, "peer"},
+		"a peer can stay":         {[]runtime.Object{peer("fixed", "b1", 20).Req(cpus(4)).Obj(), pod("filler").Node("a1").Req(cpus(4)).Obj()}, false, "filler"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pg := st.MakePodGroup().Namespace("default").Name("high").UID("high").MinCount(1).Priority(10).Obj()
+			pg.Labels = map[string]string{"do": "preempt"}
+			w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(c.placed, node("a1", "a", 4), node("b1", "b", 4), pg, peer("peer", "a1", 5).Obj())})
+			w.Load(Policy{Name: "racks", Module: goGuest(t, racks)})
+			if c.policy {
+				w.Load(placerTwin(t, true).policy)
+			}
+			p := peer("p", "", 10).PodGroupName("high").Req(cpus(4)).Obj()
+			w.Create(p)
+			w.Bound(p)
+			if got := sets.List(w.evicted()); len(got) != 1 || got[0] != c.victim {
+				t.Errorf("want %s evicted, got %v", c.victim, got)
+			}
+			if n := counter(w, bm.Evictions.WithLabelValues(w.Named("twin"), "evicted")); (n == 1) != c.policy {
+				t.Errorf("want it evicted by the policy: %t, got %v evictions", c.policy, n)
+			}
+		})
 	}
 }
 

@@ -46,6 +46,7 @@ var cases = []struct {
 	{"A budget that is too long", testLongBudget},
 	{"Members with long terms", testMemberTerms},
 	{"A group evicts no bystanders", testBystanders},
+	{"Counts of pods in a group's search", testGroupCounts},
 	{"A rejection by the host", testUnsettled},
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},
