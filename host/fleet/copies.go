@@ -159,6 +159,6 @@ func (m *Manager) saveCopy(s *standing) {
 	if d := s.doc; m.store != nil && d.Ref != nil {
 		light := *d
 		light.Module = nil
-		m.store.Save(store.Copy{Key: s.key, UID: d.UID, Name: s.name, PolicyYAML: d.PolicyYAML, Module: d.Module, ModuleDigest: d.ModuleDigest, Seen: d.Seen, Read: light.ReadModule})
+		m.store.Save(store.Copy{Key: s.key, UID: d.UID, Name: s.name, PolicyYAML: d.PolicyYAML, Policy: d.Policy, Module: d.Module, ModuleDigest: d.ModuleDigest, Seen: d.Seen, Read: light.ReadModule})
 	}
 }

@@ -32,7 +32,7 @@ func (d *DataSet) place() (p Prometheus) {
 // Within is p for those of its pods that newer matches, too. In all else, its hash
 // included, it stays p; where nothing is narrower it is p itself.
 func (p *Policy) Within(newer *Policy) *Policy {
-	if newer == nil || p.SameMatch(newer) {
+	if newer == nil || reflect.DeepEqual(p.Match, newer.Match) {
 		return p
 	}
 	narrow := *p
@@ -41,9 +41,6 @@ func (p *Policy) Within(newer *Policy) *Policy {
 	narrow.namespaceSelector = bothSelectors(p.namespaceSelector, newer.namespaceSelector)
 	return &narrow
 }
-
-// SameMatch says whether two policies select their pods in the same words.
-func (p *Policy) SameMatch(other *Policy) bool { return reflect.DeepEqual(p.Match, other.Match) }
 
 // bothSelectors matches what each of two selectors does, of which nil matches all.
 func bothSelectors(a, b labels.Selector) labels.Selector {

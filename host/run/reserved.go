@@ -4,10 +4,12 @@ package run
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -132,10 +134,14 @@ func (c *Cycle) Excludes(cp *CyclePolicy) bool {
 		return false
 	}
 	newest := cp.Rules.Load()
-	if newest == nil || newest == cp.Policy || cp.Policy.SameMatch(newest) {
+	if newest == nil || newest == cp.Policy {
 		return false
 	}
-	return !newest.Matches(c.Profile, c.Pod, c.Cycles.Active.Load().labelsOf(c.Pod.Namespace))
+	var namespace labels.Set // nil matches
+	if !reflect.DeepEqual(newest.Match.NamespaceSelector, cp.Policy.Match.NamespaceSelector) {
+		namespace = c.Cycles.Active.Load().labelsOf(c.Pod.Namespace)
+	}
+	return !newest.Matches(c.Profile, c.Pod, namespace)
 }
 
 // Promises says whether a policy has asked for a patch at reserve.

@@ -20,10 +20,11 @@ func TestExcludes(t *testing.T) {
 		tier, rules string
 		want        bool
 	}{
-		"a new match":           {"old", selects("new"), true},
-		"new labels":            {"new", selects("old") + "\nweight: 2", false},
-		"both, which fit":       {"new", selects("new"), false},
-		"both, which don't fit": {"new", selects("other"), true},
+		"a new match": {"old", selects("new"), true},
+		"new labels":  {"new", selects("old") + "\nweight: 2", false},
+		"new labels and another part of the match": {"new", "match: {namespaces: [ns], namespaceSelector: {matchLabels: {tier: old}}}", false},
+		"both, which fit":                          {"new", selects("new"), false},
+		"both, which don't fit":                    {"new", selects("other"), true},
 	} {
 		namespaces := cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
 		if err := namespaces.Add(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "ns", Labels: map[string]string{"tier": c.tier}}}); err != nil {

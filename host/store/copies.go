@@ -47,6 +47,11 @@ func (p *pendingCopy) lighten() {
 	}
 }
 
+// asks says whether retireIf decides what is written.
+func (p pendingCopy) asks() bool {
+	return p.retireIf != nil && !p.remove && !p.retire && (p.copy == nil || p.ifMissing)
+}
+
 // light says whether the module may have to be read again.
 func (p pendingCopy) light() bool { return p.copy != nil && p.copy.Module == nil }
 
@@ -287,7 +292,7 @@ func (s *Store) writeCopy(ctx context.Context, key string) error {
 // writePending also keeps p.noted up to date.
 func (s *Store) writePending(ctx context.Context, key string, p *pendingCopy) error {
 	name := copyName(stateLastGood, s.options.Owner, key)
-	if p.retireIf != nil && !p.remove && !p.retire && (p.copy == nil || p.ifMissing) {
+	if p.asks() {
 		cm, err := s.get(ctx, stateLastGood, key)
 		if ignoreNotFound(err) != nil {
 			return err
@@ -338,7 +343,7 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 	if found {
 		is, err := s.read(ctx, old)
 		sound := err == nil && is.Key == c.Key && is.UID == c.UID
-		same := sound && is.ModuleDigest == c.ModuleDigest && bytes.Equal(is.PolicyYAML, c.PolicyYAML)
+		same := sound && is.ModuleDigest == c.ModuleDigest && (bytes.Equal(is.PolicyYAML, c.PolicyYAML) || c.Policy != nil && is.Policy.Equal(c.Policy))
 		if same && is.Name == c.Name {
 			if p.noted = is.Quarantine; old.Labels[labelState] == stateRetired {
 				old.Labels[labelState] = stateLastGood

@@ -167,6 +167,10 @@ func TestPreviousVersion(t *testing.T) {
 	want("another one", "ba")
 	f.save(version(keyP, "u", "a"))
 	want("rolled back", "ab")
+	commented := version(keyP, "u", "a")
+	commented.PolicyYAML, commented.Policy = append(commented.PolicyYAML, "\n# a comment"...), f.load()[keyP].Policy
+	f.save(commented)
+	want("with another comment", "ab")
 
 	f = start(t, client)
 	f.SetLeading(true)
@@ -258,6 +262,7 @@ func TestHold(t *testing.T) {
 		}
 		f.Prune(nil)
 		f.Save(version("earlier", "u", "a"))
+		f.RetireIf("unknown", func(*Copy) bool { return true })
 		f.Hold(true)
 		f.SetLeading(true)
 		slow, later := version("slow to load", "u", "a"), version("later", "u", "a")

@@ -70,7 +70,7 @@ type Copy struct {
 	// Seen is that of the source.Document, for [Store.Hold]. It isn't stored.
 	Seen time.Time
 
-	// Policy is PolicyYAML parsed. Load sets it, Save doesn't look at it.
+	// Policy is PolicyYAML parsed. Load sets it. If Save has it, another spelling of the stored policy is no new version.
 	Policy *policy.Policy
 	// Saved is when the copy was written. Load sets it.
 	Saved time.Time

@@ -206,7 +206,7 @@ func (s *Store) SetLeading(leading bool) {
 }
 
 // Hold is for a process that leads before it knows what it has missed. Until Hold(false), the copies
-// of the documents that it has seen so far aren't written, and none is pruned.
+// of the documents that it has seen so far aren't written, none is pruned, and RetireIf waits.
 func (s *Store) Hold(holding bool) {
 	l := s.lock()
 	defer s.mu.Unlock()
@@ -215,8 +215,8 @@ func (s *Store) Hold(holding bool) {
 }
 
 func (s lockedStore) holds(key string) bool {
-	c := s.pending[key].copy
-	return s.holding && c != nil && !c.Seen.After(s.heldSince)
+	p := s.pending[key]
+	return s.holding && (p.asks() || p.copy != nil && !p.copy.Seen.After(s.heldSince))
 }
 
 func (s lockedStore) queueCopies() {
