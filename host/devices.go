@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"slices"
 	"sync/atomic"
@@ -12,6 +13,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/types"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	resourceinformers "k8s.io/client-go/informers/resource/v1"
+	"k8s.io/client-go/tools/cache"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
@@ -31,7 +36,7 @@ type devices struct {
 	manager   fwk.SharedDRAManager
 }
 
-func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles, selectors *claimSelectors, slower int) fwk.Plugin {
+func correctDevices(plugin *dynamicresources.DynamicResources, claims resourceinformers.ResourceClaimInformer, cycles *run.Cycles, selectors *claimSelectors, slower int) fwk.Plugin {
 	field := fieldOf(reflect.ValueOf(plugin), "draManager")
 	m := valueOf[fwk.SharedDRAManager](field)
 	if m == nil { // the feature is off
@@ -39,7 +44,13 @@ func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycle
 	}
 	*selectors = selectorsOf(plugin, m.DeviceClasses()) // that of the last profile serves all
 	timeout := valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))
-	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims()}, timeout * time.Duration(slower), selectors, m}
+	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims(), deleted: utilcache.NewExpiring()}, timeout * time.Duration(slower), selectors, m}
+	_, err := claims.Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: func(claim any) {
+		if cycles.HasPolicies() {
+			p.claims.noteDeleted(claim)
+		}
+	}})
+	utilruntime.HandleError(err)
 	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
 	return p
 }
@@ -86,7 +97,8 @@ func (p *devices) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod
 // pod of another namespace pending, or be copied for each node.
 type ownClaims struct {
 	fwk.ResourceClaimTracker
-	pod atomic.Pointer[v1.Pod] // in PreFilter
+	pod     atomic.Pointer[v1.Pod] // in PreFilter
+	deleted *utilcache.Expiring    // UIDs
 }
 
 type withOwnClaims struct {
@@ -107,6 +119,26 @@ func (o *ownClaims) List() ([]*resourceapi.ResourceClaim, error) {
 	return slices.DeleteFunc(all, func(c *resourceapi.ResourceClaim) bool {
 		return c.Namespace != pod.Namespace || len(c.Spec.Devices.Requests) == 0
 	}), err
+}
+
+// claimWait is how long PreBind waits to see the claim that it has made for an extended resource.
+const claimWait = dynamicresources.AssumeExtendedResourceTimeoutDefaultSeconds * time.Second
+
+func (o *ownClaims) noteDeleted(object any) {
+	if missed, ok := object.(cache.DeletedFinalStateUnknown); ok {
+		object = missed.Obj
+	}
+	if claim, ok := object.(*resourceapi.ResourceClaim); ok {
+		o.deleted.Set(claim.UID, nil, claimWait)
+	}
+}
+
+// AssumeClaimAfterAPICall ends that wait if the claim was deleted. Its devices would stay taken, and no quota would count them.
+func (o *ownClaims) AssumeClaimAfterAPICall(claim *resourceapi.ResourceClaim) error {
+	if _, deleted := o.deleted.Get(claim.UID); deleted {
+		return errors.New("the claim was deleted")
+	}
+	return o.ResourceClaimTracker.AssumeClaimAfterAPICall(claim)
 }
 
 // claimsIn are the plugin's versions of a pod's claims. The one for extended resources is the last.

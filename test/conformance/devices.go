@@ -3,15 +3,19 @@
 package conformance
 
 import (
+	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 )
 
@@ -20,6 +24,7 @@ func testDevices(t *testing.T, e Engine) {
 	t.Run("claims for extended resources", func(t *testing.T) { extendedClaims(t, e) })
 	t.Run("a group has shared and own claims", func(t *testing.T) { mixedClaims(t, e) })
 	t.Run("a claim is replaced in PreBind", func(t *testing.T) { replacedClaim(t, e) })
+	t.Run("the claim for an extended resource is deleted in PreBind", func(t *testing.T) { deletedExtendedClaim(t, e) })
 }
 
 func (w *World) tracker() fwk.ResourceClaimTracker {
@@ -62,6 +67,27 @@ func extendedClaims(t *testing.T, e Engine) {
 			}
 		})
 	}
+}
+
+// deletedExtendedClaim has the claim gone before the plugin sees it. The plugin would wait for two minutes, with the device.
+func deletedExtendedClaim(t *testing.T, e Engine) {
+	w := withDevices(t, e, Setting{}, "unused")
+	w.Load(binding(t, "other", "{}", ""))
+	w.react("create", "resourceclaims", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		claim := a.(clienttesting.CreateAction).GetObject().(*resourceapi.ResourceClaim)
+		claim.Name, claim.UID, claim.ResourceVersion = "made", "made", nextVersion()
+		return true, claim, errors.Join(w.Client.Tracker().Add(claim), w.Client.Tracker().Delete(a.GetResource(), claim.Namespace, claim.Name))
+	})
+	w.react("update", "resourceclaims", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		return true, a.(clienttesting.UpdateAction).GetObject(), nil // as if the deletion came later
+	})
+	p, begun := pod("p").Req(map[v1.ResourceName]string{"deviceclass.resource.kubernetes.io/gpu": "1"}).Obj(), time.Now()
+	w.Create(p)
+	w.Bound(p)
+	if waited := time.Since(begun); waited >= dynamicresources.AssumeExtendedResourceTimeoutDefaultSeconds*time.Second {
+		t.Errorf("want the wait ended by the deletion, got the plugin's timeout after %s", waited)
+	}
+	w.Eventually("the device is free", func() bool { return w.taken() == 0 })
 }
 
 // mixedClaims has each pod name the shared claim between two of its own.
