@@ -4,6 +4,7 @@ package host
 
 import (
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
@@ -93,5 +94,22 @@ func (q *boundedQueue) AddAttemptedPodGroupIfNeeded(logger klog.Logger, group *f
 	if q.commit.end() && status.IsSuccess() {
 		status = fwk.NewStatus(fwk.Unschedulable)
 	}
+	if status.IsSuccess() && q.way.cycles.HasPolicies() {
+		q.keepPlaceOnce(group)
+	}
 	return q.SchedulingQueue.AddAttemptedPodGroupIfNeeded(logger, group, cycle, status)
 }
+
+// keepPlaceOnce is for a group of which some pods got nodes. It keeps its place in the queue, so that the others can preempt
+// at once. With a new pod for each attempt it would stay the first, and no other pod of its priority would be tried.
+func (q *boundedQueue) keepPlaceOnce(group *framework.QueuedPodGroupInfo) {
+	key := group.GetKey()
+	if kept, ok := q.keptPlaces.Get(key); ok && kept.(time.Time).Equal(group.Timestamp) {
+		group.Timestamp = time.Now()
+		return
+	}
+	q.keptPlaces.Set(key, group.Timestamp, placeKept)
+}
+
+// placeKept is how long Berth remembers that a group has kept its place.
+const placeKept = time.Minute

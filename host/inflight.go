@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -35,6 +36,7 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 
 		shortcut:    locked.New(short),
 		sieve:       sieve,
+		keptPlaces:  cache.NewExpiring(),
 		standIns:    standInsOf(q),
 		flood:       locked.New(flood{shares: pace.Shares{Most: eventTime, Share: eventShare}}),
 		churn:       locked.New(churn{shares: pace.Shares{Most: eventTime, Share: eventShare}, aside: sets.New[fwk.EntityKey]()}),
@@ -64,6 +66,8 @@ type boundedQueue struct {
 	churn    locked.Value[churn]
 	groups   fwk.PodGroupManager // the scheduler's cache; nil without a scheduler
 	releases releases
+
+	keptPlaces *cache.Expiring // timestamps by group: see keepPlaceOnce
 
 	nominations locked.Value[nominations] // is locked before the queue
 	schedules   func() bool               // this process does, and knows the policies

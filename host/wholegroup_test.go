@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -105,6 +106,35 @@ func TestDeletedMemberLeavesNoCopy(t *testing.T) {
 		l.Delete(klog.Background(), l.pods[0])
 		if pending, _ := l.PendingPods(); len(pending) != 0 {
 			t.Errorf("want an empty queue, got %d pods", len(pending))
+		}
+	})
+}
+
+// In each attempt some pod of a group gets a node, and another one doesn't.
+func TestGroupKeepsPlaceOnce(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	inBubble(t, "", func(t *testing.T) {
+		l, logger, lone := newStreet(t, "a"), klog.Background(), hosttest.Pod("lone")
+		time.Sleep(time.Millisecond)
+		l.must(l.store.Add(lone))
+		l.Add(t.Context(), lone)
+		attempts := 0
+		for ; attempts < 5; attempts++ {
+			time.Sleep(time.Millisecond)
+			entity, err := l.Pop(logger)
+			l.must(err)
+			group, ok := entity.(*framework.QueuedPodGroupInfo)
+			if !ok {
+				break
+			}
+			group.ForEachPodInfo(func(member *framework.QueuedPodInfo) bool {
+				l.must(l.AddUnschedulablePodIfNotPresent(logger, member, 0))
+				return true
+			})
+			l.must(l.AddAttemptedPodGroupIfNeeded(logger, group, 0, nil))
+		}
+		if attempts != 2 {
+			t.Errorf("want the later pod tried after two attempts of the group, got %d", attempts)
 		}
 	})
 }
