@@ -125,12 +125,14 @@ func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state f
 // RunPlacementFeasiblePlugins is called before a group's first pod is tried on a set of nodes, and after each.
 func (f *wrapped) RunPlacementFeasiblePlugins(ctx context.Context, state fwk.PlacementCycleState, group fwk.PodGroupInfo, progress framework.PlacementProgress) *fwk.Status {
 	status := f.Framework.RunPlacementFeasiblePlugins(ctx, state, group, progress)
-	switch {
+	switch cycle := state.GetPodGroupSchedulingCycle(); {
 	case group.GetPodGroup() == nil || len(group.GetUnscheduledPods()) == 0:
 	case progress.Remaining == len(group.GetUnscheduledPods()):
-		return cmp.Or(f.cycles.BeginSet(state.GetPodGroupSchedulingCycle(), group), status)
+		return cmp.Or(f.cycles.BeginSet(cycle, group), fittingSetsOf(cycle).admit(group), status)
 	case progress.Remaining == 0 && status.IsSuccess():
-		f.cycles.KeepSet(state.GetPodGroupSchedulingCycle())
+		if f.cycles.KeepSet(cycle); f.cycles.HasPolicies() {
+			fittingSetsOf(cycle).n++
+		}
 	}
 	return status
 }

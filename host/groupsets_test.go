@@ -67,3 +67,36 @@ func TestRejectedInSets(t *testing.T) {
 		h.cycles.End()
 	}
 }
+
+// kube-scheduler's own sets, of which each node can be one.
+func TestFittingSets(t *testing.T) {
+	const sets = 300
+	long := hosttest.Pod("long")
+	long.Spec.Tolerations = make([]v1.Toleration, 1000)
+	policy := []*run.Entry{{Name: "any"}}
+	for name, c := range map[string]struct {
+		pod      *v1.Pod
+		pods     int
+		code     fwk.Code
+		policies []*run.Entry
+		want     int
+	}{
+		"small pods":         {hosttest.Pod("small"), 100, fwk.Success, policy, sets},
+		"large pods":         {long, 100, fwk.Success, policy, 35},
+		"too large for one":  {long, 4000, fwk.Success, policy, 1},
+		"sets that don't do": {long, 100, fwk.Wait, policy, sets},
+		"without policies":   {long, 100, fwk.Success, nil, sets},
+	} {
+		h, _, _ := testHost(c.policies...)
+		f, state := &wrapped{Framework: fullSets{set: fwk.NewStatus(c.code)}, cycles: &h.cycles}, framework.NewCycleState()
+		state.SetPodGroupSchedulingCycle(framework.NewCycleState())
+		info := &framework.PodGroupInfo{PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: slices.Repeat([]*v1.Pod{c.pod}, c.pods)}
+		tried := 0
+		for ; tried < sets && f.RunPlacementFeasiblePlugins(t.Context(), state, info, framework.PlacementProgress{Remaining: c.pods}).Code() == c.code; tried++ {
+			f.RunPlacementFeasiblePlugins(t.Context(), state, info, framework.PlacementProgress{})
+		}
+		if tried != c.want {
+			t.Errorf("%s: want %d sets tried, got %d", name, c.want, tried)
+		}
+	}
+}
