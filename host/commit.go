@@ -104,11 +104,11 @@ func (q *boundedQueue) AddAttemptedPodGroupIfNeeded(logger klog.Logger, group *f
 // at once. With a new pod for each attempt it would stay the first, and no other pod of its priority would be tried.
 func (q *boundedQueue) keepPlaceOnce(group *framework.QueuedPodGroupInfo) {
 	key := group.GetKey()
-	if kept, ok := q.keptPlaces.Get(key); ok && kept.(time.Time).Equal(group.Timestamp) {
+	if kept, ok := q.firstGroups.Get(key); ok && kept.(time.Time).Equal(group.Timestamp) {
 		group.Timestamp = time.Now()
 		return
 	}
-	q.keptPlaces.Set(key, group.Timestamp, placeKept)
+	q.firstGroups.Set(key, group.Timestamp, placeKept)
 }
 
 // placeKept is how long Berth remembers that a group has kept its place.

@@ -128,10 +128,11 @@ func (f *wrapped) RunPlacementFeasiblePlugins(ctx context.Context, state fwk.Pla
 	switch cycle := state.GetPodGroupSchedulingCycle(); {
 	case group.GetPodGroup() == nil || len(group.GetUnscheduledPods()) == 0:
 	case progress.Remaining == len(group.GetUnscheduledPods()):
-		return cmp.Or(f.cycles.BeginSet(cycle, group), fittingSetsOf(cycle).admit(group), status)
+		return cmp.Or(f.cycles.BeginSet(cycle, group), admitSet(cycle), status)
 	case progress.Remaining == 0 && status.IsSuccess():
-		if f.cycles.KeepSet(cycle); f.cycles.HasPolicies() {
-			fittingSetsOf(cycle).n++
+		f.cycles.KeepSet(cycle)
+		if f.cycles.HasPolicies() {
+			noteFit(cycle)
 		}
 	}
 	return status

@@ -3,49 +3,65 @@
 package host
 
 import (
-	"math"
+	"runtime"
+	"runtime/metrics"
+	"sync/atomic"
 
 	fwk "k8s.io/kube-scheduler/framework"
-
-	"github.com/berth-scheduler/berth/host/data"
 )
 
-// For each set of nodes that fits a group, kube-scheduler keeps a copy of each pod and what plugins have parsed of it.
-// A topology constraint on the host name makes a set of each node. [measured] 200 pods on 300 nodes took over 2 GiB.
+// For each set of nodes that fits a group, kube-scheduler keeps a copy of each pod and the states of all plugins. A topology
+// constraint on the host name makes a set of each node. [measured] 200 pods on 300 nodes took over 2 GiB.
+// The heap is measured, because a state can be as large as the cluster, whatever the size of its pod.
 const (
-	maxSetBytes = 512 << 20
-	stateBytes  = 4 << 10 // for a pod in a set, in addition to twice its size
+	maxSetBytes  = 256 << 20
+	measureAfter = 128 << 20 // allocated bytes. Smaller attempts need no collection.
 )
 
-// fittingSets are those of a group so far.
+// fittingSets is the memory of a group's sets, from the first one that fits.
 type fittingSets struct {
-	n     int
-	bytes int // of one; 0 until a group has several sets
+	allocated uint64 // by the process until then
+	measures  bool
+	base      atomic.Uint64 // live bytes, once a collection has freed those of earlier attempts
 }
 
 const fittingSetsKey fwk.StateKey = "berth-fitting-sets"
 
-func (s *fittingSets) Clone() fwk.StateData { return new(*s) }
+func (s *fittingSets) Clone() fwk.StateData { return s }
 
-func fittingSetsOf(state fwk.PodGroupCycleState) *fittingSets {
-	if s, err := state.Read(fittingSetsKey); err == nil {
-		return s.(*fittingSets)
+// noteFit is called for each set that fits.
+func noteFit(group fwk.PodGroupCycleState) {
+	if _, err := group.Read(fittingSetsKey); err != nil {
+		allocated, _ := heapBytes()
+		group.Write(fittingSetsKey, &fittingSets{allocated: allocated})
 	}
-	s := &fittingSets{}
-	state.Write(fittingSetsKey, s)
-	return s
 }
 
-// admit rejects a set if there is no room for its result. The scheduler then chooses among the sets that fit already.
-func (s *fittingSets) admit(group fwk.PodGroupInfo) *fwk.Status {
-	if s.n > 0 && s.bytes == 0 {
-		for _, pod := range group.GetUnscheduledPods() {
-			bytes, _ := data.Weigh(pod, math.MaxInt) // takes less than the pod's simulation
-			s.bytes += stateBytes + 2*bytes
-		}
+// admitSet rejects a set if the earlier ones take too much memory. The scheduler then chooses among these.
+func admitSet(group fwk.PodGroupCycleState) *fwk.Status {
+	noted, err := group.Read(fittingSetsKey)
+	if err != nil {
+		return nil
 	}
-	if (s.n+1)*s.bytes > maxSetBytes {
+	s := noted.(*fittingSets)
+	allocated, live := heapBytes()
+	if base := s.base.Load(); base > 0 && live > base+maxSetBytes {
 		return fwk.NewStatus(fwk.Unschedulable, "enough other sets of nodes fit the group")
 	}
+	if !s.measures && allocated-s.allocated > measureAfter {
+		s.measures = true
+		go func() {
+			runtime.GC()
+			_, live := heapBytes()
+			s.base.Store(live)
+		}()
+	}
 	return nil
+}
+
+// heapBytes are those that the process has ever allocated, and those that its last collection has found in use.
+func heapBytes() (allocated, live uint64) {
+	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64(), samples[1].Value.Uint64()
 }

@@ -5,8 +5,10 @@ package host
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -68,35 +70,38 @@ func TestRejectedInSets(t *testing.T) {
 	}
 }
 
-// kube-scheduler's own sets, of which each node can be one.
+// Each node can be one of kube-scheduler's own sets. Only the memory that stays in use counts.
 func TestFittingSets(t *testing.T) {
-	const sets = 300
-	long := hosttest.Pod("long")
-	long.Spec.Tolerations = make([]v1.Toleration, 1000)
+	const sets, bytes = 20, maxSetBytes / 8
 	policy := []*run.Entry{{Name: "any"}}
 	for name, c := range map[string]struct {
-		pod      *v1.Pod
-		pods     int
-		code     fwk.Code
-		policies []*run.Entry
-		want     int
+		code       fwk.Code
+		policies   []*run.Entry
+		keeps, all bool
 	}{
-		"small pods":         {hosttest.Pod("small"), 100, fwk.Success, policy, sets},
-		"large pods":         {long, 100, fwk.Success, policy, 35},
-		"too large for one":  {long, 4000, fwk.Success, policy, 1},
-		"sets that don't do": {long, 100, fwk.Wait, policy, sets},
-		"without policies":   {long, 100, fwk.Success, nil, sets},
+		"large results":    {fwk.Success, policy, true, false},
+		"much garbage":     {fwk.Success, policy, false, true},
+		"no set fits":      {fwk.Wait, policy, true, true},
+		"without policies": {fwk.Success, nil, true, true},
 	} {
 		h, _, _ := testHost(c.policies...)
 		f, state := &wrapped{Framework: fullSets{set: fwk.NewStatus(c.code)}, cycles: &h.cycles}, framework.NewCycleState()
 		state.SetPodGroupSchedulingCycle(framework.NewCycleState())
-		info := &framework.PodGroupInfo{PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: slices.Repeat([]*v1.Pod{c.pod}, c.pods)}
-		tried := 0
-		for ; tried < sets && f.RunPlacementFeasiblePlugins(t.Context(), state, info, framework.PlacementProgress{Remaining: c.pods}).Code() == c.code; tried++ {
-			f.RunPlacementFeasiblePlugins(t.Context(), state, info, framework.PlacementProgress{})
-		}
-		if tried != c.want {
-			t.Errorf("%s: want %d sets tried, got %d", name, c.want, tried)
+		info := &framework.PodGroupInfo{PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: []*v1.Pod{hosttest.Pod("p")}}
+		var results [][]byte
+		synctest.Test(t, func(t *testing.T) {
+			for len(results) < sets && f.RunPlacementFeasiblePlugins(t.Context(), state, info, framework.PlacementProgress{Remaining: 1}).Code() == c.code {
+				synctest.Wait() // for the first measurement
+				if !c.keeps {
+					clear(results)
+				}
+				results = append(results, make([]byte, bytes))
+				runtime.GC()
+				f.RunPlacementFeasiblePlugins(t.Context(), state, info, framework.PlacementProgress{})
+			}
+		})
+		if tried := len(results); c.all != (tried == sets) || tried*bytes < maxSetBytes {
+			t.Errorf("%s: want all %d sets tried: %t, got %d", name, sets, c.all, tried)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 
 		shortcut:    locked.New(short),
 		sieve:       sieve,
-		keptPlaces:  cache.NewExpiring(),
+		firstGroups: cache.NewExpiring(),
 		standIns:    standInsOf(q),
 		flood:       locked.New(flood{shares: pace.Shares{Most: eventTime, Share: eventShare}}),
 		churn:       locked.New(churn{shares: pace.Shares{Most: eventTime, Share: eventShare}, aside: sets.New[fwk.EntityKey]()}),
@@ -67,7 +67,7 @@ type boundedQueue struct {
 	groups   fwk.PodGroupManager // the scheduler's cache; nil without a scheduler
 	releases releases
 
-	keptPlaces *cache.Expiring // timestamps by group: see keepPlaceOnce
+	firstGroups *cache.Expiring // timestamps by group: see keepPlaceOnce
 
 	nominations locked.Value[nominations] // is locked before the queue
 	schedules   func() bool               // this process does, and knows the policies
