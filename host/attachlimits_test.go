@@ -105,7 +105,6 @@ func TestClaimsOfOthersVolumes(t *testing.T) {
 	}
 }
 
-// The node has 30 ordinary pods with one claim each.
 // Of all types of volumes, Berth and limit-pods take those for inline disks that the plugin counts.
 func TestInlineDisks(t *testing.T) {
 	rules, err := os.ReadFile("../config/limit-pods.yaml")
@@ -136,6 +135,7 @@ func (n notedDisks) TranslateInTreeInlineVolumeToCSI(klog.Logger, *v1.Volume, st
 	return nil, errors.New("noted")
 }
 
+// The node has 30 ordinary pods with one claim each.
 func BenchmarkAttachLimits(b *testing.B) {
 	ours := attachLimits(b, 39, 31)
 	pods := make([]*v1.Pod, 31)

@@ -125,10 +125,7 @@ func (o *ownClaims) List() ([]*resourceapi.ResourceClaim, error) {
 const claimWait = dynamicresources.AssumeExtendedResourceTimeoutDefaultSeconds * time.Second
 
 func (o *ownClaims) noteDeleted(object any) {
-	if missed, ok := object.(cache.DeletedFinalStateUnknown); ok {
-		object = missed.Obj
-	}
-	if claim, ok := object.(*resourceapi.ResourceClaim); ok {
+	if claim, ok := lastKnown(object).(*resourceapi.ResourceClaim); ok {
 		o.deleted.Set(claim.UID, nil, claimWait)
 	}
 }

@@ -41,7 +41,7 @@ func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycle
 	if groups := valueOf[*preemption.PodGroupEvaluator](fieldOf(reflect.ValueOf(p), "podGroupEvaluator")); groups != nil { // else the feature is off
 		wrapField(groups, "pdbLister", func(l policylisters.PodDisruptionBudgetLister) any { return groupBudgets{l, h} })
 		p.Evaluator.Handler, groups.Handle = h, &groupSearch{searchHandle: h, large: large}
-		fieldOf(reflect.ValueOf(p), "podGroupEvaluator").Set(reflect.ValueOf(firstError{groups}))
+		wrapField(p, "podGroupEvaluator", func(e *preemption.PodGroupEvaluator) any { return firstError{e} })
 	}
 	return correctedPreemption{p, h}
 }

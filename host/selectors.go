@@ -84,11 +84,14 @@ func (p *briefAffinity) PreFilter(ctx context.Context, state fwk.CycleState, pod
 }
 
 func (p *briefAffinity) PreScore(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) *fwk.Status {
-	if err := checkPreferred(pod.Spec.Affinity); err != nil && p.cycles.HasPolicies() {
+	if !p.cycles.HasPolicies() {
+		return p.NodeAffinity.PreScore(ctx, state, pod, nodes)
+	}
+	if err := checkPreferred(pod.Spec.Affinity); err != nil {
 		return fwk.AsStatus(err)
 	}
 	status := p.NodeAffinity.PreScore(ctx, state, pod, nodes)
-	if nested, ok := errors.AsType[utilerrors.Aggregate](status.AsError()); ok && p.cycles.HasPolicies() {
+	if nested, ok := errors.AsType[utilerrors.Aggregate](status.AsError()); ok {
 		if all := utilerrors.Flatten(nested).Errors(); len(all) > mostAffinityErrors {
 			return fwk.AsStatus(fmt.Errorf("%w, and %d more errors", all[0], len(all)-1))
 		}

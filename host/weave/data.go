@@ -23,8 +23,11 @@ func (s dataSegment) end() int64 { return s.at + int64(len(s.bytes)) }
 // joinedData returns the content of the data section with close segments joined. It is nil if the
 // segments' numbers or order may matter: if code can name them, or they may overlap.
 func (m *module) joinedData() []byte {
+	if m.dataCount >= 0 {
+		return nil
+	}
 	segments := byAddress(m.content(secData))
-	if len(segments) == 0 || m.dataCount >= 0 {
+	if len(segments) == 0 {
 		return nil
 	}
 	starts, zeros := []int{0}, 0 // of the joined segments
