@@ -220,7 +220,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 		}
 	}
 	old, before := s.current, s.name
-	switch s.off = !runs(p, d); {
+	switch s.off = !runs(p, d) || s.off && overtaken; { // see heed
 	case !overtaken:
 		s.heed(d)
 	case s.deletedBy(newer):

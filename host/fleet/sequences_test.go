@@ -70,6 +70,7 @@ type story struct {
 	doc    *source.Document // the newest
 	rules  *policy.Policy   // the newest readable of this object
 	held   *policy.Policy   // the rules before the last step
+	offAt  time.Time        // of the last document that turned it off
 	loader func()           // its next step; nil if it is idle
 	graces []*run.Version
 }
@@ -85,6 +86,9 @@ func (s *story) tell(d *source.Document) {
 	d.Key, d.Name, d.UID, d.Seen = storyKey, "a", s.uid, time.Unix(int64(len(s.steps)), 0)
 	if s.doc = d; d.Policy != nil {
 		s.rules = d.Policy
+	}
+	if is := s.known[storyKey]; is != nil && !is.deletedBy(d) && !runs(&s.policies, d) { // it is known before its module is read
+		s.offAt = d.Seen
 	}
 	s.carryOut(s.told(storyKey, d, false))
 }
@@ -154,6 +158,7 @@ func (s *story) carryOut(e effects) {
 		return
 	}
 	s.want("a deleted or suspended policy off", s.rules != nil && !s.rules.Suspend)
+	s.want("only a later document to turn it on again", s.known[storyKey].doc.Seen.After(s.offAt))
 	s.want("the newest rules to hold", s.known[storyKey].rules == s.rules)
 	if s.excludes(v) {
 		s.want("no excluded module to start", e.next != v)
