@@ -406,6 +406,8 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	if f.way.leftovers.has(pod.UID) {
 		f.queue.released(pod, premisesOf(state))
 		f.queue.lostNode(pod, node)
+	}
+	if err == nil || f.way.leftovers.has(pod.UID) {
 		f.queue.returning(pod)
 	}
 	if cs := run.StateOf(state); cs.PastPermit() {

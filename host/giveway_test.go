@@ -424,7 +424,8 @@ func (l *street) fail(entity framework.QueuedEntityInfo) {
 // permitting is a framework that takes some time to let a pod wait.
 type permitting struct {
 	framework.Framework
-	takes time.Duration
+	takes  time.Duration
+	atOnce bool // else the pod waits
 }
 
 func (permitting) RunReservePluginsReserve(context.Context, fwk.CycleState, *v1.Pod, string) *fwk.Status {
@@ -434,7 +435,9 @@ func (permitting) RunReservePluginsReserve(context.Context, fwk.CycleState, *v1.
 func (permitting) RunReservePluginsUnreserve(context.Context, fwk.CycleState, *v1.Pod, string) {}
 
 func (p permitting) RunPermitPlugins(context.Context, fwk.CycleState, *v1.Pod, string) (map[string]time.Duration, *fwk.Status) {
-	time.Sleep(p.takes)
+	if time.Sleep(p.takes); p.atOnce {
+		return nil, nil
+	}
 	return nil, fwk.NewStatus(fwk.Wait)
 }
 

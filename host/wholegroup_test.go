@@ -69,24 +69,26 @@ func waitsToRead() bool {
 // A member fails in PreBind, where the queue no longer takes it to be in flight. An update comes before it is back.
 func TestMemberReturnsOnce(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
-	inBubble(t, "", func(t *testing.T) {
-		l := newStreet(t, "a")
-		f, pod, state := l.wrap(permitting{}), l.pods[0], framework.NewCycleState()
-		group, err := l.Pop(klog.Background())
-		l.must(err)
-		f.RunPermitPlugins(t.Context(), state, pod, "n")
-		l.must(l.SchedulingQueue.AddAttemptedPodGroupIfNeeded(klog.Background(), group.(*framework.QueuedPodGroupInfo), 0, nil))
-		l.Done(pod.UID)
-		f.RunReservePluginsUnreserve(t.Context(), state, pod, "n")
-		l.edit(func(now *v1.Pod) { now.ResourceVersion = "new" })
-		group.ForEachPodInfo(func(member *framework.QueuedPodInfo) bool {
-			l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), member, 0))
-			return true
+	for name, atOnce := range map[string]bool{"after a wait": false, "without a wait": true} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "u")
+			f, pod, state := l.wrap(permitting{atOnce: atOnce}), l.pods[0], framework.NewCycleState()
+			group, err := l.way.next(klog.Background())
+			l.must(err)
+			f.RunPermitPlugins(t.Context(), state, pod, "n")
+			l.must(l.SchedulingQueue.AddAttemptedPodGroupIfNeeded(klog.Background(), group.(*framework.QueuedPodGroupInfo), 0, nil))
+			l.Done(pod.UID)
+			f.RunReservePluginsUnreserve(t.Context(), state, pod, "n")
+			l.edit(func(now *v1.Pod) { now.ResourceVersion = "new" })
+			group.ForEachPodInfo(func(member *framework.QueuedPodInfo) bool {
+				l.must(l.AddUnschedulablePodIfNotPresent(klog.Background(), member, 0))
+				return true
+			})
+			if pending, _ := l.PendingPods(); len(pending) != 1 || pending[0].ResourceVersion != "new" {
+				t.Errorf("want only the new version queued, got %d pods", len(pending))
+			}
 		})
-		if pending, _ := l.PendingPods(); len(pending) != 1 || pending[0].ResourceVersion != "new" {
-			t.Errorf("want only the new version queued, got %d pods", len(pending))
-		}
-	})
+	}
 }
 
 // A member that is deleted in PreBind isn't assumed any more, so an update adds it to the queue. Its end removes only one copy.
