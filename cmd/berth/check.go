@@ -291,7 +291,7 @@ func (c *checker) probe(ctx context.Context, where string, m *module.Module, d *
 	for _, name := range d.DataSets {
 		p.DataSets = append(p.DataSets, policy.DataSet{Name: name})
 	}
-	if err = m.Try(ctx, d, p); errors.As(err, new(module.ConfigError)) {
+	if err = m.Try(ctx, d, p); d.Schema != nil && errors.As(err, new(module.ConfigError)) {
 		c.warn(where, "filter and score weren't called, because the module needs a config. Check it with a policy.yaml: "+clip.OneLine(err.Error()))
 		return nil
 	}

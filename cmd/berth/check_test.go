@@ -92,8 +92,10 @@ func TestCheckProbe(t *testing.T) {
 // A module alone is probed too, with all that it asks for.
 func TestCheckProbeAlone(t *testing.T) {
 	const wat = "../../test/conformance/wat/"
-	if r := berth(t, "", "check", wat+"filter-refuses.wasm").want(t, exitProblem); !strings.Contains(r.out, ": probe: filter: ") {
-		t.Errorf("want the probe's fault, got %s", r.out)
+	for name, want := range map[string]string{"filter-refuses.wasm": ": probe: filter: ", "configure-traps.wasm": ": configure: "} {
+		if r := berth(t, "", "check", wat+name).want(t, exitProblem); !strings.Contains(r.out, want) {
+			t.Errorf("want a fault with %q, got %s", want, r.out)
+		}
 	}
 	for _, name := range []string{"intent-ungranted.wasm", "resource-ungranted.wasm"} {
 		berth(t, "", "check", wat+name).want(t, exitOK)
