@@ -97,7 +97,7 @@ func (m *module) functionNames(names []byte) []byte {
 		if id != functions {
 			continue
 		}
-		if uint64(n) > uint64(len(m.imports)+len(m.funcs)) {
+		if uint64(n) > uint64(min(len(m.imports)+len(m.funcs), content.left()/2)) { // an entry has two bytes or more
 			break
 		}
 		out := appendU32(nil, n)

@@ -18,11 +18,11 @@ func opcodes(t *testing.T, s sections) (ops []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := m.plan(0)
+	p, err := m.plan(0, new(planner))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &reader{data: m.rewrite(0, p, new(m.added()))}
+	r := &reader{data: m.rewrite(0, p, new(m.added()), new(code))}
 	r.bytes(2 * r.u32())
 	for in := (instruction{}); r.more() && r.err == nil; ops = append(ops, in.op) {
 		r.next(&in)
@@ -176,7 +176,7 @@ func TestOperands(t *testing.T) {
 			body = "\xd0\x6f\x41\x00" + takes + code + "\x41\x00\x1b\x1a"
 		}
 		m, _ := parse(withAllTypes("", body+"\x41\x00\x1b").wasm(), DefaultLimits())
-		if p, err := m.plan(0); err != nil || !strings.HasSuffix(string(p.selects), want) {
+		if p, err := m.plan(0, new(planner)); err != nil || !strings.HasSuffix(string(p.selects), want) {
 			t.Errorf("%x: want selects of %x, got %+v and %v", code, want, p, err)
 		}
 	}

@@ -13,19 +13,29 @@ import (
 
 // repeated is a module of functions with so much of some code, of at most so many bytes.
 func repeated(code string, perFunction, size int) []byte {
-	uleb := func(n int) string { return string(binary.AppendUvarint(nil, uint64(n))) }
-	sized := func(s string) string { return uleb(len(s)) + s }
 	locals := "\x00"
 	if strings.Contains(code, "\x21") { // local.set
 		locals = "\x01\x19\x7f"
 	}
 	body := sized(locals + strings.Repeat(code, perFunction) + "\x0b")
 	n := min(size/(len(body)+1)-1, weave.DefaultLimits().Functions)
+	return withBodies(n, strings.Repeat(body, n))
+}
+
+// apart is a module with so many functions of some code, and enough empty ones between them that each could have a worker.
+func apart(code string, functions int) []byte {
+	return withBodies(64*functions, strings.Repeat(sized("\x00"+code+"\x0b")+strings.Repeat(sized("\x00\x0b"), 63), functions))
+}
+
+func uleb(n int) string     { return string(binary.AppendUvarint(nil, uint64(n))) }
+func sized(s string) string { return uleb(len(s)) + s }
+
+func withBodies(n int, bodies string) []byte {
 	return []byte("\x00asm\x01\x00\x00\x00" +
 		"\x01" + sized("\x01\x60\x00\x00") +
 		"\x03" + sized(uleb(n)+strings.Repeat("\x00", n)) +
 		"\x05\x03\x01\x00\x01" +
-		"\x0a" + sized(uleb(n)+strings.Repeat(body, n)))
+		"\x0a" + sized(uleb(n)+bodies))
 }
 
 // scattered is a module with so many data segments of one byte, and gaps of some bytes between them.
@@ -46,8 +56,9 @@ func allocated() int64 {
 }
 
 // Weaving takes memory in the scheduler's own process: at most so much, whatever the module is
-// made of, and if nothing is collected.
+// made of, on any number of processors, and if nothing is collected.
 func TestWeavingMemory(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 	nest := func(loops int) string { // each of them hands on what the innermost sets
 		var sets []byte
 		for i := range byte(25) {
@@ -64,6 +75,9 @@ func TestWeavingMemory(t *testing.T) {
 			t.Errorf("%s: want at most %d bytes, got %d", name, most, took)
 		}
 	}
+	check("detours apart", apart(strings.Repeat("\xa6", 131000), 16))
+	check("open loops apart", apart(strings.Repeat("\x03\x40", 65000), 8))
+	check("names that are missing", append(apart("", 512), strings.Repeat("\x00"+sized(sized("name")+"\x01"+sized(uleb(64*512))), 250)...))
 	for _, gap := range []int{64, 65} {
 		check("data", scattered(weave.DefaultLimits().DataSegments, gap))
 	}

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"sync"
 )
 
 // plan is what rewriting one function needs to know.
@@ -103,18 +102,12 @@ type headPays struct {
 	now, most int64 // on the dearest way to here, and to anywhere
 }
 
-// planners keep what they grew: a module has thousands of small functions.
-var planners = sync.Pool{New: func() any { return new(planner) }}
-
-func (m *module) plan(i uint32) (*plan, error) {
-	p := planners.Get().(*planner)
-	defer func() {
-		*p = planner{
-			frames: p.frames[:0], loops: p.loops[:0], targets: p.targets[:0], ahead: p.ahead[:0], charges: p.charges[:0],
-			operands: operands{p.operands.stack[:0], p.operands.blocks[:0]},
-		}
-		planners.Put(p)
-	}()
+// plan plans a function. The planner keeps what it grew: a module has thousands of small functions.
+func (m *module) plan(i uint32, p *planner) (*plan, error) {
+	*p = planner{
+		frames: p.frames[:0], loops: p.loops[:0], targets: p.targets[:0], ahead: p.ahead[:0], charges: p.charges[:0],
+		operands: operands{p.operands.stack[:0], p.operands.blocks[:0]},
+	}
 	p.m, p.r, p.plan = m, &reader{data: m.bodies[i]}, &plan{charges: p.charges}
 	p.declarations(m.types[m.funcs[i]])
 	p.instructions()
@@ -218,6 +211,9 @@ func (p *planner) instruction(in *instruction) {
 		})
 		p.blocks++
 		p.nesting = max(p.nesting, len(p.frames)-1)
+		if len(p.frames) > 2*p.m.limits.Nesting { // frames take memory. Up to here, the error has the function's real number.
+			p.r.limit(p.shape())
+		}
 	case opElse:
 		f := &p.frames[len(p.frames)-1]
 		if f.op != opIf {

@@ -4,7 +4,6 @@ package weave
 
 import (
 	"slices"
-	"sync"
 )
 
 // rewriter writes one function anew. Where the fuel is kept depends on the function:
@@ -43,12 +42,9 @@ type label struct {
 	slow  *charge // of a loop with the look outside
 }
 
-// rooms are where functions are written. To grow one for each would leave four times its size as garbage.
-var rooms = sync.Pool{New: func() any { return new(code) }}
-
-func (m *module) rewrite(i uint32, p *plan, a *added) code {
-	body, room := m.bodies[i], rooms.Get().(*code)
-	defer rooms.Put(room)
+// rewrite writes a function in room, and returns a copy. To grow a room for each would leave four times its size as garbage.
+func (m *module) rewrite(i uint32, p *plan, a *added, room *code) code {
+	body := m.bodies[i]
 	w := &rewriter{
 		a: a, m: m, p: p, charges: p.charges, selects: p.selects,
 		out:    (*room)[:0],
