@@ -125,15 +125,16 @@ func (f *wrapped) RunFilterPluginsWithNominatedPods(ctx context.Context, state f
 // RunPlacementFeasiblePlugins is called before a group's first pod is tried on a set of nodes, and after each.
 func (f *wrapped) RunPlacementFeasiblePlugins(ctx context.Context, state fwk.PlacementCycleState, group fwk.PodGroupInfo, progress framework.PlacementProgress) *fwk.Status {
 	status := f.Framework.RunPlacementFeasiblePlugins(ctx, state, group, progress)
-	switch cycle := state.GetPodGroupSchedulingCycle(); {
+	cycle := state.GetPodGroupSchedulingCycle()
+	sets := setsOf(cycle)
+	switch status = cmp.Or(sets.admit(progress), status); {
 	case group.GetPodGroup() == nil || len(group.GetUnscheduledPods()) == 0:
 	case progress.Remaining == len(group.GetUnscheduledPods()):
-		return cmp.Or(f.cycles.BeginSet(cycle, group), admitSet(cycle), status)
+		sets.begin()
+		return cmp.Or(f.cycles.BeginSet(cycle, group), status)
 	case progress.Remaining == 0 && status.IsSuccess():
 		f.cycles.KeepSet(cycle)
-		if f.cycles.HasPolicies() {
-			noteFit(cycle)
-		}
+		sets.keep(progress)
 	}
 	return status
 }

@@ -3,65 +3,119 @@
 package host
 
 import (
-	"runtime"
-	"runtime/metrics"
-	"sync/atomic"
+	"context"
+	"math"
+	"reflect"
 
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/data"
 )
 
 // For each set of nodes that fits a group, kube-scheduler keeps a copy of each pod and the states of all plugins. A topology
 // constraint on the host name makes a set of each node. [measured] 200 pods on 300 nodes took over 2 GiB.
-// The heap is measured, because a state can be as large as the cluster, whatever the size of its pod.
+//
+// Beyond maxSetBytes, a set is kept only if it places more pods than all before it. To stop there wouldn't do: a set
+// that takes one pod can fit, and the group would then evict others for the rest. The sets of a topology come in random
+// order, so few are better than all before. The memory is estimated, because others can make the heap grow.
 const (
-	maxSetBytes  = 256 << 20
-	measureAfter = 128 << 20 // allocated bytes. Smaller attempts need no collection.
+	maxSetBytes = 256 << 20
+
+	cycleBytes = 4 << 10 // of a pod in a set, in addition to its copy
+	nodeBytes  = 128     // of its result for a node of the set
+	entryBytes = 48      // in a map of a plugin's state, which can be as large as the cluster
 )
 
-// fittingSets is the memory of a group's sets, from the first one that fits.
+// fittingSets is the memory of a group's sets. It belongs to the scheduling goroutine, and is nil if there is no limit.
 type fittingSets struct {
-	allocated uint64 // by the process until then
-	measures  bool
-	base      atomic.Uint64 // live bytes, once a collection has freed those of earlier attempts
+	each int // bytes of any set, without the plugins' maps
+	kept int // bytes of the sets that fit
+	most int // pods that one of them places
+
+	pods []fwk.CycleState // in the set that is being tried
 }
 
 const fittingSetsKey fwk.StateKey = "berth-fitting-sets"
 
 func (s *fittingSets) Clone() fwk.StateData { return s }
 
-// noteFit is called for each set that fits.
-func noteFit(group fwk.PodGroupCycleState) {
-	if _, err := group.Read(fittingSetsKey); err != nil {
-		allocated, _ := heapBytes()
-		group.Write(fittingSetsKey, &fittingSets{allocated: allocated})
+func setsOf(group fwk.PodGroupCycleState) *fittingSets {
+	if group == nil {
+		return nil
+	}
+	noted, _ := group.Read(fittingSetsKey)
+	s, _ := noted.(*fittingSets)
+	return s
+}
+
+// RunPlacementGeneratePlugins begins the count of a group's sets.
+func (f *wrapped) RunPlacementGeneratePlugins(ctx context.Context, state fwk.PodGroupCycleState, group fwk.PodGroupInfo, nodes []fwk.NodeInfo) ([]*fwk.Placement, *fwk.Status) {
+	sets, status := f.Framework.RunPlacementGeneratePlugins(ctx, state, group, nodes)
+	if len(sets) < 2 || group.GetPodGroup() == nil || !f.cycles.HasPolicies() {
+		return sets, status
+	}
+	s, listed := &fittingSets{}, 0
+	for _, set := range sets {
+		listed += len(set.Nodes)
+	}
+	for _, pod := range group.GetUnscheduledPods() {
+		bytes, _ := data.Weigh(pod, math.MaxInt)
+		s.each += cycleBytes + bytes + nodeBytes*listed/len(sets)
+	}
+	state.Write(fittingSetsKey, s)
+	return sets, status
+}
+
+// begin is called before the first pod of a set.
+func (s *fittingSets) begin() {
+	if s != nil {
+		s.pods = s.pods[:0]
 	}
 }
 
-// admitSet rejects a set if the earlier ones take too much memory. The scheduler then chooses among these.
-func admitSet(group fwk.PodGroupCycleState) *fwk.Status {
-	noted, err := group.Read(fittingSetsKey)
-	if err != nil {
-		return nil
+// tries is called for each pod.
+func (s *fittingSets) tries(pod fwk.CycleState) {
+	if s != nil {
+		s.pods = append(s.pods, pod)
 	}
-	s := noted.(*fittingSets)
-	allocated, live := heapBytes()
-	if base := s.base.Load(); base > 0 && live > base+maxSetBytes {
-		return fwk.NewStatus(fwk.Unschedulable, "enough other sets of nodes fit the group")
-	}
-	if !s.measures && allocated-s.allocated > measureAfter {
-		s.measures = true
-		go func() {
-			runtime.GC()
-			_, live := heapBytes()
-			s.base.Store(live)
-		}()
+}
+
+// admit rejects a set as soon as it is known that it won't be kept.
+func (s *fittingSets) admit(p framework.PlacementProgress) *fwk.Status {
+	if s != nil && s.kept > maxSetBytes && p.Scheduled+p.Remaining <= s.most {
+		return fwk.NewStatus(fwk.Unschedulable, "other sets of nodes fit as many pods of the group")
 	}
 	return nil
 }
 
-// heapBytes are those that the process has ever allocated, and those that its last collection has found in use.
-func heapBytes() (allocated, live uint64) {
-	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
-	metrics.Read(samples)
-	return samples[0].Value.Uint64(), samples[1].Value.Uint64()
+// keep is called after the last pod of a set that fits.
+func (s *fittingSets) keep(p framework.PlacementProgress) {
+	if s == nil {
+		return
+	}
+	s.kept, s.most = s.kept+s.each, max(s.most, p.Scheduled)
+	for _, pod := range s.pods {
+		for _, key := range searchKeys {
+			state, _ := pod.Read(key)
+			s.kept += entryBytes * entriesIn(reflect.Indirect(reflect.ValueOf(state)))
+		}
+	}
+}
+
+// entriesIn counts the entries of the maps in a plugin's state. It follows no pointers, which lead to what states share.
+func entriesIn(v reflect.Value) (n int) {
+	switch kind := v.Kind(); {
+	case kind == reflect.Struct:
+		for i := range v.NumField() {
+			n += entriesIn(v.Field(i))
+		}
+	case (kind == reflect.Slice || kind == reflect.Map) && v.Type().Elem().Kind() == reflect.Map:
+		for _, inner := range v.Seq2() {
+			n += inner.Len()
+		}
+	case kind == reflect.Map:
+		n = v.Len()
+	}
+	return n
 }

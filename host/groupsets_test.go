@@ -5,12 +5,12 @@ package host
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"slices"
+	"strings"
 	"testing"
-	"testing/synctest"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
@@ -70,38 +70,76 @@ func TestRejectedInSets(t *testing.T) {
 	}
 }
 
-// Each node can be one of kube-scheduler's own sets. Only the memory that stays in use counts.
+// spreading is a framework that proposes some sets. Each pod gets a state like that of a spread constraint on many domains.
+type spreading struct {
+	fullSets
+	sets    int
+	domains map[int]int
+}
+
+type spreadState struct{ counts []map[int]int }
+
+func (s *spreadState) Clone() fwk.StateData { return s }
+
+func (f spreading) RunPlacementGeneratePlugins(context.Context, fwk.PodGroupCycleState, fwk.PodGroupInfo, []fwk.NodeInfo) ([]*fwk.Placement, *fwk.Status) {
+	return slices.Repeat([]*fwk.Placement{{}}, f.sets), nil
+}
+
+func (f spreading) RunPreFilterPlugins(_ context.Context, state fwk.CycleState, _ *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
+	state.Write("PreFilterPodTopologySpread", &spreadState{slices.Repeat([]map[int]int{f.domains}, 1000)})
+	return nil, nil, nil
+}
+
+// Each node can be one of kube-scheduler's own sets. Beyond the limit, only better sets are kept.
 func TestFittingSets(t *testing.T) {
-	const sets, bytes = 20, maxSetBytes / 8
-	policy := []*run.Entry{{Name: "any"}}
+	const pods, half = 4, maxSetBytes / 2 / 4 // of the limit for a set, per pod
+	policy, room := []*run.Entry{{Name: "any"}}, []int{1, 1, 1, 3, 2, 3, 4, 4}
+	better := []int{1, 1, 3, 4}
 	for name, c := range map[string]struct {
-		code       fwk.Code
-		policies   []*run.Entry
-		keeps, all bool
+		code           fwk.Code
+		policies       []*run.Entry
+		bytes, domains int
+		kept           []int
+		tried          int // pods
 	}{
-		"large results":    {fwk.Success, policy, true, false},
-		"much garbage":     {fwk.Success, policy, false, true},
-		"no set fits":      {fwk.Wait, policy, true, true},
-		"without policies": {fwk.Success, nil, true, true},
+		"small pods":       {fwk.Success, policy, 0, 0, room, 32},
+		"large pods":       {fwk.Success, policy, half, 0, better, 27},
+		"large states":     {fwk.Success, policy, 0, half/entryBytes/1000 + 1, better, 27},
+		"no set fits":      {fwk.Wait, policy, half, 0, nil, 32},
+		"without policies": {fwk.Success, nil, half, 0, room, 32},
 	} {
 		h, _, _ := testHost(c.policies...)
-		f, state := &wrapped{Framework: fullSets{set: fwk.NewStatus(c.code)}, cycles: &h.cycles}, framework.NewCycleState()
-		state.SetPodGroupSchedulingCycle(framework.NewCycleState())
-		info := &framework.PodGroupInfo{PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: []*v1.Pod{hosttest.Pod("p")}}
-		var results [][]byte
-		synctest.Test(t, func(t *testing.T) {
-			for len(results) < sets && f.RunPlacementFeasiblePlugins(t.Context(), state, info, framework.PlacementProgress{Remaining: 1}).Code() == c.code {
-				synctest.Wait() // for the first measurement
-				if !c.keeps {
-					clear(results)
+		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), map[int]int{}}
+		for i := range c.domains {
+			plugins.domains[i] = 0
+		}
+		f, group, pod := &wrapped{Framework: plugins, cycles: &h.cycles, way: &way{world: &h.world, largePods: &h.largePods}}, framework.NewCycleState(), hosttest.Pod("p")
+		inGroup := func() *framework.CycleState {
+			state := framework.NewCycleState()
+			state.SetPodGroupSchedulingCycle(group)
+			return state
+		}
+		pod.Spec.Hostname = strings.Repeat("x", c.bytes)
+		info := &framework.PodGroupInfo{PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: slices.Repeat([]*v1.Pod{pod}, pods)}
+		f.RunPlacementGeneratePlugins(t.Context(), group, info, nil)
+		var kept []int
+		tried := 0
+		for _, fit := range room {
+			for done := 0; done <= pods; done++ {
+				status := f.RunPlacementFeasiblePlugins(t.Context(), inGroup(), info, framework.PlacementProgress{Remaining: pods - done, Scheduled: min(done, fit)})
+				if status.Code() == fwk.Unschedulable {
+					break
 				}
-				results = append(results, make([]byte, bytes))
-				runtime.GC()
-				f.RunPlacementFeasiblePlugins(t.Context(), state, info, framework.PlacementProgress{})
+				if done < pods {
+					tried++
+					f.RunPreFilterPlugins(t.Context(), inGroup(), pod)
+				} else if status.IsSuccess() {
+					kept = append(kept, fit)
+				}
 			}
-		})
-		if tried := len(results); c.all != (tried == sets) || tried*bytes < maxSetBytes {
-			t.Errorf("%s: want all %d sets tried: %t, got %d", name, sets, c.all, tried)
+		}
+		if !slices.Equal(kept, c.kept) || tried != c.tried {
+			t.Errorf("%s: want sets of %v pods kept and %d pods tried, got %v and %d", name, c.kept, c.tried, kept, tried)
 		}
 	}
 }

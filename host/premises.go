@@ -40,6 +40,7 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 			return f.SharedDRAManager().ResourceClaims().Get(pod.Namespace, name)
 		}
 		p = findPremises(f.way.world.Handle, pod, assumed)
+		setsOf(state.GetPodGroupSchedulingCycle()).tries(state)
 	}
 	ctx, stop := f.way.largePods.bound(ctx)
 	defer stop()
