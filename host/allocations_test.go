@@ -65,7 +65,7 @@ func TestPreBindEndsWithAllocation(t *testing.T) {
 			j, pod, state := l.jam(), l.pods[1], framework.NewCycleState()
 			pod.Spec.ResourceClaims = []v1.PodResourceClaim{{ResourceClaimName: new("c")}}
 			claim := changingClaim{at: time.Now().Add(time.Millisecond), before: c.before, after: c.after}
-			f := &wrapped{Framework: claiming{jammed: j}, requests: j.requests, claims: claimPlugins{tracker: claim}}
+			f := &wrapped{Framework: claiming{jammed: j}, cycles: l.way.cycles, requests: j.requests, claims: claimPlugins{tracker: claim}}
 			f.claims.noteAllocations(state, pod)
 			if status := f.RunPreBindPlugins(j.ctx, state, pod, "n"); status.IsSuccess() != c.sent {
 				t.Errorf("want the request sent: %t, got %v", c.sent, status)

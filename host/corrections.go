@@ -38,7 +38,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 		for _, p := range valueOf[map[string]fwk.Plugin](fieldOf(reflect.ValueOf(f), "pluginsMap")) {
 			switch p := p.(type) {
 			case *dynamicresources.DynamicResources:
-				replacePlugin(f, correctDevices(p, f.SharedInformerFactory().Resource().V1().ResourceClaims(), cycles, selectors, slower))
+				replacePlugin(f, correctDevices(p, cycles, selectors, slower))
 			case *volumebinding.VolumeBinding:
 				p.Binder = &volumeBinder{p.Binder, cycles, held}
 				replacePlugin(f, &quickClaims{p, cycles})

@@ -14,12 +14,11 @@ import (
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/types"
 	utilcache "k8s.io/apimachinery/pkg/util/cache"
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
-	resourceinformers "k8s.io/client-go/informers/resource/v1"
 	"k8s.io/client-go/tools/cache"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
+	"k8s.io/kubernetes/pkg/scheduler/util/assumecache"
 
 	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
@@ -36,7 +35,7 @@ type devices struct {
 	manager   fwk.SharedDRAManager
 }
 
-func correctDevices(plugin *dynamicresources.DynamicResources, claims resourceinformers.ResourceClaimInformer, cycles *run.Cycles, selectors *claimSelectors, slower int) fwk.Plugin {
+func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycles, selectors *claimSelectors, slower int) fwk.Plugin {
 	field := fieldOf(reflect.ValueOf(plugin), "draManager")
 	m := valueOf[fwk.SharedDRAManager](field)
 	if m == nil { // the feature is off
@@ -45,12 +44,14 @@ func correctDevices(plugin *dynamicresources.DynamicResources, claims resourcein
 	*selectors = selectorsOf(plugin, m.DeviceClasses()) // that of the last profile serves all
 	timeout := valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))
 	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims(), deleted: utilcache.NewExpiring()}, timeout * time.Duration(slower), selectors, m}
-	_, err := claims.Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: func(claim any) {
-		if cycles.HasPolicies() {
-			p.claims.noteDeleted(claim)
-		}
-	}})
-	utilruntime.HandleError(err)
+	// Not the informer, which can be ahead of this cache. The cache would free the claim's devices again, after another claim has got them.
+	if assumed := valueOf[*assumecache.AssumeCache](fieldOf(reflect.ValueOf(m.ResourceClaims()), "cache")); assumed != nil {
+		assumed.AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: func(claim any) {
+			if cycles.HasPolicies() {
+				p.claims.noteDeleted(claim)
+			}
+		}})
+	}
 	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
 	return p
 }

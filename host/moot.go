@@ -78,6 +78,7 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 	if err := lost(); err != nil {
 		return fwk.AsStatus(err)
 	}
+	defer f.wakeIfClaimGone(state, pod)
 	if len(pod.Spec.ResourceClaims) > 0 && f.requests.shared() {
 		w := &claimWriter{locks: &f.requests.claims, admit: func(bytes int) error { return f.way.large.admit(pod, bytes) }}
 		defer w.unlock()

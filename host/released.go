@@ -42,6 +42,20 @@ func (q *boundedQueue) released(pod *v1.Pod, p premises) {
 	}
 }
 
+// wakeIfClaimGone is called after PreBind. A claim that was deleted meanwhile has kept its devices until now, so its event was too early.
+func (f *wrapped) wakeIfClaimGone(state fwk.CycleState, pod *v1.Pod) {
+	if f.claims.tracker == nil || !f.cycles.HasPolicies() {
+		return
+	}
+	for _, claim := range claimsIn(state) {
+		now, err := f.claims.tracker.Get(claim.Namespace, claim.Name)
+		if created := claim.ResourceVersion != ""; created && (err != nil || now.UID != claim.UID) {
+			f.queue.released(pod, premises{})
+			return
+		}
+	}
+}
+
 func hasDevices(h fwk.Handle, pod *v1.Pod) bool {
 	dra := h.SharedDRAManager()
 	if len(pod.Spec.ResourceClaims) > 0 || dra == nil {

@@ -5,6 +5,7 @@ package conformance
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"testing"
 	"time"
 
@@ -13,10 +14,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
+	"k8s.io/kubernetes/pkg/scheduler/util/assumecache"
 )
 
 // testDevices has tenants use the errors of DynamicResources that host/devices.go corrects.
@@ -24,7 +27,9 @@ func testDevices(t *testing.T, e Engine) {
 	t.Run("claims for extended resources", func(t *testing.T) { extendedClaims(t, e) })
 	t.Run("a group has shared and own claims", func(t *testing.T) { mixedClaims(t, e) })
 	t.Run("a claim is replaced in PreBind", func(t *testing.T) { replacedClaim(t, e) })
-	t.Run("the claim for an extended resource is deleted in PreBind", func(t *testing.T) { deletedExtendedClaim(t, e) })
+	t.Run("the claim for an extended resource is deleted in PreBind", func(t *testing.T) { deletedExtendedClaim(t, e, false) })
+	t.Run("the cache of claims is late with that deletion", func(t *testing.T) { deletedExtendedClaim(t, e, true) })
+	t.Run("another pod needs the device of a claim that is deleted in PreBind", func(t *testing.T) { freedInPreBind(t, e) })
 }
 
 func (w *World) tracker() fwk.ResourceClaimTracker {
@@ -70,7 +75,9 @@ func extendedClaims(t *testing.T, e Engine) {
 }
 
 // deletedExtendedClaim has the claim gone before the plugin sees it. The plugin would wait for two minutes, with the device.
-func deletedExtendedClaim(t *testing.T, e Engine) {
+// The device must stay taken until the cache that counts devices has seen the deletion. It would else be freed twice.
+func deletedExtendedClaim(t *testing.T, e Engine, late bool) {
+	const lag = 100 * time.Millisecond // of the cache behind the requests, and of these behind the informer
 	w := withDevices(t, e, Setting{}, "unused")
 	w.Load(binding(t, "other", "{}", ""))
 	w.react("create", "resourceclaims", func(a clienttesting.Action) (bool, runtime.Object, error) {
@@ -79,9 +86,21 @@ func deletedExtendedClaim(t *testing.T, e Engine) {
 		return true, claim, errors.Join(w.Client.Tracker().Add(claim), w.Client.Tracker().Delete(a.GetResource(), claim.Namespace, claim.Name))
 	})
 	w.react("update", "resourceclaims", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		time.Sleep(lag)
 		return true, a.(clienttesting.UpdateAction).GetObject(), nil // as if the deletion came later
 	})
 	p, begun := pod("p").Req(map[v1.ResourceName]string{"deviceclass.resource.kubernetes.io/gpu": "1"}).Obj(), time.Now()
+	if late {
+		assumed := (*assumecache.AssumeCache)(reflect.ValueOf(w.tracker()).Elem().FieldByName("cache").UnsafePointer())
+		assumed.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(claim any) {
+			if claim.(apiObject).GetName() != "made" {
+				return
+			}
+			if time.Sleep(4 * lag); w.taken() == 0 {
+				t.Error("want the device taken while the cache is behind, got it free")
+			}
+		}})
+	}
 	w.Create(p)
 	w.Bound(p)
 	if waited := time.Since(begun); waited >= dynamicresources.AssumeExtendedResourceTimeoutDefaultSeconds*time.Second {
@@ -109,17 +128,39 @@ func mixedClaims(t *testing.T, e Engine) {
 	}
 }
 
-// replacedClaim has a pod wait for the binding conditions of a device. Its new claim says that they have failed.
-func replacedClaim(t *testing.T, e Engine) {
+// waitsForDevice has a pod wait in PreBind for the binding conditions of the only device, with the claim "c". The claim "other" has no pod yet.
+func waitsForDevice(t *testing.T, e Engine, policy Policy) (*World, *v1.Pod) {
 	slice := st.MakeResourceSlice("n1", "slow.example.com").Device("gpu").Obj()
 	slice.Spec.Devices[0].BindingConditions, slice.Spec.Devices[0].BindingFailureConditions = []string{"Ready"}, []string{"Broken"}
-	claim := st.MakeResourceClaim().Request("gpu").Obj()
-	claim.ObjectMeta = stored("default", "c")
-	w, p := withDevices(t, e, Setting{Objects: []runtime.Object{slice, claim}}), claiming(pod("p").Obj(), claim.Name)
-	w.Load(binding(t, "default", "{}", ""))
+	objects := []runtime.Object{slice}
+	for _, name := range []string{"c", "other"} {
+		claim := st.MakeResourceClaim().Request("gpu").Obj()
+		claim.ObjectMeta = stored("default", name)
+		objects = append(objects, claim)
+	}
+	w, p := withDevices(t, e, Setting{Objects: objects}), claiming(pod("p").Obj(), "c")
+	w.Load(policy)
 	w.Create(p)
 	w.Eventually("the pod waits for its device", func() bool { return w.Events.has("p: ", "waiting for binding conditions") })
+	return w, p
+}
 
+// freedInPreBind has the event of the deletion come while the device is still taken.
+func freedInPreBind(t *testing.T, e Engine) {
+	w, _ := waitsForDevice(t, e, binding(t, "other", "{}", ""))
+	next := claiming(pod("next").Obj(), "other")
+	w.Create(next)
+	w.Pending(next, "cannot allocate all claims")
+	if err := w.Client.ResourceV1().ResourceClaims("default").Delete(w.ctx, "c", metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	w.Eventually("the next pod has the device", func() bool { return w.claim("other").Status.Allocation != nil })
+}
+
+// replacedClaim has a new claim say that the binding conditions have failed.
+func replacedClaim(t *testing.T, e Engine) {
+	w, p := waitsForDevice(t, e, binding(t, "default", "{}", ""))
+	claim := w.claim("c")
 	next := w.claim(claim.Name)
 	device := next.Status.Allocation.Devices.Results[0]
 	next.UID, next.Status.Devices = "next", []resourceapi.AllocatedDeviceStatus{{
