@@ -25,12 +25,13 @@ type pool struct {
 	size     int // most instances, besides the version's own
 	made     int
 	starting bool
-	failed   time.Time // when a start did
+	failed   time.Time // when a start or a worker did
 	idle     []*worker
 	closed   bool
 }
 
-// poolRetry is how long a pool doesn't grow after a start has failed, which may be the fault of a busy machine.
+// poolRetry is how long a pool doesn't grow after a start or a worker has failed. Neither counts for the
+// policy's restarts, so a module could else fail on hundreds of workers in one attempt.
 const poolRetry = time.Minute
 
 // worker is an instance of a pool. Who took it from the pool may use it.
@@ -105,6 +106,7 @@ func (p *pool) give(w *worker) {
 func (p *pool) lose(w *worker) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.failed = time.Now()
 	p.discard(w)
 }
 

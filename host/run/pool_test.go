@@ -188,7 +188,7 @@ func TestPoolOldStrings(t *testing.T) {
 	}
 }
 
-func TestPoolGrowsAfterFailedStart(t *testing.T) {
+func TestPoolPausesAfterFailure(t *testing.T) {
 	x := newCluster(t, settings{wasm: purePools, most: 2})
 	v := x.versions[0]
 	want := func(made int) {
@@ -205,4 +205,8 @@ func TestPoolGrowsAfterFailedStart(t *testing.T) {
 	want(0)
 	v.pool.failed = v.pool.failed.Add(-poolRetry)
 	want(1)
+	state := framework.NewCycleState()
+	x.plugin.PreFilter(t.Context(), state, hosttest.ClusterPod("a", "a"), x.nodes)
+	StateOf(state).Part(0).onWorker(abi.Filter, func(*Talk) error { return errors.New("a wrong answer") })
+	want(0)
 }
