@@ -47,6 +47,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		}
 		s.Profiles[name] = w
 		f.SetPodActivator(q)
+		f.SetPodNominator(nomineesOf(q))
 		for _, p := range f.EnqueueExtensions() {
 			if p, ok := p.(*defaultpreemption.DefaultPreemption); ok {
 				p.Evaluator.Interface = trying{p.Evaluator.Interface, h}

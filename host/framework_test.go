@@ -187,6 +187,8 @@ func (*filtering) SharedInformerFactory() informers.SharedInformerFactory {
 
 func (*filtering) SetPodActivator(fwk.PodActivator) {}
 
+func (*filtering) SetPodNominator(fwk.PodNominator) {}
+
 func (f *filtering) Extenders() []fwk.Extender { return f.extenders }
 
 func (f *filtering) ListPlugins() *config.Plugins {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -54,6 +55,8 @@ type lease struct {
 	node   string
 	since  time.Time // the pod last had an attempt, or was waiting for one
 	called bool      // it was activated since
+
+	info atomic.Pointer[framework.PodInfo] // see sharedNominees
 }
 
 // ended is a nomination that the pod's status may still show.

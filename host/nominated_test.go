@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	featuretesting "k8s.io/component-base/featuregate/testing"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/features"
+)
+
+// Attempts get the nominated pods that the queue would give them, but no copies, and requests are added up only when they change.
+func TestNomineesLikeQueue(t *testing.T) {
+	for name, groups := range map[string]bool{"lone pod": false, "member": true} {
+		featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, groups)
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "u")
+			shared := nomineesOf(l.boundedQueue)
+			same := func(when string, pods int) (sum fwk.Resource) {
+				t.Helper()
+				want, got := l.NominatedPodsForNode("n"), shared.NominatedPodsForNode("n")
+				if len(want) != pods || len(got) != pods || len(shared.NominatedPodsForNode("other")) != 0 {
+					t.Fatalf("%s: want %d pods on one node, got %d, and %d from the queue", when, pods, len(got), len(want))
+				}
+				for i := range pods {
+					sum = got[i].CalculateResource().Resource
+					if diff := cmp.Diff(want[i].GetPod(), got[i].GetPod()) + cmp.Diff(want[i].CalculateResource().Resource, sum); diff != "" {
+						t.Errorf("%s (-queue +shared):\n%s", when, diff)
+					}
+				}
+				return sum
+			}
+			requests := func(cpu string) func(*v1.Pod) {
+				return func(pod *v1.Pod) {
+					pod.Status.NominatedNodeName = "n"
+					pod.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{v1.ResourceCPU: resource.MustParse(cpu)}}}}
+				}
+			}
+			same("at first", 0)
+			l.edit(requests("1"))
+			sum := same("nominated", 1)
+			l.edit(func(pod *v1.Pod) { pod.Labels["new"] = "" })
+			if same("labelled", 1) != sum || shared.NominatedPodsForNode("n")[0].GetPod() != l.pods[0] {
+				t.Error("want the pod and its sum shared, got a copy")
+			}
+			l.edit(requests("2"))
+			same("resized", 1)
+			_, err := l.Pop(klog.Background())
+			l.must(err)
+			same("in its own attempt", 1)
+			l.DeleteNominatedPodIfExists(l.pods[0])
+			same("placed", 0)
+
+			term := v1.PodAffinityTerm{TopologyKey: "zone", LabelSelector: &metav1.LabelSelector{}}
+			pod := l.pods[0].DeepCopy()
+			pod.Spec.Affinity = &v1.Affinity{PodAntiAffinity: &v1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{term}}}
+			if info := shared.(sharedNominees).infoOf(pod); len(info.RequiredAntiAffinityTerms) != 1 {
+				t.Error("want the terms parsed, got none")
+			}
+		})
+	}
+}
