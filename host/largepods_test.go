@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,7 +73,9 @@ func TestDeadlineOfLargePods(t *testing.T) {
 		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			l := newStreet(t, "uuuub")
+			l := newStreet(t, "uuuuub")
+			claims := slices.Repeat([]v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{}}}}, fewClaims+1)
+			l.pods[4].Spec.Volumes, l.pods[5].Spec.Volumes = claims, claims[1:]
 			l.pods[3].Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{Cinder: &v1.CinderVolumeSource{VolumeID: strings.Repeat("x", run.HeavyText)}}}}
 			l.pods[2].Spec.ResourceClaims = make([]v1.PodResourceClaim, run.HeavyEntries+1)
 			enlarge(l.pods[0])

@@ -29,8 +29,12 @@ func (b *volumeBinder) GetPodVolumeClaims(logger klog.Logger, pod *v1.Pod) (*vol
 		pod = eachClaimOnce(pod)
 	}
 	claims, err := b.SchedulerVolumeBinder.GetPodVolumeClaims(logger, pod)
-	for _, ofClass := range valueOf[map[string][]*v1.PersistentVolume](fieldOf(reflect.ValueOf(claims), "unboundVolumesDelayBinding")) {
+	lists := listsIn(claims)
+	for _, ofClass := range lists {
 		b.held.showIn(ofClass)
+	}
+	if b.cycles.HasPolicies() {
+		lists.split(pod.Namespace)
 	}
 	return claims, err
 }
@@ -38,7 +42,7 @@ func (b *volumeBinder) GetPodVolumeClaims(logger klog.Logger, pod *v1.Pod) (*vol
 // FindPodVolumes leaves out a CSIStorageCapacity on which Score would crash the scheduler: if only an annotation
 // has the claim's class, or the capacity has only a maximumVolumeSize.
 func (b *volumeBinder) FindPodVolumes(logger klog.Logger, pod *v1.Pod, claims *volumebinding.PodVolumeClaims, node *v1.Node) (*volumebinding.PodVolumes, volumebinding.ConflictReasons, error) {
-	chosen, reasons, err := b.SchedulerVolumeBinder.FindPodVolumes(logger, pod, claims, node)
+	chosen, reasons, err := b.SchedulerVolumeBinder.FindPodVolumes(logger, pod, forNode(claims, node), node)
 	for _, p := range chosen.DynamicProvisions {
 		if p.PVC.Spec.StorageClassName == nil || p.NodeCapacity != nil && p.NodeCapacity.Capacity == nil {
 			p.NodeCapacity = nil
