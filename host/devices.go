@@ -14,7 +14,9 @@ import (
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/types"
 	utilcache "k8s.io/apimachinery/pkg/util/cache"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/dynamic-resource-allocation/structured"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
@@ -120,6 +122,25 @@ func (o *ownClaims) List() ([]*resourceapi.ResourceClaim, error) {
 	return slices.DeleteFunc(all, func(c *resourceapi.ResourceClaim) bool {
 		return c.Namespace != pod.Namespace || len(c.Spec.Devices.Requests) == 0
 	}), err
+}
+
+// GatherAllocatedState has at most one share of a device. The allocator goes through all shares for each partition of each
+// node, only to learn whether a device has any. It looks at the consumed capacities, too.
+func (o *ownClaims) GatherAllocatedState() (*structured.AllocatedState, error) {
+	s, err := o.ResourceClaimTracker.GatherAllocatedState()
+	if err != nil || o.pod.Load() == nil {
+		return s, err
+	}
+	shares, seen := sets.New[structured.SharedDeviceID](), sets.New[structured.DeviceID]()
+	for share := range s.AllocatedSharedDeviceIDs {
+		device := share.GetDeviceID()
+		if _, consumed := s.AggregatedCapacity[device]; !consumed && !seen.Has(device) {
+			shares.Insert(share)
+			seen.Insert(device)
+		}
+	}
+	s.AllocatedSharedDeviceIDs = shares
+	return s, nil
 }
 
 // claimWait is how long PreBind waits to see the claim that it has made for an extended resource.
