@@ -404,10 +404,10 @@ func (f *wrapped) RunReservePluginsUnreserve(ctx context.Context, state fwk.Cycl
 	}
 	f.Framework.RunReservePluginsUnreserve(onBehalfOf(ctx, pod), state, pod, node)
 	if f.way.leftovers.has(pod.UID) {
-		f.queue.released(pod, premisesOf(state))
 		f.queue.lostNode(pod, node)
 	}
 	if err == nil || f.way.leftovers.has(pod.UID) {
+		f.queue.released(pod, premisesOf(state))
 		f.queue.returning(pod)
 	}
 	if cs := run.StateOf(state); cs.PastPermit() {

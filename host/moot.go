@@ -78,13 +78,16 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 	if err := lost(); err != nil {
 		return fwk.AsStatus(err)
 	}
-	defer f.wakeIfClaimGone(state, pod)
 	if len(pod.Spec.ResourceClaims) > 0 && f.requests.shared() {
 		w := &claimWriter{locks: &f.requests.claims, admit: func(bytes int) error { return f.way.large.admit(pod, bytes) }}
 		defer w.unlock()
 		ctx = context.WithValue(ctx, claimWriterKey{}, w)
 	}
-	return f.Framework.RunPreBindPlugins(f.requests.whileExists(mootIf(onBehalfOf(ctx, pod), lost), errDeleted, pod), state, pod, node)
+	status := f.Framework.RunPreBindPlugins(f.requests.whileExists(mootIf(onBehalfOf(ctx, pod), lost), errDeleted, pod), state, pod, node)
+	if status.IsSuccess() { // else Unreserve frees the devices
+		f.wakeIfClaimGone(state, pod)
+	}
+	return status
 }
 
 // preemptInTurn has the requests of kube-scheduler's own preemption take the turns of the preemptor.

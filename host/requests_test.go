@@ -289,7 +289,7 @@ func TestLanesOfUnreserve(t *testing.T) {
 			if c.victim {
 				time.AfterFunc(time.Second, func() { j.hurry(l.pods[1], "b") })
 			}
-			(&wrapped{Framework: j, requests: j.requests, way: l.way}).RunReservePluginsUnreserve(j.ctx, state, l.pods[1], "n")
+			(&wrapped{Framework: j, requests: j.requests, queue: l.boundedQueue, way: l.way}).RunReservePluginsUnreserve(j.ctx, state, l.pods[1], "n")
 			if took := time.Since(begun); (took < 10*time.Second) != c.soon {
 				t.Errorf("want it sent soon: %t, got %s", c.soon, took)
 			}

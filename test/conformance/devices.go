@@ -78,7 +78,7 @@ func extendedClaims(t *testing.T, e Engine) {
 // The device must stay taken until the cache that counts devices has seen the deletion. It would else be freed twice.
 func deletedExtendedClaim(t *testing.T, e Engine, late bool) {
 	const lag = 100 * time.Millisecond // of the cache behind the requests, and of these behind the informer
-	w := withDevices(t, e, Setting{}, "unused")
+	w, next := withDevices(t, e, Setting{}, "next"), claiming(pod("next").Obj(), "next")
 	w.Load(binding(t, "other", "{}", ""))
 	w.react("create", "resourceclaims", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		claim := a.(clienttesting.CreateAction).GetObject().(*resourceapi.ResourceClaim)
@@ -86,6 +86,14 @@ func deletedExtendedClaim(t *testing.T, e Engine, late bool) {
 		return true, claim, errors.Join(w.Client.Tracker().Add(claim), w.Client.Tracker().Delete(a.GetResource(), claim.Namespace, claim.Name))
 	})
 	w.react("update", "resourceclaims", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		if a.(clienttesting.UpdateAction).GetObject().(apiObject).GetName() != "made" {
+			return false, nil, nil
+		}
+		if !late && a.GetSubresource() == "status" { // it is tried after the deletion, while the device is still taken
+			if err := w.Client.Tracker().Add(next); err != nil {
+				return true, nil, err
+			}
+		}
 		time.Sleep(lag)
 		return true, a.(clienttesting.UpdateAction).GetObject(), nil // as if the deletion came later
 	})
@@ -106,7 +114,10 @@ func deletedExtendedClaim(t *testing.T, e Engine, late bool) {
 	if waited := time.Since(begun); waited >= dynamicresources.AssumeExtendedResourceTimeoutDefaultSeconds*time.Second {
 		t.Errorf("want the wait ended by the deletion, got the plugin's timeout after %s", waited)
 	}
-	w.Eventually("the device is free", func() bool { return w.taken() == 0 })
+	if late {
+		w.Create(next)
+	}
+	w.Bound(next)
 }
 
 // mixedClaims has each pod name the shared claim between two of its own.
