@@ -18,13 +18,15 @@ import (
 //
 // Beyond maxSetBytes, a set is kept only if it places more pods than all before it. To stop there wouldn't do: a set
 // that takes one pod can fit, and the group would then evict others for the rest. The sets of a topology come in random
-// order, so few are better than all before. The memory is estimated, because others can make the heap grow.
+// order, so few are better than all before. A policy's may all be, so none is kept beyond maxBetterBytes.
+// The memory is estimated, because others can make the heap grow.
 const (
-	maxSetBytes = 256 << 20
+	maxSetBytes    = 256 << 20
+	maxBetterBytes = 3 * maxSetBytes
 
 	cycleBytes = 4 << 10 // of a pod in a set, in addition to its copy
 	nodeBytes  = 128     // of its result for a node of the set
-	entryBytes = 48      // in a map of a plugin's state, which can be as large as the cluster
+	entryBytes = 56      // in a map of a plugin's state, which can be as large as the cluster
 )
 
 // fittingSets is the memory of a group's sets. It belongs to the scheduling goroutine, and is nil if there is no limit.
@@ -83,8 +85,8 @@ func (s *fittingSets) tries(pod fwk.CycleState) {
 
 // admit rejects a set as soon as it is known that it won't be kept.
 func (s *fittingSets) admit(p framework.PlacementProgress) *fwk.Status {
-	if s != nil && s.kept > maxSetBytes && p.Scheduled+p.Remaining <= s.most {
-		return fwk.NewStatus(fwk.Unschedulable, "other sets of nodes fit as many pods of the group")
+	if s != nil && (s.kept > maxBetterBytes || s.kept > maxSetBytes && p.Scheduled+p.Remaining <= s.most) {
+		return fwk.NewStatus(fwk.Unschedulable, "enough other sets of nodes fit the group")
 	}
 	return nil
 }
@@ -98,24 +100,32 @@ func (s *fittingSets) keep(p framework.PlacementProgress) {
 	for _, pod := range s.pods {
 		for _, key := range searchKeys {
 			state, _ := pod.Read(key)
-			s.kept += entryBytes * entriesIn(reflect.Indirect(reflect.ValueOf(state)))
+			s.kept += entryBytes * entriesIn(reflect.ValueOf(state))
+		}
+		for _, f := range searchFields {
+			results, _ := data.Weigh(valueOf[any](privateField(pod, f.key, f.byNode)), math.MaxInt)
+			s.kept += results + entryBytes*entriesIn(reflect.ValueOf(valueOf[any](privateField(pod, f.key, f.unused))))
 		}
 	}
 }
 
-// entriesIn counts the entries of the maps in a plugin's state. It follows no pointers, which lead to what states share.
-func entriesIn(v reflect.Value) (n int) {
-	switch kind := v.Kind(); {
-	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			n += entriesIn(v.Field(i))
+// entriesIn counts the entries of the maps in a plugin's state. It follows no pointers in it, which lead to what states share.
+func entriesIn(state reflect.Value) (n int) {
+	switch v := reflect.Indirect(state); v.Kind() {
+	case reflect.Struct:
+		for _, field := range v.Fields() {
+			if field.Kind() != reflect.Pointer {
+				n += entriesIn(field)
+			}
 		}
-	case (kind == reflect.Slice || kind == reflect.Map) && v.Type().Elem().Kind() == reflect.Map:
-		for _, inner := range v.Seq2() {
-			n += inner.Len()
+	case reflect.Map, reflect.Slice:
+		if inner := v.Type().Elem().Kind(); inner == reflect.Map || inner == reflect.Slice {
+			for _, entries := range v.Seq2() {
+				n += entries.Len()
+			}
+		} else if v.Kind() == reflect.Map {
+			n = v.Len()
 		}
-	case kind == reflect.Map:
-		n = v.Len()
 	}
 	return n
 }

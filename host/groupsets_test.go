@@ -5,8 +5,8 @@ package host
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -74,10 +74,15 @@ func TestRejectedInSets(t *testing.T) {
 type spreading struct {
 	fullSets
 	sets    int
+	key     fwk.StateKey
 	domains map[int]int
 }
 
-type spreadState struct{ counts []map[int]int }
+// spreadState also has a field of DynamicResources.
+type spreadState struct {
+	counts    []map[int]int
+	allocator any
+}
 
 func (s *spreadState) Clone() fwk.StateData { return s }
 
@@ -86,30 +91,35 @@ func (f spreading) RunPlacementGeneratePlugins(context.Context, fwk.PodGroupCycl
 }
 
 func (f spreading) RunPreFilterPlugins(_ context.Context, state fwk.CycleState, _ *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
-	state.Write("PreFilterPodTopologySpread", &spreadState{slices.Repeat([]map[int]int{f.domains}, 1000)})
+	counts := slices.Repeat([]map[int]int{f.domains}, 1000)
+	state.Write(f.key, &spreadState{counts, &spreadState{counts: counts}})
 	return nil, nil, nil
 }
 
 // Each node can be one of kube-scheduler's own sets. Beyond the limit, only better sets are kept.
 func TestFittingSets(t *testing.T) {
 	const pods, half = 4, maxSetBytes / 2 / 4 // of the limit for a set, per pod
+	const domains = half/entryBytes/1000 + 1
 	policy, room := []*run.Entry{{Name: "any"}}, []int{1, 1, 1, 3, 2, 3, 4, 4}
 	better := []int{1, 1, 3, 4}
 	for name, c := range map[string]struct {
 		code           fwk.Code
 		policies       []*run.Entry
+		key            fwk.StateKey
 		bytes, domains int
 		kept           []int
 		tried          int // pods
 	}{
-		"small pods":       {fwk.Success, policy, 0, 0, room, 32},
-		"large pods":       {fwk.Success, policy, half, 0, better, 27},
-		"large states":     {fwk.Success, policy, 0, half/entryBytes/1000 + 1, better, 27},
-		"no set fits":      {fwk.Wait, policy, half, 0, nil, 32},
-		"without policies": {fwk.Success, nil, half, 0, room, 32},
+		"small pods":       {fwk.Success, policy, "", 0, 0, room, 32},
+		"large pods":       {fwk.Success, policy, "", half, 0, better, 27},
+		"many domains":     {fwk.Success, policy, "PreFilterPodTopologySpread", 0, domains, better, 27},
+		"many devices":     {fwk.Success, policy, "DynamicResources", 0, domains, better, 27},
+		"huge states":      {fwk.Success, policy, "DynamicResources", 0, (maxBetterBytes/maxSetBytes + 1) * domains, []int{1, 3}, 16},
+		"no set fits":      {fwk.Wait, policy, "", half, 0, nil, 32},
+		"without policies": {fwk.Success, nil, "", half, 0, room, 32},
 	} {
 		h, _, _ := testHost(c.policies...)
-		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), map[int]int{}}
+		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}}
 		for i := range c.domains {
 			plugins.domains[i] = 0
 		}
@@ -119,7 +129,7 @@ func TestFittingSets(t *testing.T) {
 			state.SetPodGroupSchedulingCycle(group)
 			return state
 		}
-		pod.Spec.Hostname = strings.Repeat("x", c.bytes)
+		pod.Spec.Volumes = make([]v1.Volume, c.bytes/int(reflect.TypeFor[v1.Volume]().Size()))
 		info := &framework.PodGroupInfo{PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: slices.Repeat([]*v1.Pod{pod}, pods)}
 		f.RunPlacementGeneratePlugins(t.Context(), group, info, nil)
 		var kept []int
