@@ -9,6 +9,7 @@ import (
 
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 
 	"github.com/berth-scheduler/berth/host/data"
 )
@@ -25,7 +26,7 @@ const (
 	maxBetterBytes = 3 * maxSetBytes
 
 	cycleBytes = 4 << 10 // of a pod in a set, in addition to its copy
-	nodeBytes  = 128     // of its result for a node of the set
+	nodeBytes  = 128     // of its result for a node of the set, and again for each volume claim
 	entryBytes = 56      // in a map of a plugin's state, which can be as large as the cluster
 )
 
@@ -63,7 +64,7 @@ func (f *wrapped) RunPlacementGeneratePlugins(ctx context.Context, state fwk.Pod
 	}
 	for _, pod := range group.GetUnscheduledPods() {
 		bytes, _ := data.Weigh(pod, math.MaxInt)
-		s.each += cycleBytes + bytes + nodeBytes*listed/len(sets)
+		s.each += cycleBytes + bytes + nodeBytes*(1+countClaims(pod))*listed/len(sets)
 	}
 	state.Write(fittingSetsKey, s)
 	return sets, status
@@ -103,8 +104,11 @@ func (s *fittingSets) keep(p framework.PlacementProgress) {
 			s.kept += entryBytes * entriesIn(reflect.ValueOf(state))
 		}
 		for _, f := range searchFields {
-			results, _ := data.Weigh(valueOf[any](privateField(pod, f.key, f.byNode)), math.MaxInt)
-			s.kept += results + entryBytes*entriesIn(reflect.ValueOf(valueOf[any](privateField(pod, f.key, f.unused))))
+			s.kept += entryBytes * entriesIn(reflect.ValueOf(valueOf[any](privateField(pod, f.key, f.unused))))
+			if f.key == pluginnames.DynamicResources { // the results for volumes point to objects that all share
+				results, _ := data.Weigh(valueOf[any](privateField(pod, f.key, f.byNode)), math.MaxInt)
+				s.kept += results
+			}
 		}
 	}
 }

@@ -76,12 +76,14 @@ type spreading struct {
 	sets    int
 	key     fwk.StateKey
 	domains map[int]int
+	results map[string][]byte
 }
 
-// spreadState also has a field of DynamicResources.
+// spreadState also has fields of DynamicResources and VolumeBinding.
 type spreadState struct {
-	counts    []map[int]int
-	allocator any
+	counts                            []map[int]int
+	allocator                         any
+	nodeAllocations, podVolumesByNode map[string][]byte
 }
 
 func (s *spreadState) Clone() fwk.StateData { return s }
@@ -92,7 +94,7 @@ func (f spreading) RunPlacementGeneratePlugins(context.Context, fwk.PodGroupCycl
 
 func (f spreading) RunPreFilterPlugins(_ context.Context, state fwk.CycleState, _ *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
 	counts := slices.Repeat([]map[int]int{f.domains}, 1000)
-	state.Write(f.key, &spreadState{counts, &spreadState{counts: counts}})
+	state.Write(f.key, &spreadState{counts, &spreadState{counts: counts}, f.results, f.results})
 	return nil, nil, nil
 }
 
@@ -103,23 +105,25 @@ func TestFittingSets(t *testing.T) {
 	policy, room := []*run.Entry{{Name: "any"}}, []int{1, 1, 1, 3, 2, 3, 4, 4}
 	better := []int{1, 1, 3, 4}
 	for name, c := range map[string]struct {
-		code           fwk.Code
-		policies       []*run.Entry
-		key            fwk.StateKey
-		bytes, domains int
-		kept           []int
-		tried          int // pods
+		code                    fwk.Code
+		policies                []*run.Entry
+		key                     fwk.StateKey
+		bytes, domains, results int
+		kept                    []int
+		tried                   int // pods
 	}{
-		"small pods":       {fwk.Success, policy, "", 0, 0, room, 32},
-		"large pods":       {fwk.Success, policy, "", half, 0, better, 27},
-		"many domains":     {fwk.Success, policy, "PreFilterPodTopologySpread", 0, domains, better, 27},
-		"many devices":     {fwk.Success, policy, "DynamicResources", 0, domains, better, 27},
-		"huge states":      {fwk.Success, policy, "DynamicResources", 0, (maxBetterBytes/maxSetBytes + 1) * domains, []int{1, 3}, 16},
-		"no set fits":      {fwk.Wait, policy, "", half, 0, nil, 32},
-		"without policies": {fwk.Success, nil, "", half, 0, room, 32},
+		"small pods":       {fwk.Success, policy, "", 0, 0, 0, room, 32},
+		"large pods":       {fwk.Success, policy, "", half, 0, 0, better, 27},
+		"many domains":     {fwk.Success, policy, "PreFilterPodTopologySpread", 0, domains, 0, better, 27},
+		"many devices":     {fwk.Success, policy, "DynamicResources", 0, domains, 0, better, 27},
+		"large claims":     {fwk.Success, policy, "DynamicResources", 0, 0, half, better, 27},
+		"shared volumes":   {fwk.Success, policy, "VolumeBinding", 0, 0, half, room, 32},
+		"huge states":      {fwk.Success, policy, "DynamicResources", 0, (maxBetterBytes/maxSetBytes + 1) * domains, 0, []int{1, 3}, 16},
+		"no set fits":      {fwk.Wait, policy, "", half, 0, 0, nil, 32},
+		"without policies": {fwk.Success, nil, "", half, 0, 0, room, 32},
 	} {
 		h, _, _ := testHost(c.policies...)
-		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}}
+		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}, map[string][]byte{"n": make([]byte, c.results)}}
 		for i := range c.domains {
 			plugins.domains[i] = 0
 		}

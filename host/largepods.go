@@ -37,15 +37,21 @@ type deadline struct {
 // fewClaims is how many volume claims an ordinary pod has. For each node, each may be compared with the storage of all nodes.
 const fewClaims = 8
 
-func isLarge(pod *v1.Pod) bool {
-	disks, claims := 0, 0
+func countClaims(pod *v1.Pod) (n int) {
 	for i := range pod.Spec.Volumes {
-		v := &pod.Spec.Volumes[i]
-		if disks += diskBytes(v); v.PersistentVolumeClaim != nil || v.Ephemeral != nil {
-			claims++
+		if v := &pod.Spec.Volumes[i]; v.PersistentVolumeClaim != nil || v.Ephemeral != nil {
+			n++
 		}
 	}
-	return claims > fewClaims || run.Heavy(pod) || disks > run.HeavyText || max(diskEntries(pod), len(pod.Spec.ResourceClaims)) > run.HeavyEntries
+	return n
+}
+
+func isLarge(pod *v1.Pod) bool {
+	disks := 0
+	for i := range pod.Spec.Volumes {
+		disks += diskBytes(&pod.Spec.Volumes[i])
+	}
+	return countClaims(pod) > fewClaims || run.Heavy(pod) || disks > run.HeavyText || max(diskEntries(pod), len(pod.Spec.ResourceClaims)) > run.HeavyEntries
 }
 
 // spent says whether pods have to wait, also if no others do. Any that came a moment later would wait for their whole attempt.

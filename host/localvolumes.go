@@ -78,7 +78,7 @@ func forNode(claims *volumebinding.PodVolumeClaims, node *v1.Node) *volumebindin
 	own := map[string][]*v1.PersistentVolume{}
 	for _, claim := range valueOf[[]*v1.PersistentVolumeClaim](fieldOf(reflect.ValueOf(claims), "unboundClaimsDelayBinding")) {
 		if class := storagehelpers.GetPersistentVolumeClaimClass(claim); own[class] == nil {
-			own[class] = slices.Concat(all[class], all[hostKey(class, node.Labels[v1.LabelHostname])])
+			own[class] = append(slices.Clip(all[class]), all[hostKey(class, node.Labels[v1.LabelHostname])]...)
 		}
 	}
 	claims = new(*claims)

@@ -44,7 +44,7 @@ func (s sharedNominees) NominatedPodsForNode(node string) []fwk.PodInfo {
 		if pod := s.queue.way.current(stub); pod != nil {
 			stub.Spec.SchedulingGroup = pod.Spec.SchedulingGroup
 			if _, queued := s.queue.GetPod(pod.Name, pod.Namespace, pod.Spec.SchedulingGroup); queued {
-				info = s.infoOf(pod)
+				info = s.queue.infoOf(pod)
 			}
 		}
 		infos = append(infos, info)
@@ -67,22 +67,25 @@ func (s sharedNominees) stubs(node string) (stubs []*v1.Pod) {
 }
 
 // infoOf is kept with the pod's lease, and ends with it.
-func (s sharedNominees) infoOf(pod *v1.Pod) *framework.PodInfo {
-	held := s.queue.nominations.RLock().held[pod.UID]
-	if s.queue.nominations.RUnlock(); held == nil {
+func (q *boundedQueue) infoOf(pod *v1.Pod) *framework.PodInfo {
+	held := q.nominations.RLock().held[pod.UID]
+	if q.nominations.RUnlock(); held == nil {
 		held = &lease{}
 	}
 	info := held.info.Load()
 	switch {
-	case info != nil && info.Pod == pod:
+	case info == nil:
+		info, _ = framework.NewPodInfo(pod) // its own attempt reports what is wrong
+	case info.Pod == pod:
 		return info
-	case info != nil && sameRequests(&info.Pod.Spec, &pod.Spec): // its terms can't change
+	case sameRequests(&info.Pod.Spec, &pod.Spec): // its terms can't change
 		info = new(*info)
 		info.Pod = pod
 	default:
-		info, _ = framework.NewPodInfo(pod) // its own attempt reports what is wrong
-		info.CalculateResource()
+		info = new(*info)
+		_ = info.Update(pod) // which forgets the sum, and fails only for another UID
 	}
+	info.CalculateResource()
 	held.info.Store(info)
 	return info
 }

@@ -50,6 +50,10 @@ func TestNomineesLikeQueue(t *testing.T) {
 			if same("labelled", 1) != sum || shared.NominatedPodsForNode("n")[0].GetPod() != l.pods[0] {
 				t.Error("want the pod and its sum shared, got a copy")
 			}
+			l.AddNominatedPod(klog.Background(), l.NominatedPodsForNode("n")[0], nominate("n"))
+			if same("nominated again", 1) != sum {
+				t.Error("want the sum kept, got a new one")
+			}
 			l.edit(requests("2"))
 			same("resized", 1)
 			_, err := l.Pop(klog.Background())
@@ -61,7 +65,7 @@ func TestNomineesLikeQueue(t *testing.T) {
 			term := v1.PodAffinityTerm{TopologyKey: "zone", LabelSelector: &metav1.LabelSelector{}}
 			pod := l.pods[0].DeepCopy()
 			pod.Spec.Affinity = &v1.Affinity{PodAntiAffinity: &v1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{term}}}
-			if info := shared.(sharedNominees).infoOf(pod); len(info.RequiredAntiAffinityTerms) != 1 {
+			if info := l.infoOf(pod); len(info.RequiredAntiAffinityTerms) != 1 {
 				t.Error("want the terms parsed, got none")
 			}
 		})

@@ -137,11 +137,14 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	} else if e := n.ended[pod.UID]; node == e.lost || node == e.node {
 		node = ""
 	}
-	if held := n.held[pod.UID]; held != nil && held.node == written && node != written && q.way.cycles.HadPolicies() {
+	held := n.held[pod.UID]
+	if held != nil && held.node == written && node != written && q.way.cycles.HadPolicies() {
 		n.shown = append(n.shown, pod)
 	}
 	if n.drop(q, pod, node); node != "" {
-		n.hold(q, pod, node)
+		if n.hold(q, pod, node); held != nil {
+			n.held[pod.UID].info.Store(held.info.Load())
+		}
 	} else if written != "" && q.way.cycles.HadPolicies() && q.way.pending(pod) != nil { // else no Delete follows
 		n.ended[pod.UID] = ended{node: written, lost: n.ended[pod.UID].lost}
 	}

@@ -113,8 +113,7 @@ func (q *boundedQueue) withStandIns(before, after *v1.Pod, signature fwk.PodSign
 	}
 }
 
-// standIn lacks what takes long. A nominated pod keeps long terms, too, because the attempts of others read them.
-// If somebody else nominates a pod later, such as the leader, its long terms count only from its next attempt.
+// standIn lacks what takes long. A nominated pod keeps long terms, too: once the last policy is gone, the attempts of others read them.
 func standIn(pod *v1.Pod) *v1.Pod {
 	s := new(*pod)
 	if setSlowParts(s, &v1.Pod{}); pod.Status.NominatedNodeName != "" || !view.AllTerms.LongIn(pod) {

@@ -104,9 +104,12 @@ func (p *pool) give(w *worker) {
 
 // lose returns a worker that can't be used any more.
 func (p *pool) lose(w *worker) {
+	outdated := !w.inst.Shares(w.views.table()) // which isn't its failure
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.failed = time.Now()
+	if !outdated {
+		p.failed = time.Now()
+	}
 	p.discard(w)
 }
 

@@ -183,8 +183,8 @@ func TestPoolOldStrings(t *testing.T) {
 		_, err := t.filterChunk(0, x.nodes[0])
 		return err
 	})
-	if answered || v.pool.made != 0 {
-		t.Errorf("want no answer and the worker gone, got %t and %d workers", answered, v.pool.made)
+	if answered || v.pool.made != 0 || !v.pool.failed.IsZero() {
+		t.Errorf("want no answer and the worker gone without a pause, got %t, %d workers and a pause from %v", answered, v.pool.made, v.pool.failed)
 	}
 }
 

@@ -33,8 +33,8 @@ func readNominated(r *Reading) readAnswer {
 }
 
 // Nominations are the pods nominated to nodes, as the policies of a cycle see them.
-// The queue copies each pod whole whenever it is asked, which may take long and can't
-// be paid for before: so it is asked once for a node, as the scheduler itself does
+// The queue looks up each pod whenever it is asked, which can't be paid for
+// before: so it is asked once for a node, as the scheduler itself does
 // when it filters. They are safe for concurrent use.
 type Nominations struct {
 	mu sync.Mutex

@@ -190,6 +190,9 @@ func severalNodes(t *testing.T, e Engine) {
 		w.Nominate(pod("nominee-"+n).Priority(5).Obj(), n)
 	}
 	w.Nominate(pod("higher").Priority(50).Obj(), "a2")
+	if nominated := w.Scheduler.Profiles[profile].NominatedPodsForNode; nominated("a1")[0] != nominated("a1")[0] {
+		t.Error("want attempts to share a nominated pod, got copies")
+	}
 	node, evicted, s := postFiltered(w, pod("p").Priority(10).Label("group", "g").Obj(), 2)
 	if node != "a1" || !slices.Equal(evicted, []string{"on-a1", "on-a2"}) {
 		t.Errorf("want both pods of the zone evicted for a1, got %v for %q: %s", evicted, node, describe(s))
