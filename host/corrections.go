@@ -40,7 +40,7 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 			case *dynamicresources.DynamicResources:
 				replacePlugin(f, correctDevices(p, cycles, selectors, slower))
 			case *volumebinding.VolumeBinding:
-				p.Binder = &volumeBinder{p.Binder, cycles, held}
+				p.Binder = &volumeBinder{SchedulerVolumeBinder: p.Binder, cycles: cycles, held: held}
 				replacePlugin(f, &quickClaims{p, cycles})
 			case *volumerestrictions.VolumeRestrictions:
 				replacePlugin(f, &ownNamespace{p, cycles})

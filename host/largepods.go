@@ -34,7 +34,7 @@ type deadline struct {
 	why string
 }
 
-// fewClaims is how many volume claims an ordinary pod has. For each node, each may be compared with the storage of all nodes.
+// fewClaims is how many volume claims an ordinary pod has. For each node, each may be compared with thousands of free volumes.
 const fewClaims = 8
 
 func countClaims(pod *v1.Pod) (n int) {

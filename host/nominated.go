@@ -3,6 +3,7 @@
 package host
 
 import (
+	"maps"
 	"reflect"
 	"sync"
 
@@ -81,11 +82,14 @@ func (q *boundedQueue) infoOf(pod *v1.Pod) *framework.PodInfo {
 	case sameRequests(&info.Pod.Spec, &pod.Spec): // its terms can't change
 		info = new(*info)
 		info.Pod = pod
+		held.info.Store(info)
+		return info
 	default:
 		info = new(*info)
 		_ = info.Update(pod) // which forgets the sum, and fails only for another UID
 	}
-	info.CalculateResource()
+	sums := info.CalculateResource().Resource.GetScalarResources()
+	maps.DeleteFunc(sums, func(_ v1.ResourceName, amount int64) bool { return amount == 0 }) // as dropZeros does
 	held.info.Store(info)
 	return info
 }

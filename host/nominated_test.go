@@ -65,8 +65,9 @@ func TestNomineesLikeQueue(t *testing.T) {
 			term := v1.PodAffinityTerm{TopologyKey: "zone", LabelSelector: &metav1.LabelSelector{}}
 			pod := l.pods[0].DeepCopy()
 			pod.Spec.Affinity = &v1.Affinity{PodAntiAffinity: &v1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []v1.PodAffinityTerm{term}}}
-			if info := l.infoOf(pod); len(info.RequiredAntiAffinityTerms) != 1 {
-				t.Error("want the terms parsed, got none")
+			pod.Spec.Containers[0].Resources.Requests = v1.ResourceList{"example.com/one": resource.MustParse("1"), "example.com/none": {}}
+			if info := l.infoOf(pod); len(info.RequiredAntiAffinityTerms) != 1 || len(info.CalculateResource().Resource.GetScalarResources()) != 1 {
+				t.Errorf("want one term and one resource, got %v and %v", info.RequiredAntiAffinityTerms, info.CalculateResource().Resource)
 			}
 		})
 	}

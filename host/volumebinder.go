@@ -6,6 +6,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -22,6 +23,7 @@ type volumeBinder struct {
 	volumebinding.SchedulerVolumeBinder
 	cycles *run.Cycles
 	held   *heldVolumes
+	local  atomic.Pointer[localStorage]
 }
 
 func (b *volumeBinder) GetPodVolumeClaims(logger klog.Logger, pod *v1.Pod) (*volumebinding.PodVolumeClaims, error) {
@@ -29,12 +31,8 @@ func (b *volumeBinder) GetPodVolumeClaims(logger klog.Logger, pod *v1.Pod) (*vol
 		pod = eachClaimOnce(pod)
 	}
 	claims, err := b.SchedulerVolumeBinder.GetPodVolumeClaims(logger, pod)
-	lists := listsIn(claims)
-	for _, ofClass := range lists {
+	for _, ofClass := range volumesOf(claims) {
 		b.held.showIn(ofClass)
-	}
-	if b.cycles.HasPolicies() {
-		lists.split(pod.Namespace)
 	}
 	return claims, err
 }
@@ -42,7 +40,8 @@ func (b *volumeBinder) GetPodVolumeClaims(logger klog.Logger, pod *v1.Pod) (*vol
 // FindPodVolumes leaves out a CSIStorageCapacity on which Score would crash the scheduler: if only an annotation
 // has the claim's class, or the capacity has only a maximumVolumeSize.
 func (b *volumeBinder) FindPodVolumes(logger klog.Logger, pod *v1.Pod, claims *volumebinding.PodVolumeClaims, node *v1.Node) (*volumebinding.PodVolumes, volumebinding.ConflictReasons, error) {
-	chosen, reasons, err := b.SchedulerVolumeBinder.FindPodVolumes(logger, pod, forNode(claims, node), node)
+	binder, claims := b.on(node, claims)
+	chosen, reasons, err := binder.FindPodVolumes(logger, pod, claims, node)
 	for _, p := range chosen.DynamicProvisions {
 		if p.PVC.Spec.StorageClassName == nil || p.NodeCapacity != nil && p.NodeCapacity.Capacity == nil {
 			p.NodeCapacity = nil

@@ -32,8 +32,13 @@ func (p *quickClaims) PreFilter(ctx context.Context, state fwk.CycleState, pod *
 		if err := checkUnbound(unboundIn(state)); err != nil {
 			return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
 		}
+		p.Binder.(*volumeBinder).index(pod.Namespace, volumeClaimsIn(state))
 	}
 	return result, status
+}
+
+func volumeClaimsIn(state fwk.CycleState) *volumebinding.PodVolumeClaims {
+	return valueOf[*volumebinding.PodVolumeClaims](privateField(state, pluginnames.VolumeBinding, "podVolumeClaims"))
 }
 
 // unboundIn are the plugin's versions of the claims that need a volume.
