@@ -29,6 +29,7 @@ import (
 const keptEvents = 32
 
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
+	replays := replaysOf(q)
 	short, sieve := shortcutOf(q, &h.desk)
 	return &boundedQueue{
 		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, evictor: h.evictor, way: newWay(h, q),
@@ -36,6 +37,8 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 
 		shortcut:    locked.New(short),
 		sieve:       sieve,
+		flushes:     flushesOf(q),
+		replays:     replays,
 		firstGroups: cache.NewExpiring(),
 		standIns:    standInsOf(q),
 		flood:       locked.New(flood{shares: pace.Shares{Most: eventTime, Share: eventShare}}),
@@ -61,6 +64,8 @@ type boundedQueue struct {
 	shortcut locked.Value[shortcut] // is locked before the queue
 	sieve    *sieve                 // nil without a shortcut
 	standIns *standIns
+	flushes  *flushes
+	replays  *replays
 
 	members  sync.Mutex // is locked before nominations, while the member of a group returns or is updated
 	churn    locked.Value[churn]
@@ -116,6 +121,7 @@ func (q *boundedQueue) Activate(logger klog.Logger, pods map[string]*v1.Pod) {
 
 // kept counts events that the queue may have kept.
 func (q *boundedQueue) kept(events int) {
+	q.replays.events.Add(int64(events))
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
 	if f.events += events; len(f.placed) == 0 {
@@ -155,8 +161,13 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 	if len(pod.UnschedulablePlugins)+len(pod.PendingPlugins) == 0 {
 		q.desk.Rejections.Erred(pod.Pod.UID)
 	}
-	if q.forget(pod.Pod.UID) && !queue.InGroup(pod.Pod) {
+	switch ended, limited := q.forget(pod.Pod.UID), q.way.cycles.HasPolicies(); {
+	case queue.InGroup(pod.Pod):
+	case ended, limited && q.replays.events.Load() > replayedEvents:
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
+	case limited:
+		q.replays.pods.Store(pod.Pod.UID, &replay{})
+		defer q.replays.pods.Delete(pod.Pod.UID)
 	}
 	q.desk.Rejections.Updated(pod.Pod) // it may have changed during its attempt
 	return q.way.putBack(logger, pod, cycle)

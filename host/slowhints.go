@@ -52,15 +52,21 @@ var readByHints = map[string]hintReads{
 // boundHints has the pending pod tried instead, if these parts are long or the time is used up. TestCorrections fails if the private field is renamed.
 func boundHints(q upstream.SchedulingQueue, cycles *run.Cycles) {
 	shares := locked.New(pace.Shares{Most: hintTime, Share: hintShare})
-	for _, profile := range valueOf[upstream.QueueingHintMapPerProfile](fieldOf(reflect.ValueOf(q), "queueingHintMap")) {
-		for _, hints := range profile {
-			for _, h := range hints {
-				if h.PluginName != Name { // which only takes a note
-					h.QueueingHintFn = readByHints[h.PluginName].unlessSlow(h.QueueingHintFn, cycles, &shares)
-				}
-			}
+	for _, h := range hintsOf(q) {
+		if h.PluginName != Name { // which only takes a note
+			h.QueueingHintFn = readByHints[h.PluginName].unlessSlow(h.QueueingHintFn, cycles, &shares)
 		}
 	}
+}
+
+// hintsOf are those of all profiles and events, for the caller to wrap.
+func hintsOf(q upstream.SchedulingQueue) (all []*upstream.QueueingHintFunction) {
+	for _, profile := range valueOf[upstream.QueueingHintMapPerProfile](fieldOf(reflect.ValueOf(q), "queueingHintMap")) {
+		for _, hints := range profile {
+			all = append(all, hints...)
+		}
+	}
+	return all
 }
 
 func (r hintReads) unlessSlow(hint fwk.QueueingHintFn, cycles *run.Cycles, shares *locked.Value[pace.Shares]) fwk.QueueingHintFn {

@@ -26,6 +26,16 @@ func init() {
 			Gotest: &Gotest{Package: "./host", Bench: []string{"OwnLock"}, Once: true, Value: Metric("OwnLock", "p99-ms", 1, "p50-ms", "native-ms")},
 		},
 		Row{
+			ID: "queue_lock_flush_ms", Unit: "ms", Target: AtMost(5),
+			What:   "longest time in 99 % of cases for which the scheduling queue is locked without a break, while 5,000 pods return after their back-off or after five minutes",
+			Gotest: &Gotest{Package: "./host", Bench: []string{"FlushLock"}, Once: true, Value: Metric("FlushLock", "p99-ms", 1, "p50-ms", "native-p50-ms")},
+		},
+		Row{
+			ID: "queue_lock_replay_ms", Unit: "ms", Target: AtMost(5),
+			What:   "longest time in 99 % of cases for which the scheduling queue is locked to check the events during a failed attempt, with up to 10,000 events and slow hints",
+			Gotest: &Gotest{Package: "./host", Bench: []string{"ReplayLock"}, Once: true, Value: Metric("ReplayLock", "p99-ms", 1, "p50-ms", "native-p50-ms")},
+		},
+		Row{
 			ID: "queue_group_vs_native", Unit: "ratio",
 			What:   "time for which the scheduling queue is locked if a PodGroup is created after its 1,000 pods, divided by the time in kube-scheduler",
 			Gotest: &Gotest{Package: "./host", Bench: []string{"GroupLock"}, Once: true, Value: Metric("GroupLock", "ratio", 1, "longest-ms", "native-ms", "members-ratio")},
