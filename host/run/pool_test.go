@@ -207,6 +207,9 @@ func TestPoolPausesAfterFailure(t *testing.T) {
 	want(1)
 	state := framework.NewCycleState()
 	x.plugin.PreFilter(t.Context(), state, hosttest.ClusterPod("a", "a"), x.nodes)
+	if StateOf(state).Part(0).onWorker(abi.Filter, func(*Talk) error { return errStarved }) || len(v.pool.idle) != 1 {
+		t.Errorf("want no answer from a starved worker, which stays; got %d workers", len(v.pool.idle))
+	}
 	StateOf(state).Part(0).onWorker(abi.Filter, func(*Talk) error { return errors.New("a wrong answer") })
 	want(0)
 }

@@ -172,12 +172,13 @@ func (x Part) onWorker(p abi.Point, chunk func(t *Talk) error) bool {
 		return false
 	}
 	w.nodes = w.nodes[:0]
-	if chunk(&Talk{session: &w.session, Part: x, point: p}) != nil {
+	err := chunk(&Talk{session: &w.session, Part: x, point: p})
+	if err != nil && !errors.Is(err, errStarved) { // which leaves the instance as it was
 		v.pool.lose(w)
 		return false
 	}
 	v.pool.give(w)
-	return true
+	return err == nil
 }
 
 // Blame charges the policy with what went wrong between two calls.
