@@ -12,6 +12,7 @@ import (
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 
 	"github.com/berth-scheduler/berth/host/data"
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // For each set of nodes that fits a group, kube-scheduler keeps a copy of each pod and the states of all plugins. A topology
@@ -26,17 +27,20 @@ const (
 	maxBetterBytes = 3 * maxSetBytes
 
 	cycleBytes = 4 << 10 // of a pod in a set, in addition to its copy
-	nodeBytes  = 128     // of its result for a node of the set, and again for each volume claim
+	nodeBytes  = 128     // for a node of the set: of a rejected pod's status, and of the result for each volume claim
+	scoreBytes = 32      // for a node of the set, if policies decide about the pod
 	entryBytes = 56      // in a map of a plugin's state, which can be as large as the cluster
 )
 
 // fittingSets is the memory of a group's sets. It belongs to the scheduling goroutine, and is nil if there is no limit.
 type fittingSets struct {
-	each int // bytes of any set, without the plugins' maps
-	kept int // bytes of the sets that fit
-	most int // pods that one of them places
+	each  int // bytes of any set, without the states of its pods
+	nodes int // of a set, on average
+	kept  int // bytes of the sets that fit
+	most  int // pods that one of them places
 
-	pods []fwk.CycleState // in the set that is being tried
+	pods   []fwk.CycleState // in the set that is being tried
+	before int              // pods of the group that had a node before it
 }
 
 const fittingSetsKey fwk.StateKey = "berth-fitting-sets"
@@ -58,22 +62,23 @@ func (f *wrapped) RunPlacementGeneratePlugins(ctx context.Context, state fwk.Pod
 	if len(sets) < 2 || group.GetPodGroup() == nil || !f.cycles.HasPolicies() {
 		return sets, status
 	}
-	s, listed := &fittingSets{}, 0
+	listed := 0
 	for _, set := range sets {
 		listed += len(set.Nodes)
 	}
+	s := &fittingSets{nodes: listed / len(sets)}
 	for _, pod := range group.GetUnscheduledPods() {
 		bytes, _ := data.Weigh(pod, math.MaxInt)
-		s.each += cycleBytes + bytes + nodeBytes*(1+countClaims(pod))*listed/len(sets)
+		s.each += cycleBytes + bytes + nodeBytes*countClaims(pod)*s.nodes
 	}
 	state.Write(fittingSetsKey, s)
 	return sets, status
 }
 
 // begin is called before the first pod of a set.
-func (s *fittingSets) begin() {
+func (s *fittingSets) begin(p framework.PlacementProgress) {
 	if s != nil {
-		s.pods = s.pods[:0]
+		s.pods, s.before = s.pods[:0], p.Scheduled
 	}
 }
 
@@ -98,7 +103,11 @@ func (s *fittingSets) keep(p framework.PlacementProgress) {
 		return
 	}
 	s.kept, s.most = s.kept+s.each, max(s.most, p.Scheduled)
+	s.kept += nodeBytes * s.nodes * (len(s.pods) - (p.Scheduled - s.before)) // the rejected pods
 	for _, pod := range s.pods {
+		if run.StateOf(pod) != nil {
+			s.kept += scoreBytes * s.nodes
+		}
 		for _, key := range searchKeys {
 			state, _ := pod.Read(key)
 			s.kept += entryBytes * entriesIn(reflect.ValueOf(state))

@@ -77,6 +77,7 @@ type spreading struct {
 	key     fwk.StateKey
 	domains map[int]int
 	results map[string][]byte
+	nodes   []fwk.NodeInfo // of each set
 }
 
 // spreadState also has fields of DynamicResources and VolumeBinding.
@@ -89,7 +90,7 @@ type spreadState struct {
 func (s *spreadState) Clone() fwk.StateData { return s }
 
 func (f spreading) RunPlacementGeneratePlugins(context.Context, fwk.PodGroupCycleState, fwk.PodGroupInfo, []fwk.NodeInfo) ([]*fwk.Placement, *fwk.Status) {
-	return slices.Repeat([]*fwk.Placement{{}}, f.sets), nil
+	return slices.Repeat([]*fwk.Placement{{Nodes: f.nodes}}, f.sets), nil
 }
 
 func (f spreading) RunPreFilterPlugins(_ context.Context, state fwk.CycleState, _ *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
@@ -123,7 +124,7 @@ func TestFittingSets(t *testing.T) {
 		"without policies": {fwk.Success, nil, "", half, 0, 0, room, 32},
 	} {
 		h, _, _ := testHost(c.policies...)
-		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}, map[string][]byte{"n": make([]byte, c.results)}}
+		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}, map[string][]byte{"n": make([]byte, c.results)}, nil}
 		for i := range c.domains {
 			plugins.domains[i] = 0
 		}
@@ -154,6 +155,37 @@ func TestFittingSets(t *testing.T) {
 		}
 		if !slices.Equal(kept, c.kept) || tried != c.tried {
 			t.Errorf("%s: want sets of %v pods kept and %d pods tried, got %v and %d", name, c.kept, c.tried, kept, tried)
+		}
+	}
+}
+
+// A placed pod keeps nothing for each node, so a large gang is scored in each zone. A rejected pod keeps each node's status.
+func TestSetsOfManyNodes(t *testing.T) {
+	const pods, zones, nodes = 1000, 5, 1000
+	for fit, want := range map[int]int{pods: zones, 1: 3} {
+		h, _, _ := testHost(&run.Entry{Name: "any"})
+		f := &wrapped{Framework: spreading{sets: zones, nodes: make([]fwk.NodeInfo, nodes)}, cycles: &h.cycles}
+		group, set := framework.NewCycleState(), framework.NewCycleState()
+		set.SetPodGroupSchedulingCycle(group)
+		info := &framework.PodGroupInfo{PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: slices.Repeat([]*v1.Pod{hosttest.Pod("p")}, pods)}
+		f.RunPlacementGeneratePlugins(t.Context(), group, info, nil)
+		fits := func(remaining, placed int) bool { // as many had a node before
+			return f.RunPlacementFeasiblePlugins(t.Context(), set, info, framework.PlacementProgress{Remaining: remaining, Scheduled: pods + placed}).IsSuccess()
+		}
+		kept := 0
+		for range zones {
+			if !fits(pods, 0) {
+				continue
+			}
+			for range pods {
+				setsOf(group).tries(framework.NewCycleState())
+			}
+			if fits(0, fit) {
+				kept++
+			}
+		}
+		if kept != want {
+			t.Errorf("%d pods fit: want %d sets scored, got %d", fit, want, kept)
 		}
 	}
 }
