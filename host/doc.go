@@ -47,7 +47,7 @@
 //     sieve.go asks the hints of all plugins without the queue's lock, and flood.go gives the events of each namespace a share of the time.
 //     flush.go returns many pods whose wait is over in batches, and replay.go bounds the look at the events during a failed attempt.
 //     standin.go keeps the queue from going through a pending pod's long lists under that lock, and churn.go through a large group for each member.
-//     nominated.go lets attempts share the nominated pods, which the queue would copy for each.
+//     nominated.go lets attempts share the nominated pods, which the queue would copy for each. localstorage.go indexes volumes by node.
 //     claims.go keeps pods from holding devices that they can't use, and allocations.go from taking those of others.
 //     searchdata.go frees what other plugins keep for a pod that waits, and largeclaims.go bounds the rest.
 //     claimwrites.go has pods take turns at a shared claim. corrections.go lists the parts of kube-scheduler whose errors Berth corrects.

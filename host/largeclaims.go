@@ -51,7 +51,7 @@ func (l *largeClaims) end(pod *v1.Pod) { l.pods.CompareAndDelete(pod.Namespace, 
 
 // claimBytes measures the versions that the plugins have, until they are too large. A lister may have smaller ones by now.
 func claimBytes(state fwk.CycleState) int {
-	return addSizes(addSizes(0, claimsIn(state)), unboundIn(state))
+	return addSizes(addSizes(0, claimsIn(state)), unboundOf(volumeClaimsIn(state)))
 }
 
 func addSizes[Claim interface{ Size() int }](bytes int, claims []Claim) int {

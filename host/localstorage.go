@@ -9,6 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	storagelisters "k8s.io/client-go/listers/storage/v1"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumebinding"
 )
@@ -16,6 +18,9 @@ import (
 // For each node and each unbound claim, VolumeBinding checks all free volumes and all CSIStorageCapacities. With local
 // storage, that grows with the square of the cluster. [measured] 8 claims on 5,000 nodes stopped all scheduling for 109 seconds.
 // So they are indexed once per pod, and the plugin sees only those that a node may use. It still checks these itself.
+
+// fewStorageObjects aren't worth an index.
+const fewStorageObjects = 64
 
 // label is one of a node. The zero value stands for any node.
 type label struct{ key, value string }
@@ -68,18 +73,23 @@ func capacitiesField(binder any) reflect.Value {
 }
 
 // index is called after PreFilter. Only the last pod's index is kept: those of a large group would take too much memory.
-func (b *volumeBinder) index(namespace string, claims *volumebinding.PodVolumeClaims) {
+func (b *volumeBinder) index(claims *volumebinding.PodVolumeClaims) {
 	lister := valueOf[storagelisters.CSIStorageCapacityLister](capacitiesField(b.SchedulerVolumeBinder))
 	if b.local.Store(nil); len(volumesOf(claims)) == 0 || lister == nil {
 		return
 	}
 	s := &localStorage{claims, map[string]byLabel[*v1.PersistentVolume]{}, byLabel[*storagev1.CSIStorageCapacity]{}}
+	unbound, objects := sets.New[types.NamespacedName](), 0
+	for _, claim := range unboundOf(claims) {
+		unbound.Insert(types.NamespacedName{Namespace: claim.Namespace, Name: claim.Name})
+	}
 	for class, volumes := range volumesOf(claims) {
+		objects += len(volumes)
 		s.volumes[class] = byLabel[*v1.PersistentVolume]{}
 		for _, v := range volumes {
 			if claim := v.Spec.ClaimRef; claim == nil {
 				s.volumes[class].add(v, needsOfVolume(v))
-			} else if claim.Namespace == namespace { // it decides about its claim on any node
+			} else if unbound.Has(types.NamespacedName{Namespace: claim.Namespace, Name: claim.Name}) { // it decides about its claim on any node
 				s.volumes[class].add(v, nil)
 			}
 		}
@@ -90,7 +100,9 @@ func (b *volumeBinder) index(namespace string, claims *volumebinding.PodVolumeCl
 			s.capacities.add(c, needsOfCapacity(c))
 		}
 	}
-	b.local.Store(s)
+	if objects+len(capacities) > fewStorageObjects {
+		b.local.Store(s)
+	}
 }
 
 func needsOfVolume(v *v1.PersistentVolume) []v1.NodeSelectorRequirement {

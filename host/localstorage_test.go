@@ -66,6 +66,8 @@ func randomStorage(r *rand.Rand) []runtime.Object {
 		}
 		if v.Spec.NodeAffinity.Required.NodeSelectorTerms = terms; i == 0 && r.IntN(4) == 0 {
 			v.Spec.ClaimRef = &v1.ObjectReference{Namespace: "team", Name: "a"}
+		} else if i%3 == 1 {
+			v.Spec.ClaimRef = &v1.ObjectReference{Namespace: "team", Name: host}
 		}
 		objects = append(objects, v, &storagev1.CSIStorageCapacity{
 			ObjectMeta: metav1.ObjectMeta{Name: host}, StorageClassName: "disk", NodeTopology: topology, Capacity: resource.NewQuantity(r.Int64N(storageNodes), resource.DecimalSI),

@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -29,10 +30,11 @@ const maxClaimTerms = 512
 func (p *quickClaims) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
 	result, status := p.VolumeBinding.PreFilter(ctx, state, pod, nodes)
 	if status.IsSuccess() && p.cycles.HasPolicies() {
-		if err := checkUnbound(unboundIn(state)); err != nil {
+		claims := volumeClaimsIn(state)
+		if err := checkUnbound(unboundOf(claims)); err != nil {
 			return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, err.Error())
 		}
-		p.Binder.(*volumeBinder).index(pod.Namespace, volumeClaimsIn(state))
+		p.Binder.(*volumeBinder).index(claims)
 	}
 	return result, status
 }
@@ -41,9 +43,9 @@ func volumeClaimsIn(state fwk.CycleState) *volumebinding.PodVolumeClaims {
 	return valueOf[*volumebinding.PodVolumeClaims](privateField(state, pluginnames.VolumeBinding, "podVolumeClaims"))
 }
 
-// unboundIn are the plugin's versions of the claims that need a volume.
-func unboundIn(state fwk.CycleState) []*v1.PersistentVolumeClaim {
-	return valueOf[[]*v1.PersistentVolumeClaim](privateField(state, pluginnames.VolumeBinding, "podVolumeClaims", "unboundClaimsDelayBinding"))
+// unboundOf are the plugin's versions of the claims that need a volume.
+func unboundOf(claims *volumebinding.PodVolumeClaims) []*v1.PersistentVolumeClaim {
+	return valueOf[[]*v1.PersistentVolumeClaim](fieldOf(reflect.ValueOf(claims), "unboundClaimsDelayBinding"))
 }
 
 func checkUnbound(claims []*v1.PersistentVolumeClaim) error {
