@@ -28,7 +28,8 @@ type timedActivations struct {
 }
 
 func (q timedActivations) Activate(logger klog.Logger, pods map[string]*v1.Pod) {
-	defer q.begin()()
+	end := q.begin()
+	defer end()
 	q.SchedulingQueue.Activate(logger, pods)
 }
 

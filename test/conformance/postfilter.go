@@ -190,7 +190,8 @@ func severalNodes(t *testing.T, e Engine) {
 		w.Nominate(pod("nominee-"+n).Priority(5).Obj(), n)
 	}
 	w.Nominate(pod("higher").Priority(50).Obj(), "a2")
-	if nominated := w.Scheduler.Profiles[profile].NominatedPodsForNode; nominated("a1")[0] != nominated("a1")[0] {
+	nominated := w.Scheduler.Profiles[profile].NominatedPodsForNode
+	if first, second := nominated("a1"), nominated("a1"); first[0] != second[0] {
 		t.Error("want attempts to share a nominated pod, got copies")
 	}
 	node, evicted, s := postFiltered(w, pod("p").Priority(10).Label("group", "g").Obj(), 2)
