@@ -3,7 +3,10 @@
 package view
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"maps"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -30,6 +33,27 @@ func Addable(pod *v1.Pod) *v1.Pod {
 		foldSidecars(pod)
 		pod.Annotations = maps.Clone(pod.Annotations)
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, foldedKey, "")
+	}
+	return withShortAddresses(pod)
+}
+
+// MaxHostIP is the longest hostIP that the scheduler keeps. The API server takes any text, which each copy of the
+// pod's node would read. A hash conflicts with the same ports as the text, and is still over maxAddress.
+const MaxHostIP = 2 * maxAddress
+
+func withShortAddresses(pod *v1.Pod) *v1.Pod {
+	long := func(p v1.ContainerPort) bool { return len(p.HostIP) > MaxHostIP }
+	hasLong := func(c v1.Container) bool { return slices.ContainsFunc(c.Ports, long) }
+	if !slices.ContainsFunc(pod.Spec.InitContainers, hasLong) && !slices.ContainsFunc(pod.Spec.Containers, hasLong) {
+		return pod
+	}
+	pod = pod.DeepCopy()
+	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		for i, port := range c.Ports {
+			if long(port) {
+				c.Ports[i].HostIP = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(port.HostIP)))
+			}
+		}
 	}
 	return pod
 }

@@ -4,6 +4,7 @@ package view
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -44,5 +45,22 @@ func TestAddable(t *testing.T) {
 	}
 	if len(validation.IsQualifiedName(foldedKey)) == 0 {
 		t.Errorf("want a key that users can't set, got %q", foldedKey)
+	}
+}
+
+func TestLongHostIP(t *testing.T) {
+	text := strings.Repeat("1", MaxHostIP)
+	ports := []v1.ContainerPort{{HostIP: text}, {HostIP: text + "a"}, {HostIP: text + "b"}}
+	pod := &v1.Pod{Spec: v1.PodSpec{InitContainers: []v1.Container{{Ports: ports[2:]}}, Containers: []v1.Container{{Ports: ports}}}}
+	before, got := pod.DeepCopy(), Addable(pod)
+	if diff := cmp.Diff(before, pod); diff != "" || Addable(got) != got {
+		t.Errorf("want one copy, and the original unchanged:\n%s", diff)
+	}
+	short := got.Spec.Containers[0].Ports
+	if short[0] != ports[0] || short[1] == short[2] || short[2] != got.Spec.InitContainers[0].Ports[0] {
+		t.Errorf("want the same conflicts, got %v and %v", short, got.Spec.InitContainers[0].Ports)
+	}
+	if len(short[1].HostIP) > MaxHostIP || !longAddress(short[1]) {
+		t.Errorf("want a short text that policies don't take for an address, got %s", short[1].HostIP)
 	}
 }
