@@ -24,8 +24,11 @@ type quickClaims struct {
 	cycles *run.Cycles
 }
 
-// maxClaimTerms is how many access modes, selector keys and selector values the unbound claims of one pod may have together.
-const maxClaimTerms = 512
+// The unbound claims of one pod may have this much together.
+const (
+	maxClaimTerms     = 512     // access modes, selector keys and selector values
+	maxClaimSelectors = 4 << 10 // bytes
+)
 
 func (p *quickClaims) PreFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes []fwk.NodeInfo) (*fwk.PreFilterResult, *fwk.Status) {
 	result, status := p.VolumeBinding.PreFilter(ctx, state, pod, nodes)
@@ -49,7 +52,7 @@ func unboundOf(claims *volumebinding.PodVolumeClaims) []*v1.PersistentVolumeClai
 }
 
 func checkUnbound(claims []*v1.PersistentVolumeClaim) error {
-	terms := 0
+	terms, bytes := 0, 0
 	for _, claim := range claims {
 		if view.Wild(claim.Spec.Resources.Requests.Storage()) {
 			return wildClaim(claim.Name)
@@ -63,6 +66,9 @@ func checkUnbound(claims []*v1.PersistentVolumeClaim) error {
 		}
 		if terms > maxClaimTerms {
 			return fmt.Errorf("unbound claims: want at most %d access modes, selector keys and values, got at least %d; use shorter selectors", maxClaimTerms, terms)
+		}
+		if bytes += claim.Spec.Selector.Size(); bytes > maxClaimSelectors {
+			return fmt.Errorf("unbound claims: want selectors of at most %d bytes, got at least %d; use shorter selectors", maxClaimSelectors, bytes)
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -67,6 +68,7 @@ func slowClaims(t *testing.T, e Engine) {
 		"at the limit": {spec{Selector: values(63)}, ""},
 		"values":       {spec{Selector: values(64)}, "at most 512 access modes, selector keys and values, got at least 520"},
 		"labels":       {spec{Selector: &metav1.LabelSelector{MatchLabels: numbered("l", 33)}}, "got at least 528"},
+		"long keys":    {spec{Selector: &metav1.LabelSelector{MatchLabels: numbered(strings.Repeat("l", 300), 2)}}, "selectors of at most 4096 bytes"},
 		"access modes": {spec{AccessModes: make([]v1.PersistentVolumeAccessMode, 65)}, "got at least 520"},
 		"size":         {spec{Resources: v1.VolumeResourceRequirements{Requests: v1.ResourceList{"storage": resource.MustParse("1e31")}}}, "want a size of at most 1e30"},
 	} {
