@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
@@ -10,16 +11,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // The quotas of docs/security.md let a team have pods up to their number, with anti-affinity only in its own namespace.
 func TestTeamQuotas(t *testing.T) {
 	w := newWorld(t)
-	page, err := os.ReadFile("../../docs/security.md")
-	w.check(err)
-	_, quotas, _ := strings.Cut(string(page), "```yaml\n")
-	quotas, _, _ = strings.Cut(quotas, "```")
-	w.apply(strings.ReplaceAll(quotas, "metadata: {", "metadata: {namespace: "+w.name+", "))
+	w.apply(strings.ReplaceAll(w.securityYAML("Share a cluster between teams"), "metadata: {", "metadata: {namespace: "+w.name+", "))
 	w.leaveOnePod()
 
 	create := func(name string, others *metav1.LabelSelector, dryRun ...string) error {
@@ -39,6 +37,44 @@ func TestTeamQuotas(t *testing.T) {
 	refusedBy("own-affinity-only", &metav1.LabelSelector{})
 	w.check(create("last", nil))
 	refusedBy("objects", nil)
+}
+
+// The admission policy of docs/security.md leaves a team no way around Berth.
+func TestRequireBerth(t *testing.T) {
+	w := newWorld(t)
+	w.apply(w.securityYAML("Require Berth"))
+	t.Cleanup(func() { // other tests use the label, too
+		w.check(cluster.Client.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings().Delete(context.Background(), "require-berth", metav1.DeleteOptions{}))
+	})
+	create := func(scheduler string) error {
+		p := w.pod("p", "a")
+		p.Spec.SchedulerName = scheduler
+		_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return err
+	}
+	label := func(value string) {
+		patch := `{"metadata":{"labels":{"berth.dev/scheduler-name":` + value + `}}}`
+		_, err := cluster.Client.CoreV1().Namespaces().Patch(w.ctx, w.name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
+		w.check(err)
+	}
+	label(`"berth"`)
+	w.until("a pod of another scheduler to be refused", func() bool {
+		err := create("other")
+		return err != nil && strings.Contains(err.Error(), "must use Berth")
+	})
+	w.check(create("berth"))
+	label("null")
+	w.until("any scheduler to be allowed without the label", func() bool { return create("other") == nil })
+}
+
+// securityYAML is the first manifest after a heading of docs/security.md.
+func (w *world) securityYAML(heading string) string {
+	page, err := os.ReadFile("../../docs/security.md")
+	w.check(err)
+	_, text, _ := strings.Cut(string(page), "## "+heading+"\n")
+	_, text, _ = strings.Cut(text, "```yaml\n")
+	text, _, _ = strings.Cut(text, "```")
+	return text
 }
 
 // leaveOnePod does the work of the quota controller, as if the namespace had room for one more pod.
