@@ -43,6 +43,9 @@ Each FILE is a policy.yaml, YAML with ConfigMaps and SchedulerPolicies, or a mod
 module of a policy.yaml is in the same folder, or you name it with --module. A DIR holds
 policy.yaml and the module, or folders that all do. - is YAML on standard input.
 
+The command finds equal policy names only within one argument. To check all policies of a
+cluster against each other, give them as one file or one DIR.
+
 A module alone is checked with the default limits, all permissions that it asks for, and
 no config. If it needs a config, the command warns that it didn't call filter and score.
 
