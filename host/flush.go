@@ -3,7 +3,9 @@
 package host
 
 import (
+	"cmp"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,8 +80,12 @@ func (q *boundedQueue) flushBefore(logger klog.Logger, next time.Time) {
 	if !q.way.cycles.HasPolicies() {
 		return
 	}
-	due := append(q.flushes.backedOff(next), q.flushes.leftOver(next)...)
-	change{}.moveHelped(lineUp(due), func(question) bool { return true }, func(_ change, _ batch, pods []*v1.Pod) {
+	due := lineUp(append(q.flushes.backedOff(next), q.flushes.leftOver(next)...))
+	for i := range due {
+		due[i].key = q.way.keys.ofPod(due[i].questions[0].pod)
+	}
+	slices.SortStableFunc(due, func(a, b candidate) int { return cmp.Compare(a.key, b.key) }) // the scheduler begins with the first batch
+	change{}.moveHelped(due, func(question) bool { return true }, func(_ change, _ batch, pods []*v1.Pod) {
 		named := make(map[string]*v1.Pod, len(pods))
 		for _, pod := range pods {
 			named[string(pod.UID)] = pod
@@ -101,7 +107,7 @@ func (f *flushes) backedOff(next time.Time) []candidate {
 			}
 		}
 	}
-	return ifMany(due)
+	return ifOver(queue.MaxMoved, due)
 }
 
 // leftOver marks the pods as the queue does. That flush isn't at a full second, so it may come at any time until the second after.
@@ -115,7 +121,7 @@ func (f *flushes) leftOver(next time.Time) []candidate {
 			due = append(due, e)
 		}
 	}
-	many, now := ifMany(due), time.Now()
+	many, now := ifOver(movedAtOnce, due), time.Now() // these pods pass the gates again
 	for _, e := range due[:len(many)] {
 		e.SetWasFlushedFromUnschedulable(true)
 		e.SetFlushTimestamp(now)
@@ -123,13 +129,13 @@ func (f *flushes) leftOver(next time.Time) []candidate {
 	return many
 }
 
-// ifMany is nil for as many pods as the queue may move at once. A group is named by one member, since Activate checks all for each.
-func ifMany(due []framework.QueuedEntityInfo) []candidate {
+// ifOver is nil for up to so many pods. A group is named by one member, since Activate checks all for each.
+func ifOver(few int, due []framework.QueuedEntityInfo) []candidate {
 	pods := 0
 	for _, e := range due {
 		pods += e.Size()
 	}
-	if pods <= queue.MaxMoved {
+	if pods <= few {
 		return nil
 	}
 	all, questions := make([]candidate, len(due)), make([]question, 0, len(due))

@@ -57,21 +57,26 @@ const flushBackoff = 10 * time.Second
 
 func helpsAll(string, *v1.Pod) (fwk.QueueingHint, error) { return fwk.Queue, nil }
 
-// Many pods return in batches, highest priority first, and at about the same time as in kube-scheduler. Few are left to it.
+// Many pods return in batches, by key and priority, and at about the same time as in kube-scheduler. Few are left to it.
 func TestFlushes(t *testing.T) {
 	for name, wait := range waits {
 		for _, c := range []struct {
 			pods     int
 			noPolicy bool
+			keys     bool // in the opposite order
 			batches  int
-		}{{pods: 10 * movedAtOnce, batches: 10}, {pods: queue.MaxMoved}, {pods: 10 * movedAtOnce, noPolicy: true}} {
+		}{{pods: 10 * movedAtOnce, batches: 10}, {pods: 10 * movedAtOnce, keys: true, batches: 10}, {pods: movedAtOnce}, {pods: 10 * movedAtOnce, noPolicy: true}} {
 			inBubble(t, fmt.Sprintf("%s/%+v", name, c), func(t *testing.T) {
 				s := newSifted(t, true, flushBackoff)
 				q := s.SchedulingQueue.(*boundedQueue)
 				if s.hint = helpsAll; c.noPolicy {
 					q.way.cycles.Active.Store(run.NewActiveSet(2, nil))
 				}
-				s.add(c.pods, func(i int, pod *v1.Pod) { pod.Spec.Priority = new(int32(i)) })
+				s.add(c.pods, func(i int, pod *v1.Pod) {
+					if pod.Spec.Priority = new(int32(i)); c.keys {
+						q.way.keys.set(pod, int64(i), time.Now())
+					}
+				})
 				from, to := wait(s)
 				noted := &activations{SchedulingQueue: q.SchedulingQueue}
 				q.SchedulingQueue = noted
@@ -85,7 +90,11 @@ func TestFlushes(t *testing.T) {
 				}
 				for i, pods := range noted.batches {
 					for _, pod := range pods {
-						if want := (c.pods - 1 - int(*pod.Spec.Priority)) / movedAtOnce; i != want {
+						want := int(*pod.Spec.Priority) / movedAtOnce
+						if !c.keys {
+							want = c.batches - 1 - want
+						}
+						if i != want {
 							t.Fatalf("want %s in batch %d, got %d", pod.Name, want, i)
 						}
 					}

@@ -121,7 +121,7 @@ func (q *boundedQueue) Activate(logger klog.Logger, pods map[string]*v1.Pod) {
 
 // kept counts events that the queue may have kept.
 func (q *boundedQueue) kept(events int) {
-	q.replays.events.Add(int64(events))
+	q.replays.events.Add(1) // an activation of many pods has at most one for the pod that is tried
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
 	if f.events += events; len(f.placed) == 0 {

@@ -343,6 +343,17 @@ func (k *sortKeys) of(one, other fwk.QueuedEntityInfo) (int64, int64) {
 	return b.key(one), b.key(other)
 }
 
+// ofPod is the last key of a pod, or of its group.
+func (k *sortKeys) ofPod(pod *v1.Pod) int64 {
+	b := k.book.Lock()
+	defer k.book.Unlock()
+	p := b.pods[pod.UID]
+	if g := b.groups[p.group]; g != nil {
+		return g.key
+	}
+	return p.key
+}
+
 // key is that of an entity.
 func (b *keyBook) key(e fwk.QueuedEntityInfo) int64 {
 	switch e := e.(type) {

@@ -3,6 +3,7 @@
 package host
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
@@ -21,11 +23,13 @@ func TestReplay(t *testing.T) {
 		before, during int // events
 		hint           time.Duration
 		noPolicy       bool
+		others         bool // are activated
 		asked          int
 		place          string
 	}{
 		"ordinary":           {during: replayedEvents, asked: replayedEvents, place: "unschedulable"},
 		"before the attempt": {before: 2 * replayedEvents, during: 1, asked: 1, place: "unschedulable"},
+		"other pods":         {others: true, place: "unschedulable"},
 		"too many":           {during: replayedEvents + 1, place: "back-off"},
 		"slow":               {during: 100, hint: slow, asked: 21, place: "back-off"},
 		"a hiccup":           {during: replayedHints, hint: 2 * replayTime, asked: replayedHints, place: "unschedulable"},
@@ -52,6 +56,13 @@ func TestReplay(t *testing.T) {
 			}
 			for range c.during {
 				s.event()
+			}
+			if c.others {
+				others := map[string]*v1.Pod{}
+				for i := range 2 * replayedEvents {
+					others[fmt.Sprint(i)] = hosttest.Pod(fmt.Sprint("other", i))
+				}
+				s.Activate(klog.Logger{}, others)
 			}
 			s.reject(p.(*framework.QueuedPodInfo), "A")
 			if got := s.places()["p0"]; got != c.place || asked != c.asked {

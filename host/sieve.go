@@ -61,6 +61,7 @@ var anything = &upstream.QueueingHintFunction{}
 // candidate is a lone pod or a group.
 type candidate struct {
 	questions []question
+	key       int64 // of queue_key, in a flush
 	priority  int32
 	turn      int32 // within its namespace and priority
 	since     int64 // in nanoseconds
