@@ -22,7 +22,7 @@ import (
 // has helped for five minutes. Each flush is one turn at its lock, however many pods are due. So if these are many,
 // they are activated in batches just before, and the flush finds none. [measured: queue_lock_flush_ms]
 
-// flushAhead is how long before the full second that begins.
+// flushAhead is how long before each full second the early flush begins.
 const flushAhead = 250 * time.Millisecond
 
 // flushes finds the pods that are due. TestFlushes fails if the private fields are renamed.
@@ -110,7 +110,7 @@ func (f *flushes) backedOff(next time.Time) []candidate {
 	return ifOver(queue.MaxMoved, due)
 }
 
-// leftOver marks the pods as the queue does. That flush isn't at a full second, so it may come at any time until the second after.
+// leftOver marks the pods as the queue does. The queue's own flush can come at any time, so this looks one second further ahead.
 func (f *flushes) leftOver(next time.Time) []candidate {
 	f.lock.Lock()
 	defer f.lock.Unlock()

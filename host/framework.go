@@ -26,7 +26,7 @@ import (
 func Wrap(h *Host, s *scheduler.Scheduler) {
 	Correct(h, s, 1)
 	q := boundQueue(h, s.SchedulingQueue)
-	s.SchedulingQueue, s.NextEntity, q.groups = q, q.next, s.Cache
+	s.SchedulingQueue, s.NextEntity, q.groups = q, q.way.next, s.Cache
 	cutErrors(s, &h.cycles)
 	s.FailureHandler = q.way.writing(q.tidying(s.Cache, s.FailureHandler))
 	assumed := func(pod *v1.Pod) bool {

@@ -121,7 +121,6 @@ func (q *boundedQueue) Activate(logger klog.Logger, pods map[string]*v1.Pod) {
 
 // kept counts events that the queue may have kept.
 func (q *boundedQueue) kept(events int) {
-	q.replays.events.Add(1) // an activation of many pods has at most one for the pod that is tried
 	f := q.flight.Lock()
 	defer q.flight.Unlock()
 	if f.events += events; len(f.placed) == 0 {
@@ -163,7 +162,7 @@ func (q *boundedQueue) AddUnschedulablePodIfNotPresent(logger klog.Logger, pod *
 	}
 	switch ended, limited := q.forget(pod.Pod.UID), q.way.cycles.HasPolicies(); {
 	case queue.InGroup(pod.Pod):
-	case ended, limited && q.replays.events.Load() > replayedEvents:
+	case ended, limited && q.replays.add(cycle, 0) > replayedEvents:
 		pod.UnschedulablePlugins, pod.PendingPlugins = sets.New[string](), sets.New[string]()
 	case limited:
 		q.replays.pods.Store(pod.Pod.UID, &replay{})

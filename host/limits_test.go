@@ -106,6 +106,7 @@ var callLimits = []limit{
 	{"longest time for which the next attempt waits for the pods that an event returns to the queue", headStart, "", "", "headStart", "host/sieve_test.go TestHeadStart"},
 	{"events during a failed attempt that the queue checks. After more, the pod is tried again as after an error.", replayedEvents, "", "", "replayedEvents", "host/replay_test.go TestReplay"},
 	{"time for the queueing hints about the events during a failed attempt. After that, the pod is tried again.", replayTime, "", "", "replayTime", "host/replay_test.go TestReplay"},
+	{"queueing hints about the events during a failed attempt that always run, however long they take", replayedHints, "", "", "replayedHints", "host/replay_test.go TestReplay"},
 	{"pods that an event moves before it unlocks the queue for a moment. A PodGroup moves as a whole.", movedAtOnce, "", "", "movedAtOnce", "host/sieve_test.go TestBatches"},
 	{"pods that one event returns to the queue at once, if policies have rejected them. Others follow. Events that happen at the same time can return more.", queue.MaxMoved, "", "", "maxMoved", "host/hints_test.go TestMoves"},
 	{"pods that an event returns at once if over 256 pods wait only for policies. Each namespace has an equal part. If a namespace exceeds its part, all its pods return a moment later.", queue.MaxWalked, "", "", "maxWalked", "host/passover_test.go TestPassedOver"},

@@ -78,13 +78,20 @@ func (b *volumeBinder) index(claims *volumebinding.PodVolumeClaims) {
 	if b.local.Store(nil); len(volumesOf(claims)) == 0 || lister == nil {
 		return
 	}
+	capacities, _ := lister.List(labels.Everything()) // a lister has no errors
+	objects := len(capacities)
+	for _, volumes := range volumesOf(claims) {
+		objects += len(volumes)
+	}
+	if objects <= fewStorageObjects {
+		return
+	}
 	s := &localStorage{claims, map[string]byLabel[*v1.PersistentVolume]{}, byLabel[*storagev1.CSIStorageCapacity]{}}
-	unbound, objects := sets.New[types.NamespacedName](), 0
+	unbound := sets.New[types.NamespacedName]()
 	for _, claim := range unboundOf(claims) {
 		unbound.Insert(types.NamespacedName{Namespace: claim.Namespace, Name: claim.Name})
 	}
 	for class, volumes := range volumesOf(claims) {
-		objects += len(volumes)
 		s.volumes[class] = byLabel[*v1.PersistentVolume]{}
 		for _, v := range volumes {
 			if claim := v.Spec.ClaimRef; claim == nil {
@@ -94,15 +101,12 @@ func (b *volumeBinder) index(claims *volumebinding.PodVolumeClaims) {
 			}
 		}
 	}
-	capacities, _ := lister.List(labels.Everything()) // a lister has no errors
 	for _, c := range capacities {
 		if s.volumes[c.StorageClassName] != nil && c.NodeTopology != nil {
 			s.capacities.add(c, needsOfCapacity(c))
 		}
 	}
-	if objects+len(capacities) > fewStorageObjects {
-		b.local.Store(s)
-	}
+	b.local.Store(s)
 }
 
 func needsOfVolume(v *v1.PersistentVolume) []v1.NodeSelectorRequirement {

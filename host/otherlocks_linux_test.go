@@ -82,9 +82,6 @@ func BenchmarkReplayLock(b *testing.B) {
 		s.add(1, func(int, *v1.Pod) {})
 		for range times {
 			p := s.pop()
-			if berth {
-				s.SchedulingQueue.(*boundedQueue).replays.events.Store(0)
-			}
 			for range events {
 				s.event()
 			}

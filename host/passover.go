@@ -65,6 +65,7 @@ func (q *boundedQueue) sift(p pile, until time.Time) {
 func (q *boundedQueue) moveAll(c change) {
 	q.shortcut.Lock()
 	defer q.shortcut.Unlock()
+	q.replays.add(q.SchedulingCycle(), 1)
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(c.logger, c.event, c.before, c.after, c.check)
 }
 
@@ -77,6 +78,7 @@ func (q *boundedQueue) moveNamed(c change, names []types.NamespacedName) (done b
 	}
 	for registered, hints := range s.hints {
 		if framework.MatchClusterEvents(registered, c.event) {
+			q.replays.add(q.SchedulingCycle(), 1)
 			was := *s.enabled
 			*s.enabled, hints[0].PreQueueingHintFn = true, func(klog.Logger, any, any) (fwk.PreQueueingHintResult, error) {
 				return fwk.PreQueueingHintResult{Pods: names}, nil

@@ -11,7 +11,8 @@ import (
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
+
+	"github.com/berth-scheduler/berth/host/locked"
 )
 
 // When a pod returns from its attempt, the queue replays the events that came meanwhile, under its lock. A tenant
@@ -24,18 +25,24 @@ const (
 
 // replays are those of one queue. They are safe for concurrent use.
 type replays struct {
-	events atomic.Int64 // since the last attempt began, and so during any that hasn't ended
-	pods   sync.Map     // a *replay for the UID of each pod that is returning
+	events locked.Value[lateEvents]
+	pods   sync.Map // a *replay for the UID of each pod that is returning
+}
+
+// lateEvents have come since the last attempt began. Pods of earlier attempts have at least as many.
+type lateEvents struct {
+	cycle int64
+	count int
 }
 
 type replay struct {
 	hints atomic.Int64
-	begun atomic.Pointer[time.Time] // the first hint did, so that the wait for the lock doesn't count
+	begun atomic.Pointer[time.Time] // with the first hint, so that the wait for the lock doesn't count
 }
 
 // replaysOf wraps a queue's hints. TestReplay fails if the private field is renamed.
 func replaysOf(q upstream.SchedulingQueue) *replays {
-	r := &replays{}
+	r := &replays{events: locked.New(lateEvents{})}
 	for _, h := range hintsOf(q) {
 		hint := h.QueueingHintFn
 		h.QueueingHintFn = func(logger klog.Logger, pod *v1.Pod, before, after any) (fwk.QueueingHint, error) {
@@ -55,8 +62,13 @@ func (r *replay) over() bool {
 	return r.hints.Add(1) > replayedHints && now.Sub(*r.begun.Load()) > replayTime
 }
 
-// next begins an attempt.
-func (q *boundedQueue) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
-	defer q.replays.events.Store(0)
-	return q.way.next(logger)
+// add counts events in one of the queue's cycles, and returns how many there were.
+func (r *replays) add(cycle int64, events int) int {
+	e := r.events.Lock()
+	defer r.events.Unlock()
+	if cycle > e.cycle {
+		*e = lateEvents{cycle: cycle}
+	}
+	e.count += events
+	return e.count
 }

@@ -10,7 +10,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
@@ -50,10 +49,7 @@ func TestReplay(t *testing.T) {
 			for range c.before {
 				s.event()
 			}
-			p, err := q.next(klog.Logger{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			p := s.pop()
 			for range c.during {
 				s.event()
 			}
@@ -64,7 +60,7 @@ func TestReplay(t *testing.T) {
 				}
 				s.Activate(klog.Logger{}, others)
 			}
-			s.reject(p.(*framework.QueuedPodInfo), "A")
+			s.reject(p, "A")
 			if got := s.places()["p0"]; got != c.place || asked != c.asked {
 				t.Errorf("want %s after %d hints, got %s after %d", c.place, c.asked, got, asked)
 			}
