@@ -27,10 +27,9 @@ const flushAhead = 250 * time.Millisecond
 
 // flushes finds the pods that are due. TestFlushes fails if the private fields are renamed.
 type flushes struct {
-	lock          sync.Locker // the queue's
-	unschedulable *map[string]framework.QueuedEntityInfo
-	longestWait   time.Duration
-	closed        chan struct{}
+	parked
+	longestWait time.Duration
+	closed      chan struct{}
 
 	backoffLock sync.Locker // is locked after the queue
 	backoffs    []*heap.Heap[framework.QueuedEntityInfo]
@@ -44,11 +43,10 @@ func flushesOf(q upstream.SchedulingQueue) *flushes {
 	}
 	backoff := field("backoffQ").Elem()
 	f := &flushes{
-		lock:          valueOf[*sync.RWMutex](field("lock").Addr()),
-		unschedulable: valueOf[*map[string]framework.QueuedEntityInfo](field("unschedulableEntities", "entityInfoMap").Addr()),
-		longestWait:   valueOf[time.Duration](field("podMaxInUnschedulablePodsDuration")),
-		closed:        valueOf[chan struct{}](field("stop")),
-		backoffLock:   valueOf[*sync.RWMutex](fieldOf(backoff, "lock").Addr()),
+		parked:      parkedIn(q),
+		longestWait: valueOf[time.Duration](field("podMaxInUnschedulablePodsDuration")),
+		closed:      valueOf[chan struct{}](field("stop")),
+		backoffLock: valueOf[*sync.RWMutex](fieldOf(backoff, "lock").Addr()),
 	}
 	for _, name := range []string{"entityBackoffQ", "entityErrorBackoffQ"} {
 		f.backoffs = append(f.backoffs, valueOf[*heap.Heap[framework.QueuedEntityInfo]](fieldOf(backoff, name)))

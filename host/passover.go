@@ -150,10 +150,9 @@ func shortcutOf(q upstream.SchedulingQueue, desk *queue.Desk) (shortcut, *sieve)
 		}
 	}
 	sieve := &sieve{
-		lock:          valueOf[*sync.RWMutex](field("lock").Addr()),
-		unschedulable: valueOf[*map[string]framework.QueuedEntityInfo](field("unschedulableEntities", "entityInfoMap").Addr()),
-		profiles:      maps.Clone(profiles),
-		recorder:      valueOf[*schedulermetrics.MetricAsyncRecorder](field("metricsRecorder")),
+		parked:   parkedIn(q),
+		profiles: maps.Clone(profiles),
+		recorder: valueOf[*schedulermetrics.MetricAsyncRecorder](field("metricsRecorder")),
 	}
 	profiles[noProfile] = s.hints
 	return s, sieve

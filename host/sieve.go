@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -32,13 +33,25 @@ const (
 // others don't take the room that has become free.
 const headStart = 5 * time.Millisecond
 
+// parked is a queue's unschedulable pods and groups.
+type parked struct {
+	lock          sync.Locker                            // the queue's
+	unschedulable *map[string]framework.QueuedEntityInfo // under lock
+}
+
+func parkedIn(q upstream.SchedulingQueue) parked {
+	return parked{
+		lock:          valueOf[*sync.RWMutex](fieldOf(reflect.ValueOf(q), "lock").Addr()),
+		unschedulable: valueOf[*map[string]framework.QueuedEntityInfo](fieldOf(reflect.ValueOf(q), "unschedulableEntities", "entityInfoMap").Addr()),
+	}
+}
+
 // sieve finds the pods that an event helps. It asks the same hints as the queue, but doesn't have the queue's lock meanwhile.
 // TestSieveLikeQueue compares both. [measured: queue_lock_ms]
 type sieve struct {
-	lock          sync.Locker                            // the queue's
-	unschedulable *map[string]framework.QueuedEntityInfo // under lock
-	profiles      upstream.QueueingHintMapPerProfile
-	recorder      *schedulermetrics.MetricAsyncRecorder
+	parked
+	profiles upstream.QueueingHintMapPerProfile
+	recorder *schedulermetrics.MetricAsyncRecorder
 }
 
 // change is an event with its objects.
