@@ -156,11 +156,7 @@ func TestAssignPods(t *testing.T) {
 		return
 	}
 	w.install(map[string]any{"assignPods": map[string]any{"enabled": true}})
-	label := func(value string) {
-		patch := fmt.Sprintf(`{"metadata":{"labels":{"berth.dev/scheduler-name":%q}}}`, value)
-		_, err := cluster.Client.CoreV1().Namespaces().Patch(w.ctx, w.name, "application/merge-patch+json", []byte(patch), metav1.PatchOptions{})
-		w.check(err)
-	}
+	label := func(value string) { w.labelNamespace("berth.dev/scheduler-name", value) }
 	schedulerOf := func(asked string) string {
 		p := w.pod("", "")
 		p.GenerateName, p.Spec.SchedulerName = "assigned-", asked

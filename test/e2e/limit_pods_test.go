@@ -108,9 +108,7 @@ func TestLimitPods(t *testing.T) {
 		return err
 	}
 	limited := func(is bool) {
-		patch := fmt.Appendf(nil, `{"metadata":{"labels":{"berth.dev/limit-pods":"%t"}}}`, is)
-		_, err := cluster.Client.CoreV1().Namespaces().Patch(w.ctx, w.name, types.MergePatchType, patch, metav1.PatchOptions{})
-		w.check(err)
+		w.labelNamespace("berth.dev/limit-pods", fmt.Sprint(is))
 		w.until("the label to count", func() bool { return (create("new", "labels", 1, metav1.DryRunAll) != nil) == is })
 	}
 	w.check(create("labels", "labels", 1))

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"strings"
 	"testing"
@@ -52,19 +53,23 @@ func TestRequireBerth(t *testing.T) {
 		_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		return err
 	}
-	label := func(value string) {
-		patch := `{"metadata":{"labels":{"berth.dev/scheduler-name":` + value + `}}}`
-		_, err := cluster.Client.CoreV1().Namespaces().Patch(w.ctx, w.name, types.MergePatchType, []byte(patch), metav1.PatchOptions{})
-		w.check(err)
-	}
-	label(`"berth"`)
+	w.labelNamespace("berth.dev/scheduler-name", "berth")
 	w.until("a pod of another scheduler to be refused", func() bool {
 		err := create("other")
 		return err != nil && strings.Contains(err.Error(), "must use Berth")
 	})
 	w.check(create("berth"))
-	label("null")
+	w.labelNamespace("berth.dev/scheduler-name", nil)
 	w.until("any scheduler to be allowed without the label", func() bool { return create("other") == nil })
+}
+
+// labelNamespace sets a label of the world's namespace. The value nil removes it.
+func (w *world) labelNamespace(key string, value any) {
+	w.t.Helper()
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"labels": map[string]any{key: value}}})
+	w.check(err)
+	_, err = cluster.Client.CoreV1().Namespaces().Patch(w.ctx, w.name, types.MergePatchType, patch, metav1.PatchOptions{})
+	w.check(err)
 }
 
 // securityYAML is the first manifest after a heading of docs/security.md.

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -15,12 +14,7 @@ import (
 // that the operator has labelled.
 func TestTeamPools(t *testing.T) {
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("pools", 4, lab.Label("example.com/pool", "payments", "burst"))})
-	label := func(patch string) {
-		t.Helper()
-		_, err := cluster.Client.CoreV1().Namespaces().Patch(g.ctx, g.name, types.MergePatchType, []byte(`{"metadata": {"labels": {"example.com/pools": `+patch+`}}}`), metav1.PatchOptions{})
-		g.check(err)
-	}
-	label(`"on"`)
+	g.labelNamespace("example.com/pools", "on")
 	g.load("team-pools", func(spec map[string]any) {
 		spec["match"].(map[string]any)["namespaceSelector"] = map[string]any{"matchLabels": map[string]any{"example.com/pools": "on"}}
 		spec["config"].(map[string]any)["namespaces"] = map[string]any{g.name: "payments"}
@@ -38,6 +32,6 @@ func TestTeamPools(t *testing.T) {
 	g.bound("ads")
 	g.create(g.pod("video", "100m", labels("example.com/team", "video")))
 	g.says("video", "team-pools: the node's pool belongs to another team")
-	label("null")
+	g.labelNamespace("example.com/pools", nil)
 	g.bound("video")
 }
