@@ -198,7 +198,6 @@ func TestAdoptCopies(t *testing.T) {
 // A standby has its version from the store, and can't load the one that the leader has stored since.
 func TestCopyOfLastLeader(t *testing.T) {
 	metrics.Register()
-	const head = "apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\n"
 	for name, c := range map[string]struct {
 		next   string // the spec of a later policy.yaml
 		err    error  // of its module
@@ -211,7 +210,7 @@ func TestCopyOfLastLeader(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			v, module := testVersion(t, "p", ""), []byte("leader's")
 			m, leader := standby(t, 0, func(s *store.Store) {
-				s.Save(store.Copy{Key: v.Key, Name: "p", PolicyYAML: []byte(head + "spec: {" + evicts + "}"), Module: module, ModuleDigest: source.Digest(module)})
+				s.Save(store.Copy{Key: v.Key, Name: "p", PolicyYAML: []byte(head + "spec: {" + evicts + "}"), Module: module, ModuleDigest: source.Digest(module), Needs: evict})
 			})
 			s := m.peek().add(&source.Document{Key: v.Key, Name: "p", Policy: hosttest.Policy(t, "p", evicts), Err: source.ErrUnread})
 			s.current, s.outcome.State = v, store.Outdated
@@ -225,7 +224,7 @@ func TestCopyOfLastLeader(t *testing.T) {
 			})
 			synctest.Wait()
 			var got string
-			if stored, err := leader.Read(t.Context(), v.Key); err == nil {
+			if stored, err := leader.Read(t.Context(), v.Key); err == nil && !stored.Retired {
 				got = string(stored.Module)
 			}
 			if got != c.stored || s.current != v {

@@ -9,7 +9,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
@@ -49,20 +48,21 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 	if good == nil && problem == nil {
 		return nil, err
 	}
-	var v *run.Version
-	if problem == nil && good.Module == nil {
-		if good, problem = m.store.Read(m.Ctx, d.Key); problem != nil {
-			m.retireIfForbidden(d)
-		}
-	}
 	if problem == nil {
-		var why error
-		v, why, problem = m.revive(good)
-		if why != nil {
-			m.retireCopy(d.Key)
+		good, problem = m.store.Read(m.Ctx, d.Key)
+	}
+	var v *run.Version
+	if problem == nil {
+		rules := m.policies.RLock().known[d.Key].rules
+		m.policies.RUnlock()
+		if why := forbidsCopy(rules, good); why != nil {
+			m.boundCopy(d, rules) // a takeover may have abandoned what Set asked for
 			return nil, notAllowed(err, why, good.ModuleDigest)
 		}
-		if errors.Is(problem, errExcluded) {
+		if good.Retired {
+			return nil, err
+		}
+		if v, problem = m.build(m.Ctx, good.Key, good.Module, good.ModuleDigest, good.Policy); errors.Is(problem, errExcluded) {
 			return nil, problem
 		}
 	}
@@ -73,24 +73,6 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 		}
 	}
 	return v, err
-}
-
-// revive makes a version of a copy. why is what a newer policy.yaml doesn't allow.
-func (m *Manager) revive(c *store.Copy) (_ *run.Version, why, err error) {
-	rules := m.policies.RLock().known[c.Key].rules
-	m.policies.RUnlock()
-	if rules != nil {
-		shared, err := m.Mods.get(m.Ctx, c.Module, c.ModuleDigest, c.Policy)
-		if err != nil {
-			return nil, mayBeForbidden(c, rules), err // it may load at the next start
-		}
-		defer m.Mods.put(shared)
-		if why := module.CheckRights(shared.Desc, c.ModuleDigest, c.Policy, rules); why != nil {
-			return nil, why, nil
-		}
-	}
-	v, err := m.build(m.Ctx, c.Key, c.Module, c.ModuleDigest, c.Policy)
-	return v, nil, err
 }
 
 // retireCopy is for a last good copy that may not run any more: a policy.yaml that can't be read
@@ -122,35 +104,20 @@ func (m *Manager) forgetCopy(key string, uid types.UID) {
 	*copies = slices.DeleteFunc(slices.Clone(*copies), func(c store.Copy) bool { return c.Key == key && (uid == "" || c.UID == uid) })
 }
 
-// retireIfForbidden retires the copy from before a restart, unless the newest policy.yaml surely allows it.
-func (m *Manager) retireIfForbidden(d *source.Document) {
-	rules := m.policies.RLock().known[d.Key].rules
-	m.policies.RUnlock()
+// boundCopy has the rules hold for the stored copy of a document's policy, whoever stored it and whatever is being loaded.
+func (m *Manager) boundCopy(d *source.Document, rules *policy.Policy) {
+	if m.store != nil && rules != nil {
+		uid := d.UID // a standby would keep the document's module in memory
+		m.store.RetireIf(d.Key, func(c *store.Copy) bool { return c.UID == uid && forbidsCopy(rules, c) != nil })
+	}
+}
+
+// forbidsCopy says why a copy may not run; nil if it may, or if there are no rules.
+func forbidsCopy(rules *policy.Policy, c *store.Copy) error {
 	if rules == nil {
-		return
+		return nil
 	}
-	if c, err := m.storedCopy(d); err != nil || c != nil && mayBeForbidden(c, rules) != nil {
-		m.retireCopy(d.Key)
-	}
-}
-
-// boundOtherCopy has the rules hold for a stored version that isn't v. Another leader may have stored one that can't be loaded here.
-func (m *Manager) boundOtherCopy(v *run.Version, rules *policy.Policy) {
-	if m.store == nil {
-		return
-	}
-	digest, own := v.Module.Digest, v.Policy // a standby would keep v in memory
-	m.store.RetireIf(v.Key, func(c *store.Copy) bool {
-		return (c.ModuleDigest != digest || !c.Policy.Equal(own)) && mayBeForbidden(c, rules) != nil
-	})
-}
-
-// mayBeForbidden is module.CheckRights for a copy whose module isn't loaded, and is therefore taken to need all its permissions.
-func mayBeForbidden(c *store.Copy, rules *policy.Policy) error {
-	if slices.ContainsFunc(c.Policy.Permissions, func(p policy.Permission) bool { return !rules.Allows(p) }) {
-		return errors.New("policy.yaml: spec.permissions: want all that the version had, got fewer")
-	}
-	return module.CheckRights(&abi.Description{}, c.ModuleDigest, c.Policy, rules)
+	return module.CheckRights(c.Needs, c.ModuleDigest, c.Policy, rules)
 }
 
 // saveCopy keeps the version that decides as the last good one.
@@ -159,6 +126,6 @@ func (m *Manager) saveCopy(s *standing) {
 	if d := s.doc; m.store != nil && d.Ref != nil {
 		light := *d
 		light.Module = nil
-		m.store.Save(store.Copy{Key: s.key, UID: d.UID, Name: s.name, PolicyYAML: d.PolicyYAML, Policy: d.Policy, Module: d.Module, ModuleDigest: d.ModuleDigest, Seen: d.Seen, Read: light.ReadModule})
+		m.store.Save(store.Copy{Key: s.key, UID: d.UID, Name: s.name, PolicyYAML: d.PolicyYAML, Policy: d.Policy, Module: d.Module, ModuleDigest: d.ModuleDigest, Needs: module.Needs(s.current.Desc), Seen: d.Seen, Read: light.ReadModule})
 	}
 }

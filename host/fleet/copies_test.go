@@ -4,50 +4,64 @@ package fleet
 
 import (
 	"errors"
+	"strings"
 	"testing"
+	"testing/synctest"
 
-	"k8s.io/client-go/kubernetes/fake"
-	"k8s.io/klog/v2"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
-	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 )
 
-func TestRetireIfForbidden(t *testing.T) {
-	stored := store.Copy{Key: "p", Policy: hosttest.Policy(t, "p", evicts)}
-	for rules, stays := range map[string]bool{
-		evicts + "\nweight: 2": true,
-		"weight: 2":            false,
-		evicts + "\nmodule: {digest: " + source.Digest(nil) + "}": false,
-	} {
-		m, _ := testManager(t, klog.Logger{})
-		m.store, m.copies = store.New(store.Options{Client: fake.NewClientset()}), locked.New([]store.Copy{stored})
-		d := &source.Document{Key: "p", Policy: hosttest.Policy(t, "p", rules)}
-		m.peek().add(d)
-		m.retireIfForbidden(d)
-		if got, err := m.storedCopy(d); err != nil || (got != nil) != stays {
-			t.Errorf("%q: want the copy to stay: %t, got %v, %v", rules, stays, got, err)
-		}
-	}
-}
+const head = "apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\n"
 
-// A copy whose module can't be loaded now may work at the next start, when policy.yaml can't be read.
-func TestUnloadableCopyRetired(t *testing.T) {
-	for _, module := range [][]byte{[]byte("module"), nil} { // without one, reading the copy fails
-		m, _ := testManager(t, klog.Logger{})
-		m.Mods.Check = func(*policy.Policy, string) error { return errors.New("no signature") }
-		stored := store.Copy{Key: "p", Policy: hosttest.Policy(t, "p", evicts), Module: module}
-		m.store, m.copies = store.New(store.Options{Client: fake.NewClientset()}), locked.New([]store.Copy{stored})
-		d := &source.Document{Key: "p", Policy: hosttest.Policy(t, "p", "weight: 2")}
-		m.peek().add(d)
-		if v, _ := m.lastGood(d, errors.New("broken")); v != nil {
-			t.Fatal("want no version, got one")
-		}
-		if got, err := m.storedCopy(d); err != nil || got != nil {
-			t.Errorf("want the copy retired, got %v, %v", got, err)
-		}
+var evict = []policy.Permission{{Action: "evict"}}
+
+// No version is active and no loader runs, as after a restart while a registry hangs.
+func TestRevocationStoredBeforeLoading(t *testing.T) {
+	module := []byte("module")
+	stored := store.Copy{
+		Key: "p", UID: "1", Name: "p", PolicyYAML: []byte(head + "spec: {permissions: [{action: evict}, {action: bind}]}"),
+		Module: module, ModuleDigest: source.Digest(module), Needs: evict,
+	}
+	for name, c := range map[string]struct {
+		spec      string
+		uid       types.UID
+		recreated bool   // this process also learns late that an earlier object is gone
+		why       string // the copy is retired
+	}{
+		"an unused permission ends": {spec: evicts, uid: "1"},
+		"a needed permission ends":  {spec: "permissions: [{action: bind}]", uid: "1", why: "want [{action: evict}]"},
+		"another digest":            {spec: evicts + "\nmodule: {digest: " + source.Digest(nil) + "}", uid: "1", why: "spec.module.digest"},
+		"another object":            {spec: "weight: 2", uid: "2"},
+		"a deletion comes late":     {spec: "weight: 2", uid: "1", recreated: true, why: "want [{action: evict}]"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, leader := standby(t, 0, func(s *store.Store) { s.Save(stored) })
+			d := source.Document{Key: "p", UID: c.uid, Name: "p", Policy: hosttest.Policy(t, "p", c.spec)}
+			if m.Set(d); c.recreated {
+				m.store.Delete("p", "0")
+			}
+			m.SetLeading(true)
+			synctest.Wait()
+			if stays, err := leader.Has(t.Context(), "p"); err != nil || stays != (c.why == "") {
+				t.Fatalf("%s: want the copy to stay: %t, got %t, %v", name, c.why == "", stays, err)
+			}
+			if c.why == "" {
+				return
+			}
+			s, broken := m.peek().add(&d), errors.New("broken")
+			if v, err := m.lastGood(&d, broken); v != nil || !strings.Contains(err.Error(), c.why) {
+				t.Errorf("%s: want no version because of %q, got %v", name, c.why, err)
+			}
+			s.rules = nil // a restart with a policy.yaml that can't be read
+			m.Mods.Check = func(*policy.Policy, string) error { t.Errorf("%s: want the copy not loaded", name); return broken }
+			if _, err := m.lastGood(&source.Document{Key: "p", UID: c.uid}, broken); err.Error() != "broken" {
+				t.Errorf("%s: want only the document's error, got %v", name, err)
+			}
+		})
 	}
 }

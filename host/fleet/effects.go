@@ -30,8 +30,6 @@ type effects struct {
 	replaced  *run.Version  // decides no longer
 	forbidden bool          // replaced has no right to go on, nor to come back
 	grace     *run.Version  // has none either, but goes on for a while
-	excluded  bool          // a version that was just loaded has no right to start
-	rules     bool          // a newer policy.yaml was read
 	confirmed bool          // an update was taken back: the document is that of the version that decides
 	removed   string        // key whose source is gone
 	report    bool          // the policy's status
@@ -132,8 +130,6 @@ func (m *Manager) note(e *effects) {
 	if e.forbidden || e.grace != nil { // the process may end before the grace does
 		s.retired = true
 		m.retireCopy(s.key)
-	} else if e.rules && s.current != nil {
-		m.boundOtherCopy(s.current, s.rules)
 	}
 	if e.removed != "" {
 		m.deleteCopies(e.removed, s)

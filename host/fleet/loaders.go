@@ -141,9 +141,6 @@ func (m *Manager) apply(d *source.Document) {
 		goOn = m.restoreQuarantine(d, next)
 	}
 	e := m.change(func(p *policies) effects { return p.loaded(d, next, err) })
-	if e.excluded && before.current == nil {
-		m.retireIfForbidden(d)
-	}
 	if e.next != next {
 		next.Release() // another loader was quicker, or a newer document forbids it or may have
 		return

@@ -75,8 +75,7 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 		if s.current != nil && s.forbids(s.current) != nil {
 			e.grace = s.current
 		}
-		e.rules = s.rules != rules
-		if s.off != off || s.narrow != narrow || s.shadow() != shadow || e.rules && s.current == nil {
+		if s.off != off || s.narrow != narrow || s.shadow() != shadow || s.rules != rules && s.current == nil {
 			e.changed = []string{s.name}
 		}
 	}
@@ -208,7 +207,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	s := p.known[d.Key]
 	newer, overtaken := p.pending[s.key]
 	if errors.Is(err, errExcluded) || next != nil && p.excludes(next) {
-		return effects{excluded: true}
+		return effects{} // the newer document is on its way
 	}
 	if next != nil && p.doubted[s.key] {
 		return p.reload(s.key)

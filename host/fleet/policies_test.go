@@ -108,20 +108,20 @@ func TestDecisions(t *testing.T) {
 		},
 		"a slow load is forbidden before it ends": {
 			[]input{good("a", ""), told("a", pinned, false)},
-			good("a", "weight: 2"), "a", "excluded",
+			good("a", "weight: 2"), "a", "",
 		},
 		"the first load is forbidden before it ends": {
 			[]input{told("a", pinned, false)},
-			good("a", ""), "a without version", "excluded",
+			good("a", ""), "a without version", "",
 		},
 		"an update is taken back before it is loaded": {
 			[]input{good("a", "mode: Shadow"), told("a", "mode: Shadow", false)},
-			good("a", "weight: 2"), "", "excluded",
+			good("a", "weight: 2"), "", "",
 		},
 		"it is deleted at once":        {[]input{good("a", "")}, tell(nil), "a off", "changed a; load a"},
-		"it is deleted during a load":  {[]input{good("a", ""), tell(nil)}, good("a", "weight: 2"), "a off", "excluded"},
+		"it is deleted during a load":  {[]input{good("a", ""), tell(nil)}, good("a", "weight: 2"), "a off", ""},
 		"its deletion was overtaken":   {[]input{good("a", "")}, tell(recreated), "a off", "changed a; load a"},
-		"it is replaced during a load": {[]input{good("a", ""), tell(recreated)}, good("a", "weight: 2"), "a off", "excluded"},
+		"it is replaced during a load": {[]input{good("a", ""), tell(recreated)}, good("a", "weight: 2"), "a off", ""},
 		"its compiled code is gone":    {[]input{good("a", ""), good("b", "")}, func(p *policies) effects { return p.lost(current(p, "a")) }, "a, b", "load a"},
 		"another object has the key":   {[]input{good("a", "")}, func(p *policies) effects { d := doc("a", ""); d.UID = "2"; return p.replaced(d) }, "", "changed a; forget a; replaced a; removed a"},
 	} {
@@ -175,7 +175,6 @@ func (e effects) String() string {
 	}
 	version("replaced", e.replaced)
 	version("grace", e.grace)
-	add("excluded", e.excluded, "")
 	add("forbidden", e.forbidden, "")
 	add("removed", e.removed != "", path.Base(e.removed))
 	add("report", e.report, "")

@@ -87,7 +87,7 @@ func (s *standing) forbids(v *run.Version) error {
 	if s.rules == nil || s.rules == v.Policy {
 		return nil
 	}
-	return module.CheckRights(v.Desc, v.Module.Digest, v.Policy, s.rules)
+	return module.CheckRights(module.Needs(v.Desc), v.Module.Digest, v.Policy, s.rules)
 }
 
 // excludes says whether a version is forbidden by what came while it was loaded.

@@ -19,7 +19,7 @@ var ErrPermissions = errors.New("policy.yaml: spec.permissions")
 // since nothing is readable and nothing is done by default, and the data sets that
 // it reads, and only those.
 func CheckPolicy(d *abi.Description, p *policy.Policy) error {
-	if err := checkPermissions(d, p); err != nil {
+	if err := checkPermissions(Needs(d), p); err != nil {
 		return err
 	}
 	return checkDataSets(d.DataSets, p.DataSets)
@@ -27,15 +27,15 @@ func CheckPolicy(d *abi.Description, p *policy.Policy) error {
 
 // CheckRights says whether a version may go on under a policy.yaml that is newer than
 // its own: with the module that this one pins, if it pins any, and with no
-// permission and no data set that it doesn't give. digest is that of the version's module.
-func CheckRights(d *abi.Description, digest string, own, newer *policy.Policy) error {
+// permission and no data set that it doesn't give. needs and digest are those of the version's module.
+func CheckRights(needs []policy.Permission, digest string, own, newer *policy.Policy) error {
 	if !newer.Module.Admits(digest) {
 		return fmt.Errorf("policy.yaml: spec.module.digest: want %s, got %s", newer.Module.Digest, digest)
 	}
 	if newer.Mode == policy.Shadow && own.Mode != policy.Shadow {
 		return errors.New("policy.yaml: spec.mode: want a version that decides nothing, got one that decides")
 	}
-	if err := checkPermissions(d, newer); err != nil {
+	if err := checkPermissions(needs, newer); err != nil {
 		return err
 	}
 	for _, s := range own.DataSets {
@@ -46,16 +46,28 @@ func CheckRights(d *abi.Description, digest string, own, newer *policy.Policy) e
 	return nil
 }
 
-func checkPermissions(d *abi.Description, p *policy.Policy) error {
-	var missing []string
+// Needs are the permissions that a module asks for.
+func Needs(d *abi.Description) (needs []policy.Permission) {
 	for _, i := range abi.Intents() {
-		if i.Grant && slices.Contains(d.Intents, i.Kind) && !p.Allows(policy.Permission{Action: i.Kind}) {
-			missing = append(missing, "{action: "+i.Kind+"}")
+		if i.Grant && slices.Contains(d.Intents, i.Kind) {
+			needs = append(needs, policy.Permission{Action: i.Kind})
 		}
 	}
 	for _, r := range d.Resources {
-		if !p.Allows(policy.Permission{Resource: r.Name}) {
-			missing = append(missing, "{resource: "+r.Name+"}")
+		needs = append(needs, policy.Permission{Resource: r.Name})
+	}
+	return needs
+}
+
+func checkPermissions(needs []policy.Permission, p *policy.Policy) error {
+	var missing []string
+	for _, n := range needs {
+		switch {
+		case p.Allows(n):
+		case n.Action != "":
+			missing = append(missing, "{action: "+n.Action+"}")
+		default:
+			missing = append(missing, "{resource: "+n.Resource+"}")
 		}
 	}
 	if len(missing) > 0 {

@@ -49,32 +49,19 @@ func (p *pendingCopy) lighten() {
 
 // asks says whether retireIf decides what is written.
 func (p pendingCopy) asks() bool {
-	return p.retireIf != nil && !p.remove && !p.retire && (p.copy == nil || p.ifMissing)
+	return p.retireIf != nil && !p.retire && (p.copy == nil || p.ifMissing)
 }
 
 // light says whether the module may have to be read again.
 func (p pendingCopy) light() bool { return p.copy != nil && p.copy.Module == nil }
 
-// Load reads all copies, in order of their keys. Which of them stand is the
-// caller's to decide by [Copy.Stands]. One that was damaged is logged and left
-// out. The error is of the API server; Load doesn't try again.
-func (s *Store) Load(ctx context.Context) ([]Copy, error) { return s.load(ctx, true) }
-
-// List is Load without the modules, which take much memory together. Read gives one.
-func (s *Store) List(ctx context.Context) ([]Copy, error) { return s.load(ctx, false) }
-
 func (s *Store) get(ctx context.Context, state, key string) (*v1.ConfigMap, error) {
 	return s.client.Get(ctx, copyName(state, s.options.Owner, key), metav1.GetOptions{})
 }
 
-var errRetired = errors.New("a newer policy.yaml didn't allow it")
-
-// Read is the copy of a key, unless it is retired.
+// Read is the copy of a key, also if it is retired.
 func (s *Store) Read(ctx context.Context, key string) (*Copy, error) {
 	cm, err := s.get(ctx, stateLastGood, key)
-	if err == nil && cm.Labels[labelState] == stateRetired {
-		err = errRetired
-	}
 	if err != nil {
 		return nil, fmt.Errorf("last working copy: %w", err)
 	}
@@ -123,12 +110,8 @@ func (s *Store) Contradicts(ctx context.Context, key, digest string, p *policy.P
 	if err != nil {
 		return false, err
 	}
-	stored, damaged := policyOf(cm)
-	return cm.Labels[labelState] == stateRetired || cm.Annotations[annotationModule] != digest || damaged == nil && !stored.Equal(p), nil
-}
-
-func policyOf(cm *v1.ConfigMap) (*policy.Policy, error) {
-	return policy.ParseNamed([]byte(cm.Data[source.PolicyFile]), cm.Annotations[annotationName])
+	stored, damaged := outline(cm)
+	return cm.Labels[labelState] == stateRetired || cm.Annotations[annotationModule] != digest || damaged == nil && !stored.Policy.Equal(p), nil
 }
 
 // Abandon leaves the copies of a key as they are, whatever was to be written.
@@ -137,7 +120,10 @@ func (s *Store) Abandon(key string) { s.want(key, func(p *pendingCopy) { *p = pe
 // copyPage is how many copies are held at once while they are listed.
 const copyPage = 16
 
-func (s *Store) load(ctx context.Context, modules bool) ([]Copy, error) {
+// List reads all copies, also retired ones, in order of their keys. It leaves out the modules, which take much
+// memory together. Which copies stand is the caller's to decide by [Copy.Stands]. One that was damaged is logged
+// and left out. The error is of the API server; List doesn't try again.
+func (s *Store) List(ctx context.Context) ([]Copy, error) {
 	var copies []Copy
 	err := s.eachCopy(ctx, func(cm *v1.ConfigMap) error {
 		c, err := s.read(ctx, cm)
@@ -145,12 +131,10 @@ func (s *Store) load(ctx context.Context, modules bool) ([]Copy, error) {
 			klog.FromContext(ctx).Error(err, "Last working copy can't be used", "configMap", klog.KObj(cm))
 			return nil
 		}
-		if !modules {
-			c.Module = nil
-		}
+		c.Module = nil
 		copies = append(copies, *c)
 		return nil
-	}, stateLastGood)
+	}, stateLastGood, stateRetired)
 	if err != nil {
 		return nil, fmt.Errorf("list last working copies in %s: %w", s.options.Namespace, err)
 	}
@@ -207,8 +191,8 @@ func (s *Store) Retire(key string) {
 	s.want(key, func(p *pendingCopy) { *p = pendingCopy{retire: true} })
 }
 
-// RetireIf is Retire for a copy that is forbidden when this process leads. The copy has only its policy and its
-// module's digest. A later call replaces the question, and Save ends it.
+// RetireIf is Retire for a copy that is forbidden when this process leads. The copy comes without its
+// module. A later call replaces the question, and Save ends it.
 func (s *Store) RetireIf(key string, forbidden func(*Copy) bool) {
 	s.want(key, func(p *pendingCopy) { p.retireIf = forbidden })
 }
@@ -217,7 +201,7 @@ func (s *Store) RetireIf(key string, forbidden func(*Copy) bool) {
 // another leader may have stored them for its successor.
 func (s *Store) Delete(key string, uid types.UID) {
 	s.want(key, func(p *pendingCopy) {
-		if *p = (pendingCopy{remove: true, of: uid}); p.removes(s.live[key]) {
+		if *p = (pendingCopy{remove: true, of: uid, retireIf: p.retireIf}); p.removes(s.live[key]) {
 			delete(s.live, key)
 		}
 	})
@@ -292,20 +276,22 @@ func (s *Store) writeCopy(ctx context.Context, key string) error {
 // writePending also keeps p.noted up to date.
 func (s *Store) writePending(ctx context.Context, key string, p *pendingCopy) error {
 	name := copyName(stateLastGood, s.options.Owner, key)
+	if p.remove {
+		if err := s.removeCopies(ctx, key, p); err != nil {
+			return err
+		}
+	}
 	if p.asks() {
 		cm, err := s.get(ctx, stateLastGood, key)
 		if ignoreNotFound(err) != nil {
 			return err
 		}
 		if err == nil {
-			stored, damaged := policyOf(cm)
-			p.retire = damaged == nil && p.retireIf(&Copy{ModuleDigest: cm.Annotations[annotationModule], Policy: stored})
+			stored, damaged := outline(cm)
+			p.retire = damaged == nil && !stored.Retired && p.retireIf(stored)
 		}
 	}
-	switch {
-	case p.remove:
-		return s.removeCopies(ctx, key, p)
-	case p.retire:
+	if p.retire {
 		return s.patch(ctx, name, "labels", labelState, stateRetired)
 	}
 	if p.copy != nil {

@@ -49,6 +49,7 @@ func TestCopySurvivesRestart(t *testing.T) {
 	f.SetLeading(true)
 	want := version(keyP, "u", "a")
 	want.PolicyYAML = []byte(policyHead + "spec:\n  weight: 7\n")
+	want.Needs = []policy.Permission{{Action: "evict"}, {Resource: "v1/pods"}}
 	f.save(want)
 	f.save(version(keyQ, "u2", "b"))
 
@@ -69,8 +70,21 @@ func TestCopySurvivesRestart(t *testing.T) {
 		t.Errorf("want a name that says whose copy it is, got %s", cm.Name)
 	}
 	other := New(Options{Client: client, Owner: "other"})
-	if copies, err := other.Load(f.ctx); err != nil || len(copies) != 0 {
+	if copies, err := other.List(f.ctx); err != nil || len(copies) != 0 {
 		t.Errorf("want another scheduler's copies left out, got %d, %v", len(copies), err)
+	}
+}
+
+func TestUnknownNeeds(t *testing.T) {
+	c := version(keyP, "u", "a")
+	c.PolicyYAML = []byte(policyHead + "spec: {permissions: [{action: evict}]}")
+	cm, _ := c.encode("ns", "test", time.Now())
+	if got, err := outline(cm); err != nil || len(got.Needs) != 0 {
+		t.Errorf("want no needs, got %v, %v", got, err)
+	}
+	delete(cm.Annotations, annotationNeeds)
+	if got, err := outline(cm); err != nil || len(got.Needs) != 1 {
+		t.Errorf("want all permissions of the policy, got %v, %v", got, err)
 	}
 }
 
@@ -216,8 +230,8 @@ func TestRetired(t *testing.T) {
 	f.eventually("quarantined", func() bool { return f.load()[keyP].Quarantine != nil })
 
 	f.retire()
-	if _, err := f.Read(f.ctx, keyP); !errors.Is(err, errRetired) {
-		t.Errorf("want no last good version, got %v", err)
+	if all, err := f.List(f.ctx); err != nil || len(all) != 1 || !all[0].Retired {
+		t.Errorf("want the copy listed as retired, got %v, %v", all, err)
 	}
 	if other, err := f.Contradicts(f.ctx, keyP, c.ModuleDigest, c.Policy); !other || err != nil {
 		t.Errorf("want a standby to drop the version, got %t, %v", other, err)
@@ -423,7 +437,7 @@ func TestLoadLeavesOutDamage(t *testing.T) {
 	t.Run("forbidden", func(t *testing.T) {
 		client := fake.NewClientset()
 		fail(client, "list").err.Store(apierrors.NewForbidden(configMaps, "", errors.New("no rule")))
-		_, err := New(Options{Client: client}).Load(context.Background())
+		_, err := New(Options{Client: client}).List(context.Background())
 		if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "list last working copies in berth-state") {
 			t.Errorf("want the API server's error, got %v", err)
 		}

@@ -43,6 +43,7 @@ const (
 	annotationName         = "berth.dev/name"
 	annotationModule       = "berth.dev/module-digest"
 	annotationPolicy       = "berth.dev/policy-digest"
+	annotationNeeds        = "berth.dev/needed-permissions"
 	annotationSaved        = "berth.dev/saved"
 	annotationQuarantine   = "berth.dev/quarantine"
 	annotationRest         = "berth.dev/rest"
@@ -67,14 +68,18 @@ type Copy struct {
 	Read func(context.Context) ([]byte, error)
 	// ModuleDigest is source.Digest(Module).
 	ModuleDigest string
+	// Needs are the permissions that the module asks for. With them, a newer policy.yaml can bound the copy without compiling it.
+	Needs []policy.Permission
 	// Seen is that of the source.Document, for [Store.Hold]. It isn't stored.
 	Seen time.Time
 
-	// Policy is PolicyYAML parsed. Load sets it. If Save has it, another spelling of the stored policy is no new version.
+	// Policy is PolicyYAML parsed. Reading sets it. If Save has it, another spelling of the stored policy is no new version.
 	Policy *policy.Policy
-	// Saved is when the copy was written. Load sets it.
+	// Retired says that the copy may not come back by itself. Reading sets it.
+	Retired bool
+	// Saved is when the copy was written. Reading sets it.
 	Saved time.Time
-	// Quarantine is why this very version is kept from running, or nil. Load
+	// Quarantine is why this very version is kept from running, or nil. Reading
 	// sets it; it is changed by SetQuarantine.
 	Quarantine *Quarantine
 }
@@ -140,6 +145,7 @@ func (c *Copy) configMaps(ctx context.Context, namespace, owner string, now time
 // large for one.
 func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, rest []*v1.ConfigMap) {
 	gz := source.QuickGzip(c.Module)
+	needs, _ := json.Marshal(c.Needs) // only strings
 	first := min(len(gz), maxConfigMapBytes-len(c.PolicyYAML))
 	cm := &v1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
@@ -153,6 +159,7 @@ func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, 
 				annotationName:      c.Name,
 				annotationModule:    c.ModuleDigest,
 				annotationPolicy:    source.Digest(c.PolicyYAML),
+				annotationNeeds:     string(needs),
 				annotationSaved:     now.UTC().Format(time.RFC3339),
 			},
 		},
@@ -208,6 +215,21 @@ func (s *Store) read(ctx context.Context, cm *v1.ConfigMap) (*Copy, error) {
 // decode reads the ConfigMap of a copy and checks that its bytes are those that
 // were saved: anyone who may write in the namespace could have changed them.
 func decode(cm *v1.ConfigMap) (*Copy, error) {
+	c, err := outline(cm)
+	if err != nil {
+		return nil, err
+	}
+	if c.Module, err = source.Gunzip(cm.BinaryData[source.ModuleFileGz], source.MaxModuleBytes); err != nil {
+		return nil, fmt.Errorf("%s: %w", source.ModuleFileGz, err)
+	}
+	if got := source.Digest(c.Module); got != c.ModuleDigest {
+		return nil, fmt.Errorf("%s: want digest %s, got %s", source.ModuleFileGz, c.ModuleDigest, got)
+	}
+	return c, nil
+}
+
+// outline is decode without the module.
+func outline(cm *v1.ConfigMap) (_ *Copy, err error) {
 	a := cm.Annotations
 	c := &Copy{
 		Key:          a[annotationSource],
@@ -215,6 +237,7 @@ func decode(cm *v1.ConfigMap) (*Copy, error) {
 		Name:         a[annotationName],
 		PolicyYAML:   []byte(cm.Data[source.PolicyFile]),
 		ModuleDigest: a[annotationModule],
+		Retired:      cm.Labels[labelState] == stateRetired,
 	}
 	if c.Key == "" {
 		return nil, fmt.Errorf("no annotation %s", annotationSource)
@@ -222,15 +245,11 @@ func decode(cm *v1.ConfigMap) (*Copy, error) {
 	if got := source.Digest(c.PolicyYAML); got != a[annotationPolicy] {
 		return nil, fmt.Errorf("%s: want digest %s, got %s", source.PolicyFile, a[annotationPolicy], got)
 	}
-	var err error
-	if c.Module, err = source.Gunzip(cm.BinaryData[source.ModuleFileGz], source.MaxModuleBytes); err != nil {
-		return nil, fmt.Errorf("%s: %w", source.ModuleFileGz, err)
-	}
-	if got := source.Digest(c.Module); got != c.ModuleDigest {
-		return nil, fmt.Errorf("%s: want digest %s, got %s", source.ModuleFileGz, c.ModuleDigest, got)
-	}
 	if c.Policy, err = policy.ParseNamed(c.PolicyYAML, c.Name); err != nil {
 		return nil, err
+	}
+	if json.Unmarshal([]byte(a[annotationNeeds]), &c.Needs) != nil {
+		c.Needs = c.Policy.Permissions // it can't need more
 	}
 	c.Saved, _ = time.Parse(time.RFC3339, a[annotationSaved]) // only informative
 	if text := a[annotationQuarantine]; text != "" && len(text) <= maxQuarantineJSONBytes {

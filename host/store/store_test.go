@@ -83,13 +83,15 @@ func (f *fixture) saved() error {
 
 func (f *fixture) load() map[string]Copy {
 	f.t.Helper()
-	copies, err := f.Load(f.ctx)
+	copies, err := f.List(f.ctx)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	m := map[string]Copy{}
 	for _, c := range copies {
-		m[c.Key] = c
+		if whole, err := f.Read(f.ctx, c.Key); err == nil && !whole.Retired {
+			m[c.Key] = *whole
+		}
 	}
 	return m
 }

@@ -190,7 +190,7 @@ var own = map[string]bool{
 
 	"berth.dev/state": true, "berth.dev/name": true, "berth.dev/owner": true, "berth.dev/owner-hash": true,
 	"berth.dev/source": true, "berth.dev/source-uid": true, "berth.dev/saved": true, "berth.dev/quarantine": true,
-	"berth.dev/policy-digest": true, "berth.dev/module-digest": true, "berth.dev/rest": true,
+	"berth.dev/policy-digest": true, "berth.dev/module-digest": true, "berth.dev/rest": true, "berth.dev/needed-permissions": true,
 	"berth.dev/emulated-version": true,
 	"berth.dev/trial":            true, // no object has it
 }

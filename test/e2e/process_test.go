@@ -133,17 +133,25 @@ func TestRevocationStoredAtOnce(t *testing.T) {
 	registry, err := net.Listen("tcp", "127.0.0.1:0") // which never answers
 	w.check(err)
 	defer registry.Close()
-	w.start(lab.SchedulerOptions{Name: w.name, ConfigYAML: w.config()})
+	first := w.start(lab.SchedulerOptions{Name: w.name, ConfigYAML: w.config()})
 	w.put("team-pools", poolsYAML(ruleOne), modules[v1])
 	w.stored(source.Digest(modules[v1]))
 	w.active("team-pools", v1)
 	module := fmt.Sprintf("spec:\n  module: {image: '%s/a/b@%s', digest: '%[2]s'}\n", registry.Addr(), source.Digest(nil))
-	w.put("team-pools", strings.Replace(poolsYAML(ruleOne), "spec:\n", module, 1), nil)
+	pinned := strings.Replace(poolsYAML(ruleOne), "spec:\n", module, 1)
+	w.put("team-pools", pinned, nil)
 	w.stored("")
 	w.createPods("meanwhile", 1, "team-a")
 	w.running("meanwhile", 1) // so the old module has not stopped yet
 	w.put("team-pools", poolsYAML(ruleOne), modules[v1])
 	w.stored(source.Digest(modules[v1]))
+
+	w.check(first.Kill()) // the next scheduler has no version when it reads the change
+	w.put("team-pools", pinned, nil)
+	second := w.start(lab.SchedulerOptions{Name: w.name + "-2"})
+	if w.stored(""); strings.Contains(second.LogTail(), "Policy failed") {
+		t.Error("want the copy retired while the registry hangs, got it afterwards")
+	}
 }
 
 // stored waits until the last working copy has a digest, or with "" until there is none.
