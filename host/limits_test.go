@@ -274,6 +274,7 @@ var prices = []struct {
 	{"each power of ten in the exponent of a number in JSON within a built-in object", fuel.Power},
 	{"a byte of CBOR within a built-in object", fuel.CBOR},
 	{"an object that the scheduler checks for a read", fuel.Look},
+	{"each doubling of one namespace's objects, in a list of all namespaces", fuel.Doubling},
 	{"a requirement of a label selector", fuel.Selector},
 	{"checking this requirement for one object", fuel.Compare},
 	{"a pod of a pod group, or its node", fuel.Given},
@@ -283,6 +284,7 @@ var prices = []struct {
 	{"a byte of an answer", fuel.Payload},
 	{"a requested action", fuel.Intent},
 	{"a label or annotation that an action changes", fuel.Change},
+	{"a pod to activate", fuel.Wake},
 	{"a pod to evict, or to remove in a dry run", fuel.Victim},
 }
 

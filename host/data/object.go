@@ -21,8 +21,9 @@ import (
 // Object is one object as policies see it, for a view.Writer. It is never changed.
 type Object struct {
 	view.Object
-	Resource string // as declared, if the object is of a watched set
-	meta     metav1.Object
+	Resource  string // as declared, if the object is of a watched set
+	meta      metav1.Object
+	namespace string // searches compare it, and a custom resource would look it up in two maps
 }
 
 // NewObject wraps an object, which must not be changed any more.
@@ -31,7 +32,7 @@ func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &Object{Object: view.Object{Value: obj, Keep: fields.root}, meta: m}
+	o := &Object{Object: view.Object{Value: obj, Keep: fields.root}, meta: m, namespace: m.GetNamespace()}
 	if IsIncomplete(obj) {
 		o.Keep = nil
 	}
@@ -43,6 +44,9 @@ func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
 
 // Meta is the object's metadata. It must not be changed.
 func (o *Object) Meta() metav1.Object { return o.meta }
+
+// Namespace is that of the metadata.
+func (o *Object) Namespace() string { return o.namespace }
 
 // LabelsOf are an object's labels for a selector. GetLabels would copy all those of a custom resource.
 func LabelsOf(o metav1.Object) labels.Labels {

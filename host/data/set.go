@@ -80,7 +80,7 @@ func (s *set) put(obj any, gone bool) {
 		return
 	}
 	o.Resource = s.key.resource
-	key := types.NamespacedName{Namespace: o.meta.GetNamespace(), Name: o.meta.GetName()}
+	key := types.NamespacedName{Namespace: o.namespace, Name: o.meta.GetName()}
 	if gone {
 		s.room.resize(o.meta, 0)
 	}

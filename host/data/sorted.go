@@ -3,7 +3,6 @@
 package data
 
 import (
-	"cmp"
 	"slices"
 	"sort"
 	"strings"
@@ -17,10 +16,13 @@ func (s Sorted) from(namespace, name string) int {
 	return sort.Search(len(s), func(i int) bool { return s[i].compare(namespace, name) >= 0 })
 }
 
-func (s Sorted) placeOf(o *Object) int { return s.from(o.meta.GetNamespace(), o.meta.GetName()) }
+func (s Sorted) placeOf(o *Object) int { return s.from(o.namespace, o.meta.GetName()) }
 
 func (o *Object) compare(namespace, name string) int {
-	return cmp.Or(strings.Compare(o.meta.GetNamespace(), namespace), strings.Compare(o.meta.GetName(), name))
+	if o.namespace != namespace {
+		return strings.Compare(o.namespace, namespace)
+	}
+	return strings.Compare(o.meta.GetName(), name)
 }
 
 // Find is the object of a name, nil if there is none.
@@ -37,7 +39,7 @@ func (s Sorted) In(namespace string) Sorted {
 		return s
 	}
 	s = s[s.from(namespace, ""):]
-	return s[:sort.Search(len(s), func(i int) bool { return s[i].meta.GetNamespace() != namespace })]
+	return s[:sort.Search(len(s), func(i int) bool { return s[i].namespace != namespace })]
 }
 
 // Changed is the list without some of its objects, and with others, which it sorts. s stays as it is.
@@ -51,7 +53,7 @@ func (s Sorted) Changed(gone, added []*Object) Sorted {
 		list[at+slices.Index(s[at:], o)] = nil // a pod may have the name of one that is ending
 	}
 	list = slices.DeleteFunc(list, func(o *Object) bool { return o == nil })
-	slices.SortFunc(added, func(a, b *Object) int { return a.compare(b.meta.GetNamespace(), b.meta.GetName()) })
+	slices.SortFunc(added, func(a, b *Object) int { return a.compare(b.namespace, b.meta.GetName()) })
 	end := len(list)
 	list = list[:end+len(added)]
 	for i, o := range slices.Backward(added) {

@@ -11,7 +11,7 @@
 // same.
 //
 // How the prices were measured, and that there is no way around them, is
-// BenchmarkWorst of package host, which searches for the call that takes longest
+// BenchmarkWorst of package run, which searches for the call that takes longest
 // for its fuel.
 package fuel
 
@@ -45,6 +45,7 @@ const (
 	Payload    = 25    // a byte of an answer's payload
 	Intent     = 8000  // what is asked for in it
 	Change     = 2000  // a label or annotation that this changes
+	Wake       = 1500  // a pod that is named to be activated
 	Victim     = 2500  // a pod that is named to be evicted, or left out of a dry run
 )
 
@@ -65,6 +66,7 @@ const (
 // Prices of looking for what is read.
 const (
 	Look         = 1000  // an object
+	Doubling     = 300   // of a namespace's objects, to find its end in a list of all
 	Compare      = 1000  // a requirement of a selector with its labels
 	Selector     = 15000 // a requirement that is parsed
 	SelectorByte = 400   // of it

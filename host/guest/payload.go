@@ -62,6 +62,8 @@ func (out *Result) price() int64 {
 		switch in.Kind {
 		case abi.IntentPatch, abi.IntentBind:
 			units += (length(in.Value, "labels") + length(in.Value, "annotations")) * fuel.Change
+		case abi.IntentActivate:
+			units += length(in.Value, "pods") * fuel.Wake
 		case abi.IntentEvent:
 			units += text(in.Value, "message")
 		case abi.IntentReject:

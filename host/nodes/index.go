@@ -5,6 +5,7 @@ package nodes
 
 import (
 	"iter"
+	"math/bits"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -83,13 +84,18 @@ func (x *Index) Slot(name string) (uint32, bool) {
 
 // Places are where nodes stand in the list, in its order. It is not nil.
 func (x *Index) Places(names sets.Set[string]) []int32 {
-	places := make([]int32, 0, len(names))
+	named := make([]uint64, len(x.list)/64+1) // [measured] sorting thousands of places takes longer than finding them
 	for name := range names {
 		if slot, ok := x.slots[name]; ok {
-			places = append(places, x.pos[slot])
+			named[x.pos[slot]/64] |= 1 << (x.pos[slot] % 64)
 		}
 	}
-	slices.Sort(places)
+	places := make([]int32, 0, len(names))
+	for i, word := range named {
+		for ; word != 0; word &= word - 1 {
+			places = append(places, int32(64*i+bits.TrailingZeros64(word)))
+		}
+	}
 	return places
 }
 

@@ -4,6 +4,7 @@ package nodes
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -80,5 +81,13 @@ func TestPlaces(t *testing.T) {
 	}
 	if x.Places(nil) == nil {
 		t.Error("want no places told from all")
+	}
+	many := make([]string, 129)
+	for i := range many {
+		many[i] = strconv.Itoa(i)
+	}
+	x.Update(infos(many...))
+	if diff := cmp.Diff([]int32{0, 63, 64, 128}, x.Places(sets.New("128", "64", "63", "0"))); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
 	}
 }

@@ -137,7 +137,7 @@ func listed(t *Talk) sets.Set[string] {
 	if !t.Result.ListSet {
 		return nil
 	}
-	names := sets.New[string]()
+	names := make(sets.Set[string], min(len(t.Result.List), t.scene.World.Index.Nodes()))
 	for _, name := range t.Result.List {
 		if _, ok := t.scene.World.Index.Slot(name); ok {
 			names.Insert(name)

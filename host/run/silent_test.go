@@ -34,6 +34,28 @@ func TestSilentAfterError(t *testing.T) {
 	}
 }
 
+// One node that a policy fails on doesn't end its rule on the others.
+func TestFailureAtOneNode(t *testing.T) {
+	for bad, scores := range map[int]int{1: 1, MaxFaults: 0} {
+		x := newCluster(t, settings{nodes: 1, wasm: brittle, fields: "failurePolicy: Ignore"})
+		x.nodes = hosttest.Nodes("n0", "n1", "n2", "n3")
+		for i := range bad {
+			x.place(i, "team", "action")
+		}
+		state, pod := framework.NewCycleState(), hosttest.PodOn("", "team", "p", nil)
+		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+		for _, ni := range x.nodes {
+			if s := x.plugin.Filter(t.Context(), state, pod, ni); !s.IsSuccess() {
+				t.Errorf("%d bad nodes: want all to fit, got %v", bad, s)
+			}
+		}
+		x.plugin.PreScore(t.Context(), state, pod, x.nodes)
+		if token, _ := x.plugin.Score(t.Context(), state, pod, x.nodes[3]); len(x.plugin.RawScores(token)) != scores {
+			t.Errorf("%d bad nodes: want %d scores, got %v", bad, scores, x.plugin.RawScores(token))
+		}
+	}
+}
+
 // What a failed policy has answered in earlier attempts doesn't count either.
 func TestSilentCache(t *testing.T) {
 	x, pod := newCluster(t, settings{nodes: 20, wasm: purePools, memo: 8, fields: "failurePolicy: Ignore"}), hosttest.ClusterPod("a", "a")

@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -26,8 +27,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/uuid"
+	"k8s.io/apimachinery/pkg/watch"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/events"
 	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
@@ -118,6 +121,17 @@ func newHolding(n int) holding {
 		}
 	}
 	return h
+}
+
+// Wake keeps the names, as the queue's waker does.
+func (holding) Wake(_, namespace string, pods []string) {
+	names, named := map[string]struct{}{}, map[string]int{}
+	for _, name := range pods {
+		if _, known := names[name]; !known {
+			names[name] = struct{}{}
+			named[namespace]++
+		}
+	}
 }
 
 func (h holding) CountHeld(_, name string) int { return len(h.held[name]) }
@@ -222,7 +236,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	}
 	handle.Watch(tb)
 	b.handle, h.world.Handle = handle, handle
-	v.Desc.Resources = []abi.Resource{{Name: "v1/pods"}, {Name: "v1/nodes"}, {Name: "resource.k8s.io/v1/resourceclaims"}, {Name: odds}}
+	v.Desc.Resources = []abi.Resource{{Name: "v1/pods"}, {Name: "v1/nodes"}, {Name: "resource.k8s.io/v1/resourceclaims"}, {Name: odds}, {Name: spreads}}
 	v.Desc.Aggregates = []string{"namespace"}
 	for _, i := range abi.Intents() {
 		v.Desc.Intents = append(v.Desc.Intents, i.Kind)
@@ -232,8 +246,17 @@ func newArena(tb testing.TB, objects int) *arena {
 	for _, x := range things {
 		known = append(known, x)
 	}
-	kinds := map[schema.GroupVersionResource]string{{Group: "example.com", Version: "v1", Resource: "odds"}: "OddList"}
-	h.world.Connect(tb.Context(), dynamicfake.NewSimpleDynamicClientWithCustomListKinds(apiruntime.NewScheme(), kinds, known...), "")
+	for i := range 10 * objects {
+		meta := map[string]any{"namespace": fmt.Sprint("team-", i%objects), "name": fmt.Sprint(i)}
+		known = append(known, &unstructured.Unstructured{Object: map[string]any{"apiVersion": "example.com/v1", "kind": "Spread", "metadata": meta}})
+	}
+	kinds := map[schema.GroupVersionResource]string{
+		{Group: "example.com", Version: "v1", Resource: "odds"}:    "OddList",
+		{Group: "example.com", Version: "v1", Resource: "spreads"}: "SpreadList",
+	}
+	client := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(apiruntime.NewScheme(), kinds, known...)
+	client.PrependWatchReactor("spreads", clienttesting.DefaultWatchReactor(watch.NewFake(), nil)) // its own has room for 100 objects
+	h.world.Connect(tb.Context(), client, "")
 	if err := h.world.Provide(tb.Context(), &v.Client, func() {}); err != nil {
 		tb.Fatal(err)
 	}
@@ -287,6 +310,7 @@ func newArena(tb testing.TB, objects int) *arena {
 		x.keys[abi.ReadObject] = append(x.keys[abi.ReadObject], "resource.k8s.io/v1/resourceclaims\x00a\x00"+c.Name)
 	}
 	x.keys[abi.ReadObjects] = []string{"v1/pods\x00\x00", "v1/pods\x00ns-1\x00", "v1/pods\x00\x00app=1", odds + "\x00\x00", odds + "\x00\x00app=1", "v1/nodes\x00\x00", "resource.k8s.io/v1/resourceclaims\x00\x00", "none\x00\x00"}
+	x.keys[abi.ReadObjects] = append(x.keys[abi.ReadObjects], spreads+"\x00\x00", spreads+"\x00none\x00")
 	var invalid []string
 	for i := range 500 {
 		invalid = append(invalid, fmt.Sprint("-", i))
@@ -313,7 +337,11 @@ func newArena(tb testing.TB, objects int) *arena {
 		preemption.Victims = append(preemption.Victims, evictor.Victim{Pod: p, Node: p.Spec.NodeName})
 	}
 	h.world.Leaving.Begin(preemption)
-	h.world.Index.Update(hosttest.Nodes("n1"))
+	names := []string{"n1"}
+	for i := range 5 * objects / 2 {
+		names = append(names, fmt.Sprintf("%04d", i))
+	}
+	h.world.Index.Update(hosttest.Nodes(names...))
 	return x
 }
 
@@ -331,8 +359,11 @@ const usualPods = 110
 
 func usualUID(i int) types.UID { return types.UID(fmt.Sprintf("%036d", i)) }
 
-// odds is the resource that they are of.
-const odds = "example.com/v1/odds"
+// Custom resources.
+const (
+	odds    = "example.com/v1/odds"
+	spreads = "example.com/v1/spreads" // a few in each of many namespaces
+)
 
 // odd are objects as the API server takes them, of a kind that nobody knows.
 func odd() map[string]*unstructured.Unstructured {
@@ -443,6 +474,9 @@ func (x *arena) cost(d deed, most uint64) (took time.Duration, spent uint64, fai
 	begun := cpuTime()
 	if failed = t.call(call); failed == nil {
 		failed = x.findPods(&t.Result)
+		if t.Result.ListSet {
+			x.cycle.World.Index.Places(listed(t))
+		}
 	}
 	took = cpuTime() - begun
 	spent = min(v.own.inst.SpentFuel(), most)
@@ -560,6 +594,10 @@ func (x *arena) answers(g *goGuest, d deed, part string, call *guest.Call) func(
 		x.fill(g.memory[text:text+size+n], d)
 		for i := range n {
 			put(g.memory[own+8*i:], 0, text+i, 4, size)
+			if d.Key%2 == 0 { // nodes of the cluster
+				copy(g.memory[text+4*i:], fmt.Sprintf("%04d", i*7919%5000))
+				put(g.memory[own+8*i:], 0, text+4*i, 4, 4)
+			}
 		}
 		return func(_ *goGuest, r []byte) error {
 			put(r, abi.ResultCode, uint32(abi.Success), abi.ResultListSet, 1, abi.ResultListLen, n, abi.ResultListPtr, own)
@@ -599,9 +637,9 @@ func (x *arena) payload(d deed, kind string) []byte {
 			m := map[string]any{"kind": kind}
 			switch kind {
 			case abi.IntentActivate:
-				names := make([]any, size/n/40)
+				names := make([]any, size/n/16)
 				for j := range names {
-					names[j] = fmt.Sprint("ns/", i, "-", j, "-", x.serial)
+					names[j] = "/" + strconv.FormatInt(int64(j*n+i), 36)
 				}
 				m["pods"] = names
 			case abi.IntentAllow:

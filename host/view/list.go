@@ -4,6 +4,7 @@ package view
 
 import (
 	"math"
+	"math/bits"
 	"slices"
 	"sort"
 
@@ -26,6 +27,7 @@ type List struct {
 	Len int
 	// AllNamespaces were asked for, though only one may have objects.
 	AllNamespaces bool
+	Namespace     func(i int) string
 	Meta          func(i int) metav1.Object
 	Object        func(i int) Object
 	Matches       func(o metav1.Object) bool // nil: all do
@@ -63,21 +65,19 @@ type part struct {
 	cells     [][abi.CellSize]byte
 }
 
-func (l *List) namespace(i int) string { return l.Meta(i).GetNamespace() }
-
 // until is where the namespace of an object ends.
 func (l *List) until(from int) int {
-	name, step := l.namespace(from), 1
-	for from+step < l.Len && l.namespace(from+step) == name {
+	name, step := l.Namespace(from), 1
+	for from+step < l.Len && l.Namespace(from+step) == name {
 		step *= 2
 	}
 	from += step / 2
-	return from + sort.Search(min(step-step/2, l.Len-from), func(i int) bool { return l.namespace(from+i) != name })
+	return from + sort.Search(min(step-step/2, l.Len-from), func(i int) bool { return l.Namespace(from+i) != name })
 }
 
 // objects writes a List as the record's root.
 func (w *Writer) objects(l *List) error {
-	single := l.Len > 0 && l.namespace(0) == l.namespace(l.Len-1) && (!l.AllNamespaces || l.namespace(0) == "")
+	single := l.Len > 0 && l.Namespace(0) == l.Namespace(l.Len-1) && (!l.AllNamespaces || l.Namespace(0) == "")
 	chooses := single && l.Matches != nil // what doesn't match needs no part
 	var parts []*part
 	for next := 0; next < l.Len; {
@@ -87,11 +87,14 @@ func (w *Writer) objects(l *List) error {
 		p := &part{next: next, end: next + 1, chosen: chooses, room: w.most, units: math.MaxInt64}
 		if !single {
 			p.end = l.until(next)
+			if err := w.pay(fuel.Doubling * int64(bits.Len(uint(p.end-next-1)))); err != nil {
+				return err
+			}
 		}
 		if l.Had != nil {
-			p.room, p.units = int(l.MostEach-l.Had[l.namespace(next)]), l.Units(l.Paid[l.namespace(next)])
+			p.room, p.units = int(l.MostEach-l.Had[l.Namespace(next)]), l.Units(l.Paid[l.Namespace(next)])
 		}
-		if slices.Contains(l.Withheld, l.namespace(next)) {
+		if slices.Contains(l.Withheld, l.Namespace(next)) {
 			p.room = 0
 		}
 		if !chooses || l.Matches(l.Meta(next)) {
@@ -105,7 +108,7 @@ func (w *Writer) objects(l *List) error {
 		return abi.ValueError("want a list that fits its limits but for some of it, got more")
 	}
 	for _, p := range open {
-		if slices.Contains(l.Withheld, l.namespace(p.next)) {
+		if slices.Contains(l.Withheld, l.Namespace(p.next)) {
 			l.Incomplete--
 		}
 	}
@@ -120,8 +123,8 @@ func (w *Writer) objects(l *List) error {
 			at += abi.CellSize
 		}
 		if l.Had != nil && p.paid > 0 {
-			l.Had[l.namespace(p.end-1)] += int64(p.took)
-			l.Paid[l.namespace(p.end-1)] += p.paid + int64(p.took)*fuel.Byte
+			l.Had[l.Namespace(p.end-1)] += int64(p.took)
+			l.Paid[l.Namespace(p.end-1)] += p.paid + int64(p.took)*fuel.Byte
 		}
 		if p.next == p.end {
 			continue

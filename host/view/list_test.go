@@ -107,9 +107,10 @@ func TestList(t *testing.T) {
 				return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 			})
 			l := &List{
-				Len:    len(c.objects),
-				Meta:   func(i int) metav1.Object { return c.objects[i] },
-				Object: func(i int) Object { return Object{Value: c.objects[i]} },
+				Len:       len(c.objects),
+				Namespace: func(i int) string { return c.objects[i].Namespace },
+				Meta:      func(i int) metav1.Object { return c.objects[i] },
+				Object:    func(i int) Object { return Object{Value: c.objects[i]} },
 			}
 			if c.odd {
 				l.Look, l.Matches = fuel.Look, func(o metav1.Object) bool { return o.GetLabels()["n"] == "1" }

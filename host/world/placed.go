@@ -23,8 +23,8 @@ type PodFinder struct {
 	crowded map[fwk.NodeInfo]map[types.UID]fwk.PodInfo
 }
 
-// usualPods is the most pods of a node that are gone through for each one that is named, which
-// fuel.Victim pays for.
+// usualPods is the most pods of a node that are gone through for each one that is named, which fuel.Victim pays for.
+// The first look at a node's pods takes longer. It counts for the time of preemption, since tenants decide their number.
 const usualPods = 128
 
 // Find finds the pod that a map of node and uid means.

@@ -104,7 +104,7 @@ func (o *ownResource) newest(h fwk.Handle, watched *data.Object) *data.Object {
 	if o == nil || o.get == nil || watched == nil {
 		return watched
 	}
-	own := o.shown(o.get(h, watched.Meta().GetNamespace(), watched.Meta().GetName()))
+	own := o.shown(o.get(h, watched.Namespace(), watched.Meta().GetName()))
 	if own == nil {
 		return watched
 	}
@@ -220,7 +220,7 @@ func readObject(r *Reading) readAnswer {
 	if o = r.Screen.object(screenKey{resource: resource, namespace: namespace, name: name}, o); o == nil {
 		return r.missing()
 	}
-	if !r.enterObjects(o.Meta().GetNamespace()) {
+	if !r.enterObjects(o.Namespace()) {
 		return tooLarge
 	}
 	return readAnswer{tree: o.Object}
@@ -268,10 +268,11 @@ func readObjects(r *Reading) readAnswer {
 	list = r.Screen.objects(screenKey{resource: resource, namespace: namespace, list: true}, list)
 	l := &view.List{
 		Len: len(list), AllNamespaces: namespace == "", Withheld: r.Withheld,
-		Meta:   func(i int) metav1.Object { return list[i].Meta() },
-		Object: func(i int) view.Object { return own.newest(r.World.Handle, list[i]).Object },
+		Namespace: func(i int) string { return list[i].Namespace() },
+		Meta:      func(i int) metav1.Object { return list[i].Meta() },
+		Object:    func(i int) view.Object { return own.newest(r.World.Handle, list[i]).Object },
 	}
-	if namespace == "" && len(list) > 0 && list[0].Meta().GetNamespace() != "" {
+	if namespace == "" && len(list) > 0 && list[0].Namespace() != "" {
 		if !r.enterAny() {
 			return tooLarge
 		}

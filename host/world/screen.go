@@ -59,11 +59,11 @@ func (s *Screen) objects(key screenKey, found []*data.Object) []*data.Object {
 		}
 		s.first[k] = found
 		for _, o := range found {
-			s.owners.Insert(o.Meta().GetNamespace())
+			s.owners.Insert(o.Namespace())
 		}
 	}
 	if _, ok := s.shown[k]; !ok {
-		s.shown[k] = slices.DeleteFunc(slices.Clone(s.first[k]), func(o *data.Object) bool { return s.gone.Has(o.Meta().GetNamespace()) })
+		s.shown[k] = slices.DeleteFunc(slices.Clone(s.first[k]), func(o *data.Object) bool { return s.gone.Has(o.Namespace()) })
 	}
 	return s.shown[k]
 }
