@@ -79,7 +79,7 @@ func (q *boundedQueue) infoOf(pod *v1.Pod) *framework.PodInfo {
 		info, _ = framework.NewPodInfo(pod) // its own attempt reports what is wrong
 	case info.Pod == pod:
 		return info
-	case sameRequests(&info.Pod.Spec, &pod.Spec): // its terms can't change
+	case sameRequests(&info.Pod.Spec, &pod.Spec) && sameClaimed(info.Pod, pod): // its terms can't change
 		info = new(*info)
 		info.Pod = pod
 		held.info.Store(info)
@@ -92,4 +92,9 @@ func (q *boundedQueue) infoOf(pod *v1.Pod) *framework.PodInfo {
 	maps.DeleteFunc(sums, func(_ v1.ResourceName, amount int64) bool { return amount == 0 }) // as dropZeros does
 	held.info.Store(info)
 	return info
+}
+
+// sameClaimed compares the only part of a pending pod's status that counts for its requests.
+func sameClaimed(a, b *v1.Pod) bool {
+	return reflect.DeepEqual(a.Status.NodeAllocatableResourceClaimStatuses, b.Status.NodeAllocatableResourceClaimStatuses)
 }

@@ -18,6 +18,7 @@ import (
 
 // Attempts get the nominated pods that the queue would give them, but no copies, and requests are added up only when they change.
 func TestNomineesLikeQueue(t *testing.T) {
+	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.DRANodeAllocatableResources, true)
 	for name, groups := range map[string]bool{"lone pod": false, "member": true} {
 		featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, groups)
 		inBubble(t, name, func(t *testing.T) {
@@ -56,6 +57,13 @@ func TestNomineesLikeQueue(t *testing.T) {
 			}
 			l.edit(requests("2"))
 			same("resized", 1)
+			l.edit(func(pod *v1.Pod) {
+				mapped := []v1.NodeAllocatableMappedResources{{Name: v1.ResourceCPU, Quantity: new(resource.MustParse("3"))}}
+				pod.Status.NodeAllocatableResourceClaimStatuses = []v1.NodeAllocatableResourceClaimStatus{{ResourceClaimName: "c", Mapping: mapped}}
+			})
+			if got := same("with a claim", 1).GetMilliCPU(); got != 5000 {
+				t.Errorf("want 5 processors with the claim, got %dm", got)
+			}
 			_, err := l.Pop(klog.Background())
 			l.must(err)
 			same("in its own attempt", 1)
