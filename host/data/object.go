@@ -45,7 +45,7 @@ func NewObject(obj runtime.Object, fields Fields) (*Object, error) {
 // Meta is the object's metadata. It must not be changed.
 func (o *Object) Meta() metav1.Object { return o.meta }
 
-// Namespace is that of the metadata.
+// Namespace is the object's namespace.
 func (o *Object) Namespace() string { return o.namespace }
 
 // LabelsOf are an object's labels for a selector. GetLabels would copy all those of a custom resource.

@@ -16,8 +16,8 @@ import (
 	"github.com/berth-scheduler/berth/host/store"
 )
 
-// storedCopy is the last-good copy of a document from before this process
-// started or took over; nil if there is none.
+// storedCopy is the copy of a document from before this process started or took
+// over, which may be retired; nil if there is none.
 func (m *Manager) storedCopy(d *source.Document) (*store.Copy, error) {
 	if m.store == nil {
 		return nil, nil
@@ -56,7 +56,8 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 		rules := m.policies.RLock().known[d.Key].rules
 		m.policies.RUnlock()
 		if why := forbidsCopy(rules, good); why != nil {
-			m.boundCopy(d, rules) // a takeover may have abandoned what Set asked for
+			m.forgetCopy(d.Key, d.UID) // or each retry would read it again
+			m.boundCopy(d, rules)      // a takeover may have abandoned what Set asked for
 			return nil, notAllowed(err, why, good.ModuleDigest)
 		}
 		if good.Retired {
@@ -106,9 +107,9 @@ func (m *Manager) forgetCopy(key string, uid types.UID) {
 
 // boundCopy has the rules hold for the stored copy of a document's policy, whoever stored it and whatever is being loaded.
 func (m *Manager) boundCopy(d *source.Document, rules *policy.Policy) {
-	if m.store != nil && rules != nil {
+	if m.store != nil && d.Ref != nil && rules != nil {
 		uid := d.UID // a standby would keep the document's module in memory
-		m.store.RetireIf(d.Key, func(c *store.Copy) bool { return c.UID == uid && forbidsCopy(rules, c) != nil })
+		m.store.RetireIf(d.Key, d.Seen, func(c *store.Copy) bool { return c.UID == uid && forbidsCopy(rules, c) != nil })
 	}
 }
 

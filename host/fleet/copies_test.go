@@ -8,9 +8,11 @@ import (
 	"testing"
 	"testing/synctest"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
@@ -41,7 +43,7 @@ func TestRevocationStoredBeforeLoading(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m, leader := standby(t, 0, func(s *store.Store) { s.Save(stored) })
-			d := source.Document{Key: "p", UID: c.uid, Name: "p", Policy: hosttest.Policy(t, "p", c.spec)}
+			d := source.Document{Key: "p", UID: c.uid, Name: "p", Ref: &v1.ObjectReference{}, Policy: hosttest.Policy(t, "p", c.spec)}
 			if m.Set(d); c.recreated {
 				m.store.Delete("p", "0")
 			}
@@ -57,7 +59,10 @@ func TestRevocationStoredBeforeLoading(t *testing.T) {
 			if v, err := m.lastGood(&d, broken); v != nil || !strings.Contains(err.Error(), c.why) {
 				t.Errorf("%s: want no version because of %q, got %v", name, c.why, err)
 			}
-			s.rules = nil // a restart with a policy.yaml that can't be read
+			if again, _ := m.storedCopy(&d); again != nil {
+				t.Errorf("%s: want no retry to read the copy", name)
+			}
+			s.rules, m.copies = nil, locked.Value[[]store.Copy]{} // a restart with a policy.yaml that can't be read
 			m.Mods.Check = func(*policy.Policy, string) error { t.Errorf("%s: want the copy not loaded", name); return broken }
 			if _, err := m.lastGood(&source.Document{Key: "p", UID: c.uid}, broken); err.Error() != "broken" {
 				t.Errorf("%s: want only the document's error, got %v", name, err)

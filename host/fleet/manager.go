@@ -53,7 +53,7 @@ type Manager struct {
 
 	stamps   atomic.Uint64 // number versions
 	policies locked.Value[policies]
-	copies   locked.Value[[]store.Copy] // last-good copies as they were at the start or the takeover, without their modules; nil until they are read
+	copies   locked.Value[[]store.Copy] // stored copies as they were at the start or the takeover, without their modules; nil until they are read
 }
 
 // Options are what a fleet has from its scheduler.

@@ -62,7 +62,7 @@ func scheduled() []Info {
 			},
 			Default: Default{abi.Success, "Every node fits."},
 			Fail:    retried,
-			Ignore:  "This node fits, and the policy still decides about other nodes. After repeated failures in one attempt, or one that loses its state, all nodes fit.",
+			Ignore:  "This node fits, and the policy still decides about other nodes. All nodes fit after repeated crashes in one attempt, or if the policy loses its state.",
 		},
 		{
 			Point: abi.PostFilter, Family: "preemption", EnabledAt: "postFilter",

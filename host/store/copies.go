@@ -30,6 +30,7 @@ type pendingCopy struct {
 	of         types.UID // the source whose copies are removed; empty for any
 	retire     bool
 	retireIf   func(*Copy) bool // is asked about the copy that is there, unless this process has another one to write
+	seen       time.Time        // of the document that retireIf is from
 	copy       *Copy
 	ifMissing  bool // a copy that is there stays: another leader may have written it since
 	// quarantine is written after copy; nil with setQuarantine lifts it.
@@ -192,16 +193,16 @@ func (s *Store) Retire(key string) {
 }
 
 // RetireIf is Retire for a copy that is forbidden when this process leads. The copy comes without its
-// module. A later call replaces the question, and Save ends it.
-func (s *Store) RetireIf(key string, forbidden func(*Copy) bool) {
-	s.want(key, func(p *pendingCopy) { p.retireIf = forbidden })
+// module. A later call replaces the question, and Save ends it. seen is as in [Copy].
+func (s *Store) RetireIf(key string, seen time.Time, forbidden func(*Copy) bool) {
+	s.want(key, func(p *pendingCopy) { p.retireIf, p.seen = forbidden, seen })
 }
 
 // Delete removes the copies of a source that is gone. Those of another UID stay, unless uid is empty:
 // another leader may have stored them for its successor.
 func (s *Store) Delete(key string, uid types.UID) {
 	s.want(key, func(p *pendingCopy) {
-		if *p = (pendingCopy{remove: true, of: uid, retireIf: p.retireIf}); p.removes(s.live[key]) {
+		if *p = (pendingCopy{remove: true, of: uid, retireIf: p.retireIf, seen: p.seen}); p.removes(s.live[key]) {
 			delete(s.live, key)
 		}
 	})
@@ -331,8 +332,8 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 		sound := err == nil && is.Key == c.Key && is.UID == c.UID
 		same := sound && is.ModuleDigest == c.ModuleDigest && (bytes.Equal(is.PolicyYAML, c.PolicyYAML) || c.Policy != nil && is.Policy.Equal(c.Policy))
 		if same && is.Name == c.Name {
-			if p.noted = is.Quarantine; old.Labels[labelState] == stateRetired {
-				old.Labels[labelState] = stateLastGood
+			if p.noted = is.Quarantine; is.Retired || !slices.Equal(is.Needs, c.Needs) {
+				old.Labels[labelState], old.Annotations[annotationNeeds] = stateLastGood, c.needsText()
 				_, err = s.client.Update(ctx, old, metav1.UpdateOptions{})
 			}
 			return err

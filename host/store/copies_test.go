@@ -76,15 +76,18 @@ func TestCopySurvivesRestart(t *testing.T) {
 }
 
 func TestUnknownNeeds(t *testing.T) {
-	c := version(keyP, "u", "a")
+	f, c := start(t, fake.NewClientset()), version(keyP, "u", "a")
 	c.PolicyYAML = []byte(policyHead + "spec: {permissions: [{action: evict}]}")
-	cm, _ := c.encode("ns", "test", time.Now())
-	if got, err := outline(cm); err != nil || len(got.Needs) != 0 {
-		t.Errorf("want no needs, got %v, %v", got, err)
+	f.SetLeading(true)
+	f.save(c)
+	if err := f.patch(f.ctx, copyName(stateLastGood, "test", keyP), "annotations", annotationNeeds, nil); err != nil {
+		t.Fatal(err)
 	}
-	delete(cm.Annotations, annotationNeeds)
-	if got, err := outline(cm); err != nil || len(got.Needs) != 1 {
-		t.Errorf("want all permissions of the policy, got %v, %v", got, err)
+	if got := f.load()[keyP].Needs; len(got) != 1 {
+		t.Errorf("want all permissions of the policy, got %v", got)
+	}
+	if f.save(c); len(f.load()[keyP].Needs) != 0 {
+		t.Errorf("want no needs after the same version was saved, got %v", f.load()[keyP].Needs)
 	}
 }
 
@@ -276,13 +279,16 @@ func TestHold(t *testing.T) {
 		}
 		f.Prune(nil)
 		f.Save(version("earlier", "u", "a"))
-		f.RetireIf("unknown", func(*Copy) bool { return true })
+		f.RetireIf("unknown", time.Time{}, func(*Copy) bool { return true })
 		f.Hold(true)
 		f.SetLeading(true)
 		slow, later := version("slow to load", "u", "a"), version("later", "u", "a")
 		slow.Seen, later.Seen = time.Now().Add(-time.Second), time.Now().Add(time.Second)
 		f.Save(slow)
 		f.Save(later)
+		want("later", "unknown")
+		before.save(version("revoked later", "u", "a"))
+		f.RetireIf("revoked later", later.Seen, func(*Copy) bool { return true })
 		want("later", "unknown")
 		f.Hold(false)
 		want("earlier", "later", "slow to load")
@@ -399,7 +405,7 @@ func largeCopy(t *testing.T) {
 	}
 }
 
-func TestLoadLeavesOutDamage(t *testing.T) {
+func TestListLeavesOutDamage(t *testing.T) {
 	damage := map[string]func(*v1.ConfigMap){
 		"module changed": func(cm *v1.ConfigMap) {
 			cm.BinaryData[source.ModuleFileGz] = source.Gzip([]byte("\x00asm\x01\x00\x00\x00x"))

@@ -145,7 +145,6 @@ func (c *Copy) configMaps(ctx context.Context, namespace, owner string, now time
 // large for one.
 func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, rest []*v1.ConfigMap) {
 	gz := source.QuickGzip(c.Module)
-	needs, _ := json.Marshal(c.Needs) // only strings
 	first := min(len(gz), maxConfigMapBytes-len(c.PolicyYAML))
 	cm := &v1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
@@ -159,7 +158,7 @@ func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, 
 				annotationName:      c.Name,
 				annotationModule:    c.ModuleDigest,
 				annotationPolicy:    source.Digest(c.PolicyYAML),
-				annotationNeeds:     string(needs),
+				annotationNeeds:     c.needsText(),
 				annotationSaved:     now.UTC().Format(time.RFC3339),
 			},
 		},
@@ -184,6 +183,11 @@ func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, 
 	}
 	cm.Annotations[annotationRest] = strings.Join(names, ",")
 	return cm, rest
+}
+
+func (c *Copy) needsText() string {
+	text, _ := json.Marshal(c.Needs) // only strings
+	return string(text)
 }
 
 // restOf are the names of the ConfigMaps with the rest of a copy's module. They are made

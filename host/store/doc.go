@@ -6,9 +6,9 @@
 //
 //	manager ── Save, Delete, Prune ──► wanted ──┐            ┌─ ConfigMaps last-good-*, previous-*, rest-*
 //	        ── SetStatus ────────────► wanted ──┤  workqueue ├─ ConfigMap berth-status
-//	        ◄─ Load ────────────────────────────┘  (leader)  └─ Events
+//	        ◄─ List, Read ──────────────────────┘  (leader)  └─ Events
 //
-// Everything but Load returns at once: it notes what is wanted, and Run writes
+// Methods that write return at once: they note what is wanted, and Run writes
 // it, as often as it takes. Only the leader writes; other replicas note the same
 // and catch up when they lead. A scheduler without a reachable API server, or
 // without the right to write, schedules on.

@@ -205,8 +205,8 @@ func (s *Store) SetLeading(leading bool) {
 	}
 }
 
-// Hold is for a process that leads before it knows what it has missed. Until Hold(false), the copies
-// of the documents that it has seen so far aren't written, none is pruned, and RetireIf waits.
+// Hold is for a process that leads before it knows what it has missed. Until Hold(false), no copy is
+// pruned, and Save and RetireIf wait if their documents were seen before now.
 func (s *Store) Hold(holding bool) {
 	l := s.lock()
 	defer s.mu.Unlock()
@@ -216,7 +216,7 @@ func (s *Store) Hold(holding bool) {
 
 func (s lockedStore) holds(key string) bool {
 	p := s.pending[key]
-	return s.holding && (p.asks() || p.copy != nil && !p.copy.Seen.After(s.heldSince))
+	return s.holding && (p.asks() && !p.seen.After(s.heldSince) || p.copy != nil && !p.copy.Seen.After(s.heldSince))
 }
 
 func (s lockedStore) queueCopies() {
