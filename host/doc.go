@@ -45,6 +45,7 @@
 //   - What no plugin can do: framework.go wraps the profiles, inflight.go, passover.go, released.go, wholegroup.go and nominations.go the queue,
 //     and requests.go the client. statuswrites.go writes statuses beside the attempts. recalls.go ends the wait of a pod whose requests or claims change.
 //     sieve.go asks the hints of all plugins without the queue's lock, and flood.go gives the events of each namespace a share of the time.
+//     podevents.go has namespaces take turns at the handler of pod events, and joins the waiting events of a pod.
 //     flush.go returns many pods whose wait is over in batches, and replay.go bounds the look at the events during a failed attempt.
 //     standin.go keeps the queue from going through a pending pod's long lists under that lock, and churn.go through a large group for each member.
 //     nominated.go lets attempts share the nominated pods, which the queue would copy for each. localstorage.go indexes volumes by node.

@@ -28,6 +28,7 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 	q := boundQueue(h, s.SchedulingQueue)
 	s.SchedulingQueue, s.NextEntity, q.groups = q, q.way.next, s.Cache
 	cutErrors(s, &h.cycles)
+	takeTurnsAtPodEvents(s, h.cycles.HasPolicies)
 	s.FailureHandler = q.way.writing(q.tidying(s.Cache, s.FailureHandler))
 	assumed := func(pod *v1.Pod) bool {
 		is, _ := s.Cache.IsAssumedPod(pod)

@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/kubernetes/pkg/scheduler"
+)
+
+// slowHandler takes 60 ms for a pod of the namespace "slow", and 50 µs for others. It wants each event to begin where the last one ended.
+type slowHandler struct {
+	*testing.T
+	known map[string]*v1.Pod
+	log   []string
+	at    map[string]time.Time // of each pod's last event
+	busy  atomic.Bool
+}
+
+func (h *slowHandler) OnAdd(pod any, _ bool) { h.take("add", nil, pod.(*v1.Pod)) }
+func (h *slowHandler) OnUpdate(a, b any)     { h.take("update", a.(*v1.Pod), b.(*v1.Pod)) }
+func (h *slowHandler) OnDelete(pod any) {
+	if _, missed := pod.(cache.DeletedFinalStateUnknown); missed {
+		h.take("missed", lastKnown(pod).(*v1.Pod), nil)
+		return
+	}
+	h.take("delete", pod.(*v1.Pod), nil)
+}
+
+func (h *slowHandler) take(what string, before, after *v1.Pod) {
+	if h.busy.Swap(true) {
+		h.Error("want one event at a time")
+	}
+	defer h.busy.Store(false)
+	pod := podEvent{before: before, after: after}.pod()
+	name := pod.Namespace + "/" + pod.Name
+	if h.known[name] != before {
+		h.Errorf("%s %s: want it to begin with %v, got %v", what, name, h.known[name], before)
+	}
+	if h.known[name] = after; after == nil {
+		delete(h.known, name)
+	}
+	h.log, h.at[name] = append(h.log, what+" "+name), time.Now()
+	if time.Sleep(50 * time.Microsecond); pod.Namespace == "slow" {
+		time.Sleep(60 * time.Millisecond)
+	}
+}
+
+// informed has the pods of an informer.
+type informed struct {
+	*podEvents
+	got     *slowHandler
+	pods    map[string]*v1.Pod
+	serial  int
+	without atomic.Bool // policies
+}
+
+func newInformed(t *testing.T) *informed {
+	x := &informed{got: &slowHandler{T: t, known: map[string]*v1.Pod{}, at: map[string]time.Time{}}, pods: map[string]*v1.Pod{}}
+	x.podEvents = &podEvents{handler: x.got, limited: func() bool { return !x.without.Load() }}
+	return x
+}
+
+// put creates or updates a pod.
+func (x *informed) put(name string, changes ...func(*v1.Pod)) {
+	x.serial++
+	namespace, own, _ := strings.Cut(name, "/")
+	old := x.pods[name]
+	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: own, UID: types.UID(strconv.Itoa(x.serial))}}
+	if old != nil {
+		pod = old.DeepCopy()
+	}
+	for _, change := range changes {
+		change(pod)
+	}
+	if x.pods[name] = pod; old == nil {
+		x.OnAdd(pod, false)
+	} else {
+		x.OnUpdate(old, pod)
+	}
+}
+
+func (x *informed) delete(name string, missed bool) {
+	if pod := x.pods[name]; pod != nil && missed {
+		x.OnDelete(cache.DeletedFinalStateUnknown{Obj: pod})
+	} else if pod != nil {
+		x.OnDelete(pod)
+	}
+	delete(x.pods, name)
+}
+
+// settle waits for all events, and forgets their log.
+func (x *informed) settle() (log []string) {
+	time.Sleep(time.Hour)
+	synctest.Wait()
+	if !maps.Equal(x.pods, x.got.known) {
+		x.got.Errorf("want the handler to know the %d newest pods, got %d others", len(x.pods), len(x.got.known))
+	}
+	if b := x.backlog.RLock(); !reflect.ValueOf(*b).IsZero() {
+		x.got.Errorf("want nothing kept, got %+v", *b)
+	}
+	x.backlog.RUnlock()
+	log, x.got.log = x.got.log, nil
+	return log
+}
+
+func onNode(p *v1.Pod)     { p.Spec.NodeName = "n" }
+func asNominee(p *v1.Pod)  { p.Status.NominatedNodeName += "n" }
+func withNewUID(p *v1.Pod) { p.UID += "'" }
+
+func asVictim(p *v1.Pod) {
+	p.DeletionTimestamp = &metav1.Time{}
+	p.Status.Conditions = []v1.PodCondition{{Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: v1.PodReasonPreemptionByScheduler}}
+}
+
+func larger(p *v1.Pod) {
+	p.Spec.Containers = append(p.Spec.Containers, v1.Container{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{v1.ResourceCPU: resource.MustParse("1")}}})
+}
+
+func TestPodEventsTakeTurns(t *testing.T) {
+	for _, pods := range []int{2, 1000} {
+		inBubble(t, fmt.Sprint(pods), func(t *testing.T) {
+			x := newInformed(t)
+			for i := range 3000 {
+				x.put(fmt.Sprint("slow/", i%pods))
+				time.Sleep(time.Millisecond)
+			}
+			begun := time.Now()
+			for i := range 1000 {
+				x.put(fmt.Sprint("other/", i))
+			}
+			if log := x.settle(); len(log) > 1000+pods+51 {
+				t.Errorf("want the waiting events of a pod to become one, got %d events", len(log))
+			}
+			if took := x.got.at["other/999"].Sub(begun); took > 200*time.Millisecond {
+				t.Errorf("want 1,000 new pods to wait for at most two slow events, got %s", took)
+			}
+		})
+	}
+}
+
+// Bindings come faster than they are handled. They delay a new pod no more than in kube-scheduler, and slow updates don't stop them.
+func TestUrgentPodEventsShareTime(t *testing.T) {
+	inBubble(t, "a new pod", func(t *testing.T) {
+		x, begun := newInformed(t), time.Now()
+		for i := range 1000 {
+			if x.put(fmt.Sprint("slow/", i), onNode); i == 3 {
+				x.put("other/new")
+			}
+			x.put("slow/patched")
+			time.Sleep(10 * time.Millisecond)
+		}
+		if x.settle(); x.got.at["other/new"].Sub(begun) > time.Second {
+			t.Errorf("want it to wait only for earlier bindings, got %s", x.got.at["other/new"].Sub(begun))
+		}
+	})
+	inBubble(t, "a binding", func(t *testing.T) {
+		x, begun := newInformed(t), time.Now()
+		for i := range 1000 {
+			x.put(fmt.Sprint("slow/", i))
+		}
+		for i := range 1000 {
+			x.put(fmt.Sprint("other/", i), onNode)
+		}
+		if x.settle(); x.got.at["other/999"].Sub(begun) > 200*time.Millisecond {
+			t.Errorf("want 1,000 bindings to wait for at most two slow events, got %s", x.got.at["other/999"].Sub(begun))
+		}
+	})
+}
+
+func TestOrderOfPodEvents(t *testing.T) {
+	const first, last = "add slow/first", "add other/new"
+	for name, c := range map[string]struct {
+		do   func(*informed)
+		want []string
+	}{
+		"patched":       {func(x *informed) { x.put("slow/a"); x.put("slow/a") }, []string{last, "update slow/a"}},
+		"bound":         {func(x *informed) { x.put("slow/a"); x.put("slow/a", onNode) }, []string{"update slow/a", last}},
+		"nominated":     {func(x *informed) { x.put("slow/a", asNominee) }, []string{"update slow/a", last}},
+		"resized":       {func(x *informed) { x.put("slow/a", larger) }, []string{"update slow/a", last}},
+		"replaced":      {func(x *informed) { x.put("slow/a", withNewUID) }, []string{"update slow/a", last}},
+		"deleted":       {func(x *informed) { x.put("slow/a"); x.delete("slow/a", false) }, []string{"delete slow/a", last}},
+		"missed":        {func(x *informed) { x.delete("slow/a", true) }, []string{"missed slow/a", last}},
+		"came and went": {func(x *informed) { x.put("slow/c"); x.delete("slow/c", false) }, []string{last}},
+		"came placed":   {func(x *informed) { x.put("slow/c"); x.put("slow/c", onNode) }, []string{"add slow/c", last}},
+		"preempted":     {func(x *informed) { x.put("slow/a"); x.put("slow/b", asVictim) }, []string{last, "update slow/b", "update slow/a"}},
+		"no policies":   {func(x *informed) { x.without.Store(true); x.put("slow/a") }, []string{last, "update slow/a"}},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			x := newInformed(t)
+			x.put("slow/a")
+			x.put("slow/b", onNode)
+			x.settle()
+			x.put("slow/first")
+			synctest.Wait()
+			c.do(x)
+			x.put("other/new")
+			if diff := cmp.Diff(slices.Concat([]string{first}, c.want), x.settle()); diff != "" {
+				t.Errorf("-want +got:\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestPodEventsWithoutPolicies(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		x := newInformed(t)
+		x.without.Store(true)
+		x.put("slow/a")
+		if x.put("slow/a"); len(x.got.log) != 2 {
+			t.Errorf("want each event handled at once, got %v", x.got.log)
+		}
+	})
+}
+
+func TestAnyPodEvents(t *testing.T) {
+	changes := []func(*v1.Pod){onNode, asNominee, withNewUID, asVictim, larger}
+	for seed := range uint64(200) {
+		synctest.Test(t, func(t *testing.T) {
+			x, r := newInformed(t), rand.New(rand.NewPCG(seed, 0))
+			for range 200 {
+				name := fmt.Sprint([]string{"slow", "a", "b"}[r.IntN(3)], "/", r.IntN(4))
+				switch n := r.IntN(20); {
+				case n < len(changes):
+					x.put(name, changes[n])
+				case n < 9:
+					x.delete(name, n == 8)
+				case n < 12:
+					time.Sleep(time.Duration(r.IntN(100)) * time.Millisecond)
+				case n == 12:
+					x.without.Store(r.IntN(3) == 0)
+				default:
+					x.put(name)
+				}
+			}
+			x.settle()
+		})
+	}
+}
+
+func TestPodEventsOfScheduler(t *testing.T) {
+	client := fake.NewClientset()
+	s, err := scheduler.New(t.Context(), client, scheduler.NewInformerFactory(client, 0, nil), nil, func(string) events.EventRecorderLogger { return &events.FakeRecorder{} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	h, _, _ := testHost()
+	Wrap(h, s)
+	first := fieldOf(reflect.ValueOf(s), "registeredHandlers").Index(0).Elem()
+	valueOf[*podEvents](fieldOf(first, "handler")).OnAdd(&v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", UID: "p"}, Spec: v1.PodSpec{NodeName: "n"}}, true)
+	if n, err := s.Cache.PodCount(); n != 1 || err != nil {
+		t.Errorf("want the pod in the scheduler's cache, got %d pods, %v", n, err)
+	}
+}
