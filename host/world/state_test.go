@@ -37,7 +37,7 @@ func TestState(t *testing.T) {
 	get := func(key string, after time.Duration) string { return string(s.get("p", key, start.Add(after))) }
 
 	version := func() uint64 {
-		if k := s.by["p"]; k != nil {
+		if k := s.of("p"); k != nil {
 			return k.version
 		}
 		return 0
@@ -58,12 +58,12 @@ func TestState(t *testing.T) {
 	if !put("a", "", 0, 2*time.Hour) || get("a", 0) != "" {
 		t.Error("want a forgotten")
 	}
-	if k := s.by["p"]; len(k.keys) != 0 || k.bytes != 0 || version() != before+2 {
+	if k := s.of("p"); len(k.keys) != 0 || k.bytes != 0 || version() != before+2 {
 		t.Errorf("want nothing left and two changes more, got %+v", k)
 	}
 	s.Drop("p")
 	s.Drop("p")
-	if len(s.by) != 0 {
+	if s.of("p") != nil {
 		t.Error("want the policy forgotten")
 	}
 }
@@ -158,11 +158,22 @@ func TestStateEnds(t *testing.T) {
 	s.Drop("p")
 }
 
+// With one lock for all, this test would hang.
+func TestStatesLockedApart(t *testing.T) {
+	s, now := &policyState{}, time.Now()
+	for _, policy := range []string{"busy", "other"} {
+		if _, err := s.Put(policy, "k", []byte("v"), 0, now, 100); err != nil || string(s.get(policy, "k", now)) != "v" {
+			t.Errorf("%s: want the value kept, got %v", policy, err)
+		}
+		s.of(policy).mu.Lock()
+	}
+}
+
 func (s *policyState) checkEnds(t *testing.T) {
 	t.Helper()
-	s.mu.Lock() // timers run, too
-	defer s.mu.Unlock()
-	for _, k := range s.by {
+	if k := s.of("p"); k != nil {
+		k.mu.Lock() // timers run, too
+		defer k.mu.Unlock()
 		expiring := 0
 		for key, v := range k.keys {
 			if v.expires.IsZero() {
