@@ -213,7 +213,11 @@ func (f *wrapped) RunPostFilterPlugins(ctx context.Context, state fwk.CycleState
 	result, status := f.Framework.RunPostFilterPlugins(ctx, state, pod, nodes)
 	if cs := run.StateOf(state); cs != nil {
 		cs.Statuses = nil // each idle policy keeps its last cycle
-		f.queue.desk.Doubt(pod, !status.IsSuccess() && cs.Unsettled())
+		var unsettled string
+		if !status.IsSuccess() {
+			unsettled = cs.Unsettled()
+		}
+		f.queue.desk.Doubt(pod, unsettled)
 	}
 	status = f.claims.freeDevices(ctx, state, pod, nodes, status)
 	if status.Code() == fwk.Error {

@@ -127,7 +127,7 @@ func (d *Desk) TurnedDown(c *run.Cycle, cp *run.CyclePolicy) {
 		case d.outdated(c, cp):
 			again = append(again, pod)
 		case !InGroup(pod) && d.Hearings.changedSince(cp.Entry.Name, c.Now): // its hearing may be over; groups return anyway
-			d.Waker.wakeInTurn([]*v1.Pod{pod})
+			d.Waker.wakeInTurn(cp.Entry.Name, []*v1.Pod{pod})
 		}
 	}
 	if len(again) > 0 {

@@ -344,7 +344,7 @@ func (d *Desk) decide(of sender, r *hearing, s *speaker) {
 	slices.SortStableFunc(helped, byPriority) // the scheduler begins with the first that are back
 	s.leave()
 	d.TryAgain(of.policy, helped)
-	d.Waker.wakeInTurn(unsure)
+	d.Waker.wakeInTurn(of.policy, unsure)
 }
 
 // miss joins a hearing whose time is over with the policy's other such ones. Each of hundreds of senders would else

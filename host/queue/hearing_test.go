@@ -280,7 +280,7 @@ func TestTurnKeepsBackoff(t *testing.T) {
 		pod := hosttest.Pod("large")
 		pod.Spec.Tolerations = make([]v1.Toleration, run.HeavyEntries+1)
 		h.desk.Rejections.Add(pod, &run.Entry{Name: "p"})
-		h.desk.Waker.wakeInTurn([]*v1.Pod{pod})
+		h.desk.Waker.wakeInTurn("p", []*v1.Pod{pod})
 		go h.desk.Waker.Run(t.Context())
 		time.Sleep(time.Minute)
 		synctest.Wait()

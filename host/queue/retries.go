@@ -64,16 +64,16 @@ func (d *Desk) Passed(r *Retries, uid types.UID) {
 // the queue is quicker by itself.
 const doubtBase = 10 * time.Second
 
-// Doubt is called after a lone pod has found no node, with run.Cycle.Unsettled. One namespace can unsettle
+// Doubt is called after a lone pod has found no node, with the policy of run.Cycle.Unsettled. One namespace can unsettle
 // the rejections of all pods, so they take turns.
-func (d *Desk) Doubt(pod *v1.Pod, unsettled bool) {
-	if !unsettled {
+func (d *Desk) Doubt(pod *v1.Pod, policy string) {
+	if policy == "" {
 		d.doubts.Forget(pod.UID)
 		return
 	}
 	if wait := pace.Backoff(doubtBase, longestSpaced, d.doubts.count(pod.UID)); wait < longestSpaced {
 		named := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, UID: pod.UID}} // the timer may outlast the pod
-		time.AfterFunc(wait, func() { d.Waker.wakeInTurn([]*v1.Pod{named}) })
+		time.AfterFunc(wait, func() { d.Waker.wakeInTurn(policy, []*v1.Pod{named}) })
 	}
 }
 

@@ -29,9 +29,9 @@ func TestDoubt(t *testing.T) {
 		d, pod := &Desk{}, hosttest.Pod("p")
 		d.Waker = newWaker(d)
 		for i, c := range []struct {
-			unsettled bool
+			unsettled string
 			want      time.Duration
-		}{{true, 10}, {false, 0}, {true, 10}, {true, 20}, {true, 40}, {true, 80}, {true, 160}, {true, 0}} {
+		}{{"p", 10}, {"", 0}, {"p", 10}, {"p", 20}, {"p", 40}, {"p", 80}, {"p", 160}, {"p", 0}} {
 			var got time.Duration
 			begun := time.Now()
 			d.Doubt(pod, c.unsettled)

@@ -34,12 +34,39 @@ func TestTurnsOfNamespaces(t *testing.T) {
 			h.desk.Rejections.Gate(p, &run.Entry{Name: "p"})
 		}
 		go h.desk.Waker.Run(t.Context())
-		h.desk.Waker.wakeInTurn(pods)
+		h.desk.Waker.wakeInTurn("p", pods)
 		h.desk.Rejections.Drop(pods[1].UID)
 		time.Sleep(3 * time.Second / EarlySecond)
 		synctest.Wait()
 		if got, want := sets.New(handle.Activated()...), sets.New("evil/0", "default/victim", "evil/2"); !got.Equal(want) {
 			t.Errorf("want %v woken, got %v", sets.List(want), sets.List(got))
+		}
+	})
+}
+
+// Nor does it wait for the pods of a policy whose hints fail, in its own namespace or in many others.
+func TestTurnsOfPolicies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, handle := testHost()
+		victim, pods := hosttest.Pod("victim"), podsOf("default", 1000)
+		for i := range 500 {
+			pods = append(pods, podsOf(fmt.Sprint("team-", i), 1)...)
+		}
+		for _, p := range pods {
+			h.desk.Rejections.Gate(p, &run.Entry{Name: "evil"})
+		}
+		h.desk.Rejections.Gate(victim, &run.Entry{Name: "honest"})
+		go h.desk.Waker.Run(t.Context())
+		h.desk.Waker.wakeInTurn("evil", append(pods, victim))
+		h.desk.Waker.wakeInTurn("honest", []*v1.Pod{victim})
+		time.Sleep(2 * time.Second / EarlySecond)
+		synctest.Wait()
+		if got, want := sets.New(handle.Activated()...), sets.New("default/0", "default/victim"); !got.Equal(want) {
+			t.Errorf("want %v woken, got %v", sets.List(want), sets.List(got))
+		}
+		time.Sleep(time.Hour)
+		if synctest.Wait(); len(h.desk.Waker.Agenda.lines) > 0 {
+			t.Errorf("want no line left, got %d", len(h.desk.Waker.Agenda.lines))
 		}
 	})
 }
@@ -217,8 +244,8 @@ func TestMissedHearings(t *testing.T) {
 			time.Sleep(HearingMost + 2*missedDelay)
 			synctest.Wait()
 			runtime.ReadMemStats(&after)
-			if bytes = after.TotalAlloc - before.TotalAlloc; len(h.desk.Waker.Agenda.inLine) != len(pods) {
-				t.Errorf("want all pods in line, got %d", len(h.desk.Waker.Agenda.inLine))
+			if bytes = after.TotalAlloc - before.TotalAlloc; len(h.desk.Waker.Agenda.lines["p"].has) != len(pods) {
+				t.Errorf("want all pods in line, got %d", len(h.desk.Waker.Agenda.lines["p"].has))
 			}
 		})
 		return bytes

@@ -12,6 +12,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/berth-scheduler/berth/host/pace"
 )
@@ -50,11 +51,17 @@ type waker struct {
 type agenda struct {
 	Pods     map[types.UID]duePod
 	policies map[string]*duePolicy
-	next     time.Time // when run looks again; zero is never
-	turn     time.Time // of the next pod in line; zero without any
-	line     pace.Line[types.UID]
-	inLine   map[types.UID]bool
+	next     time.Time                 // when run looks again; zero is never
+	turn     time.Time                 // of the next pod in line; zero without any
+	turns    pace.Line[string]         // a policy's name for each pod in its line
+	lines    map[string]*wakeLine      // by policy
 	spaced   map[appointment]time.Time // that WakeSpaced has given away, and when they are over
+}
+
+// wakeLine has the pods that are woken in turn for one policy's sake, by namespace.
+type wakeLine struct {
+	pace.Line[types.UID]
+	has sets.Set[types.UID]
 }
 
 // appointment is a span of wakeSpace for one pod of a namespace.
@@ -94,7 +101,7 @@ func newWaker(d *Desk) *waker {
 		},
 		find:   d.findPending,
 		kick:   make(chan struct{}, 1),
-		Agenda: agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, inLine: map[types.UID]bool{}, spaced: map[appointment]time.Time{}},
+		Agenda: agenda{Pods: map[types.UID]duePod{}, policies: map[string]*duePolicy{}, lines: map[string]*wakeLine{}, spaced: map[appointment]time.Time{}},
 	}
 }
 
@@ -134,16 +141,22 @@ func (w *waker) wakePods(d time.Duration, pods ...*v1.Pod) {
 }
 
 // wakeInTurn wakes pods one after the other, EarlySecond a second, whoever has them woken so.
-// Namespaces take turns.
-func (w *waker) wakeInTurn(pods []*v1.Pod) {
+// Policies take turns, and for each policy its namespaces.
+func (w *waker) wakeInTurn(policy string, pods []*v1.Pod) {
 	if len(pods) == 0 {
 		return
 	}
 	w.plan(func(a *agenda) time.Time {
+		l := a.lines[policy]
+		if l == nil {
+			l = &wakeLine{has: sets.New[types.UID]()}
+			a.lines[policy] = l
+		}
 		for _, p := range pods {
-			if !a.inLine[p.UID] {
-				a.inLine[p.UID] = true
-				a.line.Put(p.Namespace, p.UID)
+			if !l.has.Has(p.UID) {
+				l.has.Insert(p.UID)
+				l.Put(p.Namespace, p.UID)
+				a.turns.Put(policy, policy)
 			}
 		}
 		a.turn = earliest(a.turn, time.Now().Add(time.Second/EarlySecond))
@@ -154,10 +167,17 @@ func (w *waker) wakeInTurn(pods []*v1.Pod) {
 // takeTurn takes the next pod in line that still waits, if it is time for one.
 func (a *agenda) takeTurn(now time.Time, waiting func(types.UID) *v1.Pod) *v1.Pod {
 	for isDue(a.turn, now) {
-		uid, ok := a.line.Take()
-		if delete(a.inLine, uid); !ok {
+		policy, ok := a.turns.Take()
+		if !ok {
 			a.turn = time.Time{}
-		} else if pod := waiting(uid); pod != nil {
+			break
+		}
+		l := a.lines[policy]
+		uid, _ := l.Take()
+		if len(l.has.Delete(uid)) == 0 {
+			delete(a.lines, policy)
+		}
+		if pod := waiting(uid); pod != nil {
 			a.turn = now.Add(time.Second / EarlySecond)
 			return pod
 		}

@@ -26,11 +26,15 @@ func (cp *CyclePolicy) noteFailure(p abi.Point, f *guest.Fault, ignored bool) {
 }
 
 // Unsettled ends an attempt that found no room. The policies that have failed count as rejecting the pod, so their updates wake it.
-func (c *Cycle) Unsettled() (is bool) {
+// It returns the first policy with an unsettled answer, "" if there is none.
+func (c *Cycle) Unsettled() (policy string) {
 	for _, cp := range c.Policies {
-		if is = is || cp.unsettled.Load(); cp.unsettled.Load() || cp.faulted.Load() {
+		if policy == "" && cp.unsettled.Load() {
+			policy = cp.Entry.Name
+		}
+		if cp.unsettled.Load() || cp.faulted.Load() {
 			c.Cycles.Refused(c, cp)
 		}
 	}
-	return is
+	return policy
 }

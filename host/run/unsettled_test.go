@@ -34,7 +34,7 @@ func TestUnsettled(t *testing.T) {
 		x.host.cycles.Refused = func(*Cycle, *CyclePolicy) { noted = true }
 		cs := x.host.cycles.Begin(framework.NewCycleState(), "berth", pod, nodes)
 		c.happens(cs.Policies[0])
-		if retried := cs.Unsettled(); retried != c.retried || noted != c.noted {
+		if retried := cs.Unsettled() != ""; retried != c.retried || noted != c.noted {
 			t.Errorf("%s: want the pod tried again %t and noted %t, got %t and %t", name, c.retried, c.noted, retried, noted)
 		}
 	}
