@@ -48,16 +48,18 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 	if good == nil && problem == nil {
 		return nil, err
 	}
-	if problem == nil {
+	rules := m.policies.RLock().known[d.Key].rules
+	m.policies.RUnlock()
+	if problem == nil && (!good.Retired || forbidsCopy(rules, good) == nil) { // or each retry would read it again
 		good, problem = m.store.Read(m.Ctx, d.Key)
 	}
 	var v *run.Version
 	if problem == nil {
-		rules := m.policies.RLock().known[d.Key].rules
-		m.policies.RUnlock()
 		if why := forbidsCopy(rules, good); why != nil {
-			m.forgetCopy(d.Key, d.UID) // or each retry would read it again
-			m.boundCopy(d, rules)      // a takeover may have abandoned what Set asked for
+			if !good.Retired { // a takeover may have abandoned what Set asked for
+				m.boundCopy(d, rules)
+				m.listRetired(*good)
+			}
 			return nil, notAllowed(err, why, good.ModuleDigest)
 		}
 		if good.Retired {
@@ -103,6 +105,16 @@ func (m *Manager) forgetCopy(key string, uid types.UID) {
 	defer m.copies.Unlock()
 	copies := m.copies.Lock()
 	*copies = slices.DeleteFunc(slices.Clone(*copies), func(c store.Copy) bool { return c.Key == key && (uid == "" || c.UID == uid) })
+}
+
+// listRetired replaces a copy among those that were listed.
+func (m *Manager) listRetired(c store.Copy) {
+	defer m.copies.Unlock()
+	copies := m.copies.Lock()
+	if i := slices.IndexFunc(*copies, func(old store.Copy) bool { return old.Key == c.Key }); i >= 0 {
+		c.Module, c.Retired, *copies = nil, true, slices.Clone(*copies)
+		(*copies)[i] = c
+	}
 }
 
 // boundCopy has the rules hold for the stored copy of a document's policy, whoever stored it and whatever is being loaded.

@@ -56,10 +56,12 @@ func TestRevocationStoredBeforeLoading(t *testing.T) {
 				return
 			}
 			s, broken := m.peek().add(&d), errors.New("broken")
-			if v, err := m.lastGood(&d, broken); v != nil || !strings.Contains(err.Error(), c.why) {
-				t.Errorf("%s: want no version because of %q, got %v", name, c.why, err)
+			for try := range 2 {
+				if v, err := m.lastGood(&d, broken); v != nil || !strings.Contains(err.Error(), c.why) {
+					t.Errorf("%s, try %d: want no version because of %q, got %v", name, try, c.why, err)
+				}
 			}
-			if again, _ := m.storedCopy(&d); again != nil {
+			if listed, _ := m.storedCopy(&d); !listed.Retired {
 				t.Errorf("%s: want no retry to read the copy", name)
 			}
 			s.rules, m.copies = nil, locked.Value[[]store.Copy]{} // a restart with a policy.yaml that can't be read
