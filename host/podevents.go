@@ -3,15 +3,18 @@
 package host
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
+	resourcehelper "k8s.io/component-helpers/resource"
 	"k8s.io/kubernetes/pkg/scheduler"
-	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
+	"k8s.io/utils/ptr"
 
 	"github.com/berth-scheduler/berth/host/locked"
 )
@@ -90,8 +93,8 @@ func (p *podEvents) work() {
 // podEvent has no before for a new pod, and no after for a deleted one.
 type podEvent struct {
 	before, after *v1.Pod
-	missed        bool // the deletion, so before may be out of date
-	behind        int  // so many urgent events came before it
+	missed        bool // the watch missed the deletion, so before may be out of date
+	behind        int  // the number of urgent events that must be handled first
 }
 
 func (e podEvent) pod() *v1.Pod {
@@ -114,14 +117,33 @@ func (e podEvent) tell(h cache.ResourceEventHandler) {
 	}
 }
 
-// urgent says whether an event changes a node's room. Any other one is late only as if its tenant had sent it late.
+// urgent says whether an event changes a node's room. A pod that begins to terminate ends its wait at Permit,
+// or its preemptor's search for victims.
 func (e podEvent) urgent() bool {
 	before, after := e.before, e.after
 	if before == nil || after == nil {
 		return after == nil || after.Spec.NodeName != ""
 	}
 	return before.UID != after.UID || before.Spec.NodeName != after.Spec.NodeName ||
-		before.Status.NominatedNodeName != after.Status.NominatedNodeName || !sameRequests(&before.Spec, &after.Spec)
+		before.Status.NominatedNodeName != after.Status.NominatedNodeName || before.DeletionTimestamp == nil && after.DeletionTimestamp != nil ||
+		!sameRequests(&before.Spec, &after.Spec) || resizedByKubelet(before, after)
+}
+
+// resizedByKubelet leaves out a container's first report, which repeats its requests.
+func resizedByKubelet(before, after *v1.Pod) bool {
+	a, b := reportedRequests(&before.Status), reportedRequests(&after.Status)
+	same := func(a, b v1.ResourceList) bool {
+		return a == nil || b == nil || maps.EqualFunc(a, b, resource.Quantity.Equal)
+	}
+	return len(a) == len(b) && !slices.EqualFunc(a, b, same) || resourcehelper.IsPodResizeInfeasible(before) != resourcehelper.IsPodResizeInfeasible(after)
+}
+
+func reportedRequests(s *v1.PodStatus) []v1.ResourceList {
+	all := []v1.ResourceList{s.AllocatedResources, ptr.Deref(s.Resources, v1.ResourceRequirements{}).Requests}
+	for _, c := range slices.Concat(s.InitContainerStatuses, s.ContainerStatuses) {
+		all = append(all, c.AllocatedResources, ptr.Deref(c.Resources, v1.ResourceRequirements{}).Requests)
+	}
+	return all
 }
 
 // podBacklog has the events that the handler hasn't got yet.
@@ -129,7 +151,7 @@ type podBacklog struct {
 	working bool
 	urgent  []podEvent
 	told    int                    // urgent events so far
-	lead    time.Duration          // that the lines have taken more than urgent events
+	lead    time.Duration          // time that is owed to urgent events
 	waiting map[types.UID]podEvent // the others
 	lines   map[string]*podLine    // by namespace
 	round   []string               // these namespaces; the first one has its turn
@@ -143,25 +165,23 @@ type podLine struct {
 
 func (b *podBacklog) add(e podEvent) {
 	uid := e.pod().UID
-	preempted := e.before != nil && e.after != nil && !preemption.PodTerminatingByPreemption(e.before) && preemption.PodTerminatingByPreemption(e.after)
 	earlier, waits := b.waiting[uid]
 	if e.behind = b.told + len(b.urgent); waits {
 		delete(b.waiting, uid)
-		e.before, e.behind = earlier.before, earlier.behind // before is the last version that the handler knows
+		if e.after != nil && len(e.after.Spec.SchedulingGates) == len(earlier.after.Spec.SchedulingGates) { // an ungated pod is like a new one
+			e.behind = earlier.behind
+		}
+		e.before = earlier.before // the last version that the handler knows
 	}
-	if e.pod() == nil { // it came and went
-		return
-	}
-	if e.urgent() || uid != e.after.UID {
+	switch {
+	case e.pod() == nil: // it came and went
+	case e.urgent() || uid != e.after.UID: // a new pod can be replaced while it waits
 		b.urgent = append(b.urgent, e)
-		return
-	}
-	l := b.line(e.after.Namespace)
-	switch b.waiting[uid] = e; {
-	case preempted: // its preemptor would look for victims again
-		l.pods = slices.Insert(l.pods, 0, uid)
-	case !waits:
-		l.pods = append(l.pods, uid)
+	case waits:
+		b.waiting[uid] = e
+	default:
+		l := b.line(e.after.Namespace)
+		b.waiting[uid], l.pods = e, append(l.pods, uid)
 	}
 }
 

@@ -125,10 +125,19 @@ func (x *informed) settle() (log []string) {
 func onNode(p *v1.Pod)     { p.Spec.NodeName = "n" }
 func asNominee(p *v1.Pod)  { p.Status.NominatedNodeName += "n" }
 func withNewUID(p *v1.Pod) { p.UID += "'" }
+func ending(p *v1.Pod)     { p.DeletionTimestamp = &metav1.Time{} }
+func withGate(p *v1.Pod)   { p.Spec.SchedulingGates = []v1.PodSchedulingGate{{Name: "g"}} }
+func noGate(p *v1.Pod)     { p.Spec.SchedulingGates = nil }
 
-func asVictim(p *v1.Pod) {
-	p.DeletionTimestamp = &metav1.Time{}
-	p.Status.Conditions = []v1.PodCondition{{Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: v1.PodReasonPreemptionByScheduler}}
+func infeasible(p *v1.Pod) {
+	p.Status.Conditions = []v1.PodCondition{{Type: v1.PodResizePending, Reason: v1.PodReasonInfeasible}}
+}
+
+// reported is a kubelet's report.
+func reported(cpus string) func(*v1.Pod) {
+	return func(p *v1.Pod) {
+		p.Status.ContainerStatuses = []v1.ContainerStatus{{AllocatedResources: v1.ResourceList{v1.ResourceCPU: resource.MustParse(cpus)}}}
+	}
 }
 
 func larger(p *v1.Pod) {
@@ -201,13 +210,20 @@ func TestOrderOfPodEvents(t *testing.T) {
 		"missed":        {func(x *informed) { x.delete("slow/a", true) }, []string{"missed slow/a", last}},
 		"came and went": {func(x *informed) { x.put("slow/c"); x.delete("slow/c", false) }, []string{last}},
 		"came placed":   {func(x *informed) { x.put("slow/c"); x.put("slow/c", onNode) }, []string{"add slow/c", last}},
-		"preempted":     {func(x *informed) { x.put("slow/a"); x.put("slow/b", asVictim) }, []string{last, "update slow/b", "update slow/a"}},
-		"no policies":   {func(x *informed) { x.without.Store(true); x.put("slow/a") }, []string{last, "update slow/a"}},
+		"terminating":   {func(x *informed) { x.put("slow/a", ending); x.put("slow/a") }, []string{"update slow/a", last, "update slow/a"}},
+		"started":       {func(x *informed) { x.put("slow/a", reported("1")) }, []string{last, "update slow/a"}},
+		"resize done":   {func(x *informed) { x.put("slow/b", reported("1")) }, []string{"update slow/b", last}},
+		"no resize":     {func(x *informed) { x.put("slow/b", infeasible) }, []string{"update slow/b", last}},
+		"ungated": {
+			func(x *informed) { x.put("other/g", withGate); x.put("slow/a", onNode); x.put("other/g", noGate) },
+			[]string{"update slow/a", "add other/g", last},
+		},
+		"no policies": {func(x *informed) { x.without.Store(true); x.put("slow/a") }, []string{last, "update slow/a"}},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			x := newInformed(t)
 			x.put("slow/a")
-			x.put("slow/b", onNode)
+			x.put("slow/b", onNode, reported("8"))
 			x.settle()
 			x.put("slow/first")
 			synctest.Wait()
@@ -232,20 +248,20 @@ func TestPodEventsWithoutPolicies(t *testing.T) {
 }
 
 func TestAnyPodEvents(t *testing.T) {
-	changes := []func(*v1.Pod){onNode, asNominee, withNewUID, asVictim, larger}
+	changes := []func(*v1.Pod){onNode, asNominee, withNewUID, ending, larger, withGate, noGate}
 	for seed := range uint64(200) {
 		synctest.Test(t, func(t *testing.T) {
 			x, r := newInformed(t), rand.New(rand.NewPCG(seed, 0))
 			for range 200 {
 				name := fmt.Sprint([]string{"slow", "a", "b"}[r.IntN(3)], "/", r.IntN(4))
-				switch n := r.IntN(20); {
+				switch n := r.IntN(22); {
 				case n < len(changes):
 					x.put(name, changes[n])
-				case n < 9:
-					x.delete(name, n == 8)
-				case n < 12:
+				case n < 11:
+					x.delete(name, n == 10)
+				case n < 14:
 					time.Sleep(time.Duration(r.IntN(100)) * time.Millisecond)
-				case n == 12:
+				case n == 14:
 					x.without.Store(r.IntN(3) == 0)
 				default:
 					x.put(name)
