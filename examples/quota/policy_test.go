@@ -393,6 +393,26 @@ func TestOtherResourceLent(t *testing.T) {
 	}
 }
 
+// The least important pod has cores of its minimum and a byte of a loan. It may not be evicted for its cores, but others may.
+func TestTinyLoanShieldsNobody(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{
+		"evil": {"min": map[string]any{"cpu": "2", "memory": "0"}},
+		"blue": {"min": map[string]any{"cpu": "0", "memory": "0"}},
+		"red":  {"min": map[string]any{"cpu": "4", "memory": "1000"}},
+	})
+	blue := pods("blue", 2)
+	for _, p := range blue {
+		p.Priority(1).Request("memory", 500)
+	}
+	decoys := []*berthtest.PodBuilder{pod("evil", "x").Request("memory", 1), pod("evil", "y").Request("memory", 1)}
+	for _, n := range []*berthtest.NodeBuilder{node("n", decoys, blue), node("n", blue, decoys)} {
+		got := preempt(h, pod("red", "new").Request("cpu", 2000).Request("memory", 500), n.Allocatable("memory", 1002))
+		if want := []string{"uid-blue-a", "uid-blue-b"}; !slices.Equal(want, slices.Sorted(slices.Values(got.Victims))) {
+			t.Errorf("want the victims %v, got %v (%v)", want, got.Victims, got.Verdict)
+		}
+	}
+}
+
 // What a terminating pod frees isn't lacking.
 func TestLeavingFrees(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "evil2": spec("0", "1"), "blue": spec("0", "")})

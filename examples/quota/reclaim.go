@@ -72,7 +72,7 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 	for i := range u.quotas { // a clone for each node would fill the memory
 		copy(s.loans.quotas[i].amounts, u.quotas[i].amounts)
 	}
-	lack := s.lackOn(node, u.quotas[u.own], pod, s.claimed[node.Name()])
+	name, lack := string([]byte(node.Name())), s.lackOn(node, u.quotas[u.own], pod, s.claimed[node.Name()])
 	victims, status := c.ReclaimVictims(node, func(other berth.NodePod) bool {
 		var lent []berth.ID
 		leaving := other.Terminating()
@@ -97,7 +97,12 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 		}
 		return eligible
 	})
-	return victims, status == nil && lack.justifies(victims)
+	if status == nil && !lack.justifies(victims) { // or a pod with a tiny loan would shield the node's other borrowers
+		lack.narrow()
+		node, _ = c.Node(name)
+		victims, status = c.ReclaimVictims(node, func(other berth.NodePod) bool { return lack.pods[other.UID()].amounts != nil })
+	}
+	return victims, status == nil
 }
 
 // among says whether a pod is one of the victims.
@@ -229,6 +234,7 @@ type lack struct {
 	own   quota
 	short map[berth.ID]float64 // huge requests would overflow an integer
 	pods  map[string]freed     // by UID
+	order []string             // their UIDs
 }
 
 // freed is what the eviction of a pod frees. The node is gone after a trial, so that is noted first.
@@ -238,7 +244,7 @@ type freed struct {
 }
 
 func (p *elastic) lackOn(node berth.Node, own quota, pod berth.Pod, claims []*claim) *lack {
-	l := &lack{own, map[berth.ID]float64{}, map[string]freed{}}
+	l := &lack{own: own, short: map[berth.ID]float64{}, pods: map[string]freed{}}
 	for _, a := range own.amounts {
 		l.short[a.resource] = float64(pod.Resource(a.resource).Request()) - float64(node.Resource(a.resource).Free())
 		if p.isDivided(a.resource) {
@@ -259,28 +265,49 @@ func (l *lack) note(other berth.NodePod, lent []berth.ID, leaving bool) {
 	for i, a := range l.own.amounts {
 		f.amounts[i] = float64(uint64(other.Requests().Get(a.resource))) // one below 0 has overflowed
 	}
-	l.pods[string([]byte(other.UID()))] = f
+	uid := string([]byte(other.UID()))
+	l.pods[uid], l.order = f, append(l.order, uid)
 }
 
 // justifies says whether each borrower among the victims has something that the node lacks even without
 // the other victims. A quota gives no right to evict for a host port or an anti-affinity. A divided resource always lacks.
 func (l *lack) justifies(victims []berth.Victim) bool {
+	gone := make([]float64, len(l.own.amounts))
 	for _, v := range victims {
 		for i, amount := range l.pods[v.UID].amounts {
-			l.short[l.own.amounts[i].resource] -= amount
+			gone[i] += amount
 		}
 	}
-	for _, v := range victims {
-		f := l.pods[v.UID]
-		needed := f.lent == nil
+	return !slices.ContainsFunc(victims, func(v berth.Victim) bool { return !l.needs(l.pods[v.UID], gone) })
+}
+
+// needs says whether a pod may be among victims that together free gone.
+func (l *lack) needs(f freed, gone []float64) bool {
+	for i, a := range l.own.amounts {
+		if slices.Contains(f.lent, a.resource) && l.short[a.resource] > gone[i]-f.amounts[i] {
+			return true
+		}
+	}
+	return f.lent == nil
+}
+
+// narrow keeps just enough borrowers that their loans make up for the lack. Any of these may be evicted.
+func (l *lack) narrow() {
+	gone := make([]float64, len(l.own.amounts))
+	count := func(f freed, sign float64) {
 		for i, a := range l.own.amounts {
-			for _, resource := range f.lent {
-				needed = needed || resource == a.resource && l.short[resource]+f.amounts[i] > 0
+			if f.lent == nil || slices.Contains(f.lent, a.resource) {
+				gone[i] += sign * f.amounts[i]
 			}
 		}
-		if !needed {
-			return false
+	}
+	for _, uid := range l.order {
+		count(l.pods[uid], 1)
+	}
+	for _, uid := range l.order {
+		if f := l.pods[uid]; !l.needs(f, gone) {
+			count(f, -1)
+			delete(l.pods, uid)
 		}
 	}
-	return true
 }
