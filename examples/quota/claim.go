@@ -27,7 +27,7 @@ func newClaim(pod berth.Pod, own quota, node string, now berth.Time) *claim {
 		priority: pod.Priority(), requests: map[berth.ID]int64{}, at: now,
 	}
 	for _, a := range own.amounts {
-		x.requests[a.resource] = pod.Resource(a.resource).Request()
+		x.requests[a.resource] = a.wantedBy(pod)
 	}
 	return x
 }
@@ -159,7 +159,7 @@ func (u *usage) keptOn(node berth.Node, resource berth.ID) (own, others int64) {
 // entitled says whether the namespace stays within its minimum with the pod, and with those that have claims.
 func (p *elastic) entitled(own quota, pod berth.Pod) bool {
 	for _, a := range own.amounts {
-		if pod.Resource(a.resource).Request() > a.min-a.used-a.claimed {
+		if a.wantedBy(pod) > a.min-a.used-a.claimed {
 			return false
 		}
 	}

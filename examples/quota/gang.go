@@ -40,7 +40,7 @@ func (g *gang) count(other berth.NodePod) {
 // A larger gang would evict borrowers in each try, and never start.
 func (g *gang) within(own quota, pod berth.Pod) bool {
 	for _, a := range own.amounts {
-		if g.missing > 1 && pod.Resource(a.resource).Request() > (a.min-a.used)/g.missing {
+		if g.missing > 1 && a.wantedBy(pod) > (a.min-a.used)/g.missing {
 			return false
 		}
 	}

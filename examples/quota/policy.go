@@ -82,6 +82,31 @@ type amount struct {
 	proven         int64 // the part of claimed that this attempt has reviewed: nobody is evicted for the rest
 }
 
+// countsPods says that each pod requests 1. Pods without requests could otherwise fill nodes.
+func (a *amount) countsPods() bool { return a.resource == berth.PodCount.ID() }
+
+func (a *amount) wantedBy(pod berth.Pod) int64 {
+	if a.countsPods() {
+		return 1
+	}
+	return pod.Resource(a.resource).Request()
+}
+
+func (a *amount) heldBy(other berth.NodePod) int64 {
+	if a.countsPods() {
+		return 1
+	}
+	return other.Requests().Get(a.resource)
+}
+
+// in is the resource's part of a sum of the scheduler, which has a number or a map of pods.
+func (a *amount) in(sum berth.Object) int64 {
+	if pods := sum.Get("pods"); a.countsPods() {
+		return pods.Int() + int64(pods.Len())
+	}
+	return sum.Get("requests", a.resource.String()).Int()
+}
+
 // quota is a namespace's.
 type quota struct {
 	namespace berth.ID
@@ -125,6 +150,12 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 		return s
 	}
 	u, last := &usage{own: -1, places: make(map[berth.ID]int, list.Len()), gang: gangOf(pod)}, ""
+	requested := []berth.ID{berth.PodCount.ID()}
+	for r := range pod.Resources().All() {
+		if r.Request() > 0 {
+			requested = append(requested, r.Name())
+		}
+	}
 	for object := range list.All() {
 		name := object.Get("metadata", "namespace").Text()
 		if name == last { // the list is sorted by namespace
@@ -139,7 +170,7 @@ func (p *elastic) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 			u.own = len(u.quotas)
 		}
 		u.places[namespace] = len(u.quotas)
-		u.quotas = append(u.quotas, newQuota(namespace, object.Get("spec"), pod))
+		u.quotas = append(u.quotas, newQuota(namespace, object.Get("spec"), requested))
 	}
 	if u.own < 0 {
 		return berth.Skip()
@@ -182,17 +213,17 @@ func broken(object berth.Object) bool {
 
 // newQuota reads only the resources that the pod requests, so other keys in another
 // namespace's quota cost it no work. A resource in max alone has a minimum of 0.
-func newQuota(namespace berth.ID, spec berth.Object, pod berth.Pod) quota {
-	q := quota{namespace: namespace}
-	for r := range pod.Resources().All() {
-		name := r.Name().String()
-		least, hasMin := parse(name, spec.Get("min", name).Text())
-		most, hasMax := parse(name, spec.Get("max", name).Text())
+func newQuota(namespace berth.ID, spec berth.Object, requested []berth.ID) quota {
+	q, mins, maxes := quota{namespace, make([]amount, 0, len(requested))}, spec.Get("min"), spec.Get("max")
+	for _, resource := range requested {
+		name := resource.String()
+		least, hasMin := parse(name, mins.Get(name).Text())
+		most, hasMax := parse(name, maxes.Get(name).Text())
 		if !hasMax {
 			most = unlimited
 		}
-		if r.Request() > 0 && (hasMin || hasMax) {
-			q.amounts = append(q.amounts, amount{resource: r.Name(), min: least, max: most})
+		if hasMin || hasMax {
+			q.amounts = append(q.amounts, amount{resource: resource, min: least, max: most})
 		}
 	}
 	return q
@@ -238,7 +269,7 @@ func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *b
 			u.gang.count(other)
 			for i, before := range q.amounts {
 				a := &q.amounts[i]
-				if a.add(other.Requests().Get(a.resource), node, 1); other.Terminating() {
+				if a.add(a.heldBy(other), node, 1); other.Terminating() {
 					a.leaving += a.used - before.used
 				}
 				if a.used == before.used && q == &u.quotas[u.own] && other.Incomplete() && node.Resource(a.resource).Allocatable() == 0 {
@@ -256,7 +287,7 @@ func (u *usage) countHidden(c *berth.Cycle) {
 	own := u.quotas[u.own]
 	sum, _ := c.Aggregate(byNamespace, own.namespace.String()) // it may be missing just after a start, which must not stop others
 	for i, a := range own.amounts {
-		own.amounts[i].used = max(a.used, min(sum.Get("requests", a.resource.String()).Int(), unlimited/4))
+		own.amounts[i].used = max(a.used, min(a.in(sum), unlimited/4))
 	}
 }
 
@@ -273,7 +304,7 @@ func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	p.countClaims(c, u, pod)
 	u.ahead = p.aheadOf(pod, u, c.Now())
 	for _, a := range u.quotas[u.own].amounts {
-		if s := u.check(a, pod.Resource(a.resource).Request()); s != nil {
+		if s := u.check(a, a.wantedBy(pod)); s != nil {
 			return s
 		}
 	}
@@ -285,7 +316,7 @@ func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 func (p *elastic) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	u, _ := berth.StateOf[*usage](c)
 	for _, a := range u.quotas[u.own].amounts {
-		want, free := pod.Resource(a.resource).Request(), node.Resource(a.resource).Free()
+		want, free := a.wantedBy(pod), node.Resource(a.resource).Free()
 		kept, claimed := u.keptOn(node, a.resource)
 		switch {
 		case kept > 0 && want+kept > free:
@@ -348,7 +379,7 @@ func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign 
 	x := p.claims[other.UID()]
 	for i := range q.amounts {
 		a := &q.amounts[i]
-		if a.add(other.Resource(a.resource).Request(), node, sign); x != nil && x.seen > 0 { // a nominated pod counts once
+		if a.add(a.wantedBy(other), node, sign); x != nil && x.seen > 0 { // a nominated pod counts once
 			a.claimed -= sign * x.requests[a.resource]
 		}
 	}

@@ -413,6 +413,28 @@ func TestTinyLoanShieldsNobody(t *testing.T) {
 	}
 }
 
+// Pods without requests fill a node. With pods in the quotas, their number is limited and can be taken back, once.
+func TestNumberOfPods(t *testing.T) {
+	h := newHost(t, map[string]map[string]any{
+		"evil": {"min": map[string]any{"pods": "2"}, "max": map[string]any{"pods": "3"}},
+		"red":  {"min": map[string]any{"cpu": "4", "pods": "4"}},
+	})
+	empty := []*berthtest.PodBuilder{berthtest.Pod("evil", "a"), berthtest.Pod("evil", "b"), berthtest.Pod("evil", "c")}
+	n, m := node("n", empty[:1]).Allocatable("pods", 1), node("m", empty[1:]).Allocatable("pods", 2)
+	c := h.Cycle(berthtest.Pod("evil", "new"))
+	if got := c.PreFilter(n, m).Reason; got != "the namespace's quota is used up" {
+		t.Errorf("want the quota used up, got %q", got)
+	}
+	c.End()
+	if got := preempt(h, pod("red", "first"), n, m); len(got.Victims) != 1 {
+		t.Errorf("want one victim, got %v (%v)", got.Victims, got.Verdict)
+	}
+	h.SetVictims("n", empty[0])
+	if got := preempt(h, pod("red", "second"), m, n).Victims; len(got) > 0 {
+		t.Errorf("want the minimum of pods kept, got the victims %v", got)
+	}
+}
+
 // What a terminating pod frees isn't lacking.
 func TestLeavingFrees(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "evil2": spec("0", "1"), "blue": spec("0", "")})

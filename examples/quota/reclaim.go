@@ -86,7 +86,7 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 		case u.of(other.Namespace()) != nil:
 			if earlier := s.evicting.of(c, other.Namespace()); earlier != nil {
 				leaving = leaving || earlier.Get("pods", other.UID()).Exists()
-				lent = s.loans.lentTo(other, leaving, earlier.Get("requests"), lack)
+				lent = s.loans.lentTo(other, leaving, *earlier, lack)
 			}
 			if eligible = lent != nil; eligible && !s.wide && !leaving {
 				s.loans.giveBack(other, node)
@@ -212,9 +212,9 @@ func (u *usage) lentTo(other berth.NodePod, leaving bool, evicted berth.Object, 
 	q := u.of(other.Namespace())
 	for _, a := range q.amounts {
 		if !leaving {
-			a.used -= a.leaving + evicted.Get(a.resource.String()).Int()
+			a.used -= a.leaving + a.in(evicted)
 		}
-		if l.short[a.resource] > 0 && a.used+a.proven > a.min && other.Requests().Get(a.resource) != 0 {
+		if l.short[a.resource] > 0 && a.used+a.proven > a.min && a.heldBy(other) != 0 {
 			lent = append(lent, a.resource)
 		}
 	}
@@ -225,7 +225,7 @@ func (u *usage) lentTo(other berth.NodePod, leaving bool, evicted berth.Object, 
 func (u *usage) giveBack(other berth.NodePod, node berth.Node) {
 	q := u.of(other.Namespace())
 	for i, a := range q.amounts {
-		q.amounts[i].add(other.Requests().Get(a.resource), node, -1)
+		q.amounts[i].add(a.heldBy(other), node, -1)
 	}
 }
 
@@ -246,7 +246,7 @@ type freed struct {
 func (p *elastic) lackOn(node berth.Node, own quota, pod berth.Pod, claims []*claim) *lack {
 	l := &lack{own: own, short: map[berth.ID]float64{}, pods: map[string]freed{}}
 	for _, a := range own.amounts {
-		l.short[a.resource] = float64(pod.Resource(a.resource).Request()) - float64(node.Resource(a.resource).Free())
+		l.short[a.resource] = float64(a.wantedBy(pod)) - float64(node.Resource(a.resource).Free())
 		if p.isDivided(a.resource) {
 			l.short[a.resource] = math.Inf(1) // only the trial knows
 		}
@@ -263,7 +263,7 @@ func (l *lack) note(other berth.NodePod, lent []berth.ID, leaving bool) {
 	}
 	f := freed{make([]float64, len(l.own.amounts)), lent}
 	for i, a := range l.own.amounts {
-		f.amounts[i] = float64(uint64(other.Requests().Get(a.resource))) // one below 0 has overflowed
+		f.amounts[i] = float64(uint64(a.heldBy(other))) // one below 0 has overflowed
 	}
 	uid := string([]byte(other.UID()))
 	l.pods[uid], l.order = f, append(l.order, uid)
