@@ -55,7 +55,7 @@ func ReadTable() []ReadInfo {
 		{ReadGroupPods, "group_pods", "place", true, "points of a pod group: a list of its unscheduled pods from this place on, at most 32: maps of uid, namespace, name, priority, labels, and incomplete, true for a pod that has more than max_pod_labels and is shown without any"},
 		{ReadAssignments, "assignments", "place", true, "score_placement: a list of the nodes that the group's pods found, from this place on, at most 32: maps of uid and node"},
 		{ReadGroupSize, "group_size", "namespace, name", true, "a pod group without its lists, at the same price for any size: a map of spec, pods, how many it has, and placed, how many of them are assumed or assigned"},
-		{ReadVictims, "victims", "namespace", true, "post_filter: the pods of a namespace that this policy is evicting for other namespaces, until they are shown as being deleted. Absent if there are none. In the map, pods has the node for each UID, and requests the sum by resource. Each pod adds at most what its node offers. A pod that is tried again after a failed eviction is only in requests"},
+		{ReadVictims, "victims", "namespace", true, "post_filter: the pods of a namespace that this policy is evicting for other namespaces, until they are shown as being deleted. Absent if there are none. In the map, pods has the node for each UID, and requests the sum by resource. Each pod adds at most what its node offers, and 1 to the resource pods. A pod that is tried again after a failed eviction is only in requests"},
 	}
 }
 

@@ -99,14 +99,6 @@ func (a *amount) heldBy(other berth.NodePod) int64 {
 	return other.Requests().Get(a.resource)
 }
 
-// in is the resource's part of a sum of the scheduler, which has a number or a map of pods.
-func (a *amount) in(sum berth.Object) int64 {
-	if pods := sum.Get("pods"); a.countsPods() {
-		return pods.Int() + int64(pods.Len())
-	}
-	return sum.Get("requests", a.resource.String()).Int()
-}
-
 // quota is a namespace's.
 type quota struct {
 	namespace berth.ID
@@ -287,7 +279,11 @@ func (u *usage) countHidden(c *berth.Cycle) {
 	own := u.quotas[u.own]
 	sum, _ := c.Aggregate(byNamespace, own.namespace.String()) // it may be missing just after a start, which must not stop others
 	for i, a := range own.amounts {
-		own.amounts[i].used = max(a.used, min(a.in(sum), unlimited/4))
+		total := sum.Get("requests", a.resource.String())
+		if a.countsPods() {
+			total = sum.Get("pods")
+		}
+		own.amounts[i].used = max(a.used, min(total.Int(), unlimited/4))
 	}
 }
 

@@ -393,23 +393,34 @@ func TestOtherResourceLent(t *testing.T) {
 	}
 }
 
-// The least important pod has cores of its minimum and a byte of a loan. It may not be evicted for its cores, but others may.
+func minimums(cpu, memory string) map[string]any {
+	return map[string]any{"min": map[string]any{"cpu": cpu, "memory": memory}}
+}
+
+// The least important pod has a core of its minimum and a byte of a loan. It may not be evicted for its core, but others may.
 func TestTinyLoanShieldsNobody(t *testing.T) {
-	h := newHost(t, map[string]map[string]any{
-		"evil": {"min": map[string]any{"cpu": "2", "memory": "0"}},
-		"blue": {"min": map[string]any{"cpu": "0", "memory": "0"}},
-		"red":  {"min": map[string]any{"cpu": "4", "memory": "1000"}},
-	})
-	blue := pods("blue", 2)
-	for _, p := range blue {
-		p.Priority(1).Request("memory", 500)
+	h := newHost(t, map[string]map[string]any{"evil": minimums("2", "0"), "blue": minimums("0", "0"), "red": minimums("4", "1000")})
+	tiny, blue := []*berthtest.PodBuilder{pod("evil", "x").Request("memory", 1)}, pods("blue", 3)
+	for i, priority := range []int32{1, 1, 1000} {
+		blue[i].Priority(priority).Request("memory", 500)
 	}
-	decoys := []*berthtest.PodBuilder{pod("evil", "x").Request("memory", 1), pod("evil", "y").Request("memory", 1)}
-	for _, n := range []*berthtest.NodeBuilder{node("n", decoys, blue), node("n", blue, decoys)} {
-		got := preempt(h, pod("red", "new").Request("cpu", 2000).Request("memory", 500), n.Allocatable("memory", 1002))
+	for _, n := range []*berthtest.NodeBuilder{node("n", tiny, blue), node("n", blue, tiny)} {
+		got := preempt(h, pod("red", "new").Request("cpu", 2000).Request("memory", 500), n.Allocatable("memory", 1501))
 		if want := []string{"uid-blue-a", "uid-blue-b"}; !slices.Equal(want, slices.Sorted(slices.Values(got.Victims))) {
 			t.Errorf("want the victims %v, got %v (%v)", want, got.Victims, got.Verdict)
 		}
+	}
+}
+
+// Blue borrows only memory, and green's pod frees all that is lacking. The second search doesn't take blue's cores.
+func TestTinyLoansCostNoMinimum(t *testing.T) {
+	h, blue := newHost(t, map[string]map[string]any{"evil": minimums("4", "1000"), "blue": minimums("3", "0"), "green": minimums("0", "1000")}), pods("blue", 3)
+	for _, p := range blue {
+		p.Request("memory", 1)
+	}
+	n := node("n", blue).Pod(pod("green", "g").Request("memory", 1000)).Allocatable("memory", 1003)
+	if got := preempt(h, pod("evil", "new").Request("cpu", 4000).Request("memory", 1000), n).Victims; len(got) > 0 {
+		t.Errorf("want nobody evicted, got %v", got)
 	}
 }
 
@@ -430,6 +441,7 @@ func TestNumberOfPods(t *testing.T) {
 		t.Errorf("want one victim, got %v (%v)", got.Victims, got.Verdict)
 	}
 	h.SetVictims("n", empty[0])
+	h.SetFailedEvictions(empty[0]) // it is tried again
 	if got := preempt(h, pod("red", "second"), m, n).Victims; len(got) > 0 {
 		t.Errorf("want the minimum of pods kept, got the victims %v", got)
 	}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -86,7 +87,7 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 		case u.of(other.Namespace()) != nil:
 			if earlier := s.evicting.of(c, other.Namespace()); earlier != nil {
 				leaving = leaving || earlier.Get("pods", other.UID()).Exists()
-				lent = s.loans.lentTo(other, leaving, *earlier, lack)
+				lent = s.loans.lentTo(other, leaving, earlier.Get("requests"), lack)
 			}
 			if eligible = lent != nil; eligible && !s.wide && !leaving {
 				s.loans.giveBack(other, node)
@@ -97,12 +98,12 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 		}
 		return eligible
 	})
-	if status == nil && !lack.justifies(victims) { // or a pod with a tiny loan would shield the node's other borrowers
+	if status == nil && !lack.justifies(victims) { // or one pod with a tiny loan would shield the node's other borrowers
 		lack.narrow()
 		node, _ = c.Node(name)
 		victims, status = c.ReclaimVictims(node, func(other berth.NodePod) bool { return lack.pods[other.UID()].amounts != nil })
 	}
-	return victims, status == nil
+	return victims, status == nil && lack.justifies(victims)
 }
 
 // among says whether a pod is one of the victims.
@@ -212,7 +213,7 @@ func (u *usage) lentTo(other berth.NodePod, leaving bool, evicted berth.Object, 
 	q := u.of(other.Namespace())
 	for _, a := range q.amounts {
 		if !leaving {
-			a.used -= a.leaving + a.in(evicted)
+			a.used -= a.leaving + evicted.Get(a.resource.String()).Int()
 		}
 		if l.short[a.resource] > 0 && a.used+a.proven > a.min && a.heldBy(other) != 0 {
 			lent = append(lent, a.resource)
@@ -239,8 +240,9 @@ type lack struct {
 
 // freed is what the eviction of a pod frees. The node is gone after a trial, so that is noted first.
 type freed struct {
-	amounts []float64  // in the order of the quota
-	lent    []berth.ID // nil if the pod may be evicted for any reason
+	amounts  []float64  // in the order of the quota
+	lent     []berth.ID // nil if the pod may be evicted for any reason
+	priority int32
 }
 
 func (p *elastic) lackOn(node berth.Node, own quota, pod berth.Pod, claims []*claim) *lack {
@@ -261,7 +263,7 @@ func (l *lack) note(other berth.NodePod, lent []berth.ID, leaving bool) {
 	if leaving { // it loses nothing
 		lent = nil
 	}
-	f := freed{make([]float64, len(l.own.amounts)), lent}
+	f := freed{make([]float64, len(l.own.amounts)), lent, other.Priority()}
 	for i, a := range l.own.amounts {
 		f.amounts[i] = float64(uint64(a.heldBy(other))) // one below 0 has overflowed
 	}
@@ -291,7 +293,7 @@ func (l *lack) needs(f freed, gone []float64) bool {
 	return f.lent == nil
 }
 
-// narrow keeps just enough borrowers that their loans make up for the lack. Any of these may be evicted.
+// narrow keeps just enough borrowers that their loans make up for the lack. It spares higher priorities first.
 func (l *lack) narrow() {
 	gone := make([]float64, len(l.own.amounts))
 	count := func(f freed, sign float64) {
@@ -304,6 +306,7 @@ func (l *lack) narrow() {
 	for _, uid := range l.order {
 		count(l.pods[uid], 1)
 	}
+	slices.SortStableFunc(l.order, func(a, b string) int { return cmp.Compare(l.pods[b].priority, l.pods[a].priority) })
 	for _, uid := range l.order {
 		if f := l.pods[uid]; !l.needs(f, gone) {
 			count(f, -1)

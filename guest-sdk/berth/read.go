@@ -117,7 +117,7 @@ func (c *Cycle) NodeStatus(node string) (Object, *Status) {
 // namespaces, and that aren't Terminating yet: a map of pods, which has the node for each UID, and
 // requests, a map of what they free in all. It doesn't exist if there are none. Unlike the policy's
 // memory it outlasts a crash, and it leaves out evictions that were dropped or have failed.
-// A pod that is tried again after a failure counts only in requests.
+// A pod that is tried again after a failure counts only in requests, where each pod frees 1 of the resource "pods".
 func (c *Cycle) Victims(namespace string) (Object, *Status) {
 	return c.read(abi.ReadVictims, "victims", here, namespace)
 }

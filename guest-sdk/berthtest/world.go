@@ -126,6 +126,10 @@ func (h *Host) SetFailedEvictions(pods ...*PodBuilder) { h.world.retried = pods 
 // victimsIn are those of a namespace that aren't being deleted yet; nil without any.
 func (w *world) victimsIn(namespace string) any {
 	pods, requests := map[string]any{}, map[string]any{}
+	add := func(resource string, n int64) {
+		sum, _ := requests[resource].(int64)
+		requests[resource] = sum + n
+	}
 	for node, list := range w.victims {
 		for _, p := range list {
 			if p.namespace != namespace || p.deletion != 0 {
@@ -134,9 +138,9 @@ func (w *world) victimsIn(namespace string) any {
 			if !slices.Contains(w.retried, p) {
 				pods[p.uid] = node
 			}
+			add("pods", 1)
 			for resource, n := range p.requests {
-				sum, _ := requests[resource].(int64)
-				requests[resource] = sum + n
+				add(resource, n)
 			}
 		}
 	}

@@ -69,6 +69,7 @@ func addFreed(sum map[string]total, requested, offered fwk.Resource) {
 			sum[string(name)] = sum[string(name)].add(n)
 		}
 	}
+	add(v1.ResourcePods, 1, 1)
 	add(v1.ResourceCPU, requested.GetMilliCPU(), offered.GetMilliCPU())
 	add(v1.ResourceMemory, requested.GetMemory(), offered.GetMemory())
 	add(v1.ResourceEphemeralStorage, requested.GetEphemeralStorage(), offered.GetEphemeralStorage())

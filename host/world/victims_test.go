@@ -43,7 +43,7 @@ func TestVictims(t *testing.T) {
 	}
 	r.Point = abi.PostFilter
 	got, _ := r.treeOf(t, abi.ReadVictims, "a")
-	want := map[string]any{"pods": map[string]any{"small": "n", "huge": "n"}, "requests": map[string]any{"cpu": int64(5000), "example.com/gpu": int64(1)}}
+	want := map[string]any{"pods": map[string]any{"small": "n", "huge": "n"}, "requests": map[string]any{"cpu": int64(5000), "example.com/gpu": int64(1), "pods": int64(2)}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("want (-), got (+):\n%s", diff)
 	}
