@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -101,7 +100,10 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 	if status == nil && !lack.justifies(victims) { // or one pod with a tiny loan would shield the node's other borrowers
 		lack.narrow()
 		node, _ = c.Node(name)
-		victims, status = c.ReclaimVictims(node, func(other berth.NodePod) bool { return lack.pods[other.UID()].amounts != nil })
+		victims, status = c.ReclaimVictims(node, func(other berth.NodePod) bool {
+			f := lack.pods[other.UID()]
+			return f != nil && !f.spared
+		})
 	}
 	return victims, status == nil && lack.justifies(victims)
 }
@@ -234,8 +236,8 @@ func (u *usage) giveBack(other berth.NodePod, node berth.Node) {
 type lack struct {
 	own   quota
 	short map[berth.ID]float64 // huge requests would overflow an integer
-	pods  map[string]freed     // by UID
-	order []string             // their UIDs
+	pods  map[string]*freed    // by UID
+	order []*freed             // as on the node
 }
 
 // freed is what the eviction of a pod frees. The node is gone after a trial, so that is noted first.
@@ -243,10 +245,11 @@ type freed struct {
 	amounts  []float64  // in the order of the quota
 	lent     []berth.ID // nil if the pod may be evicted for any reason
 	priority int32
+	spared   bool
 }
 
 func (p *elastic) lackOn(node berth.Node, own quota, pod berth.Pod, claims []*claim) *lack {
-	l := &lack{own: own, short: map[berth.ID]float64{}, pods: map[string]freed{}}
+	l := &lack{own: own, short: map[berth.ID]float64{}, pods: map[string]*freed{}}
 	for _, a := range own.amounts {
 		l.short[a.resource] = float64(a.wantedBy(pod)) - float64(node.Resource(a.resource).Free())
 		if p.isDivided(a.resource) {
@@ -263,12 +266,11 @@ func (l *lack) note(other berth.NodePod, lent []berth.ID, leaving bool) {
 	if leaving { // it loses nothing
 		lent = nil
 	}
-	f := freed{make([]float64, len(l.own.amounts)), lent, other.Priority()}
+	f := &freed{amounts: make([]float64, len(l.own.amounts)), lent: lent, priority: other.Priority()}
 	for i, a := range l.own.amounts {
 		f.amounts[i] = float64(uint64(a.heldBy(other))) // one below 0 has overflowed
 	}
-	uid := string([]byte(other.UID()))
-	l.pods[uid], l.order = f, append(l.order, uid)
+	l.pods[string([]byte(other.UID()))], l.order = f, append(l.order, f)
 }
 
 // justifies says whether each borrower among the victims has something that the node lacks even without
@@ -284,7 +286,7 @@ func (l *lack) justifies(victims []berth.Victim) bool {
 }
 
 // needs says whether a pod may be among victims that together free gone.
-func (l *lack) needs(f freed, gone []float64) bool {
+func (l *lack) needs(f *freed, gone []float64) bool {
 	for i, a := range l.own.amounts {
 		if slices.Contains(f.lent, a.resource) && l.short[a.resource] > gone[i]-f.amounts[i] {
 			return true
@@ -296,21 +298,25 @@ func (l *lack) needs(f freed, gone []float64) bool {
 // narrow keeps just enough borrowers that their loans make up for the lack. It spares higher priorities first.
 func (l *lack) narrow() {
 	gone := make([]float64, len(l.own.amounts))
-	count := func(f freed, sign float64) {
+	count := func(f *freed, sign float64) {
 		for i, a := range l.own.amounts {
 			if f.lent == nil || slices.Contains(f.lent, a.resource) {
 				gone[i] += sign * f.amounts[i]
 			}
 		}
 	}
-	for _, uid := range l.order {
-		count(l.pods[uid], 1)
+	for _, f := range l.order {
+		count(f, 1)
 	}
-	slices.SortStableFunc(l.order, func(a, b string) int { return cmp.Compare(l.pods[b].priority, l.pods[a].priority) })
-	for _, uid := range l.order {
-		if f := l.pods[uid]; !l.needs(f, gone) {
-			count(f, -1)
-			delete(l.pods, uid)
+	for priority, next := int32(math.MaxInt32), int32(0); priority > math.MinInt32; priority = next { // sorting would add 6 kB to the packed module
+		next = math.MinInt32
+		for _, f := range l.order {
+			if f.priority < priority {
+				next = max(next, f.priority)
+			} else if f.priority == priority && !l.needs(f, gone) {
+				count(f, -1)
+				f.spared = true
+			}
 		}
 	}
 }

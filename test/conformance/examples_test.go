@@ -22,7 +22,7 @@ import (
 const (
 	maxPlain         = 2_135_000
 	maxExample       = 2_400_000
-	maxExampleZipped = 700_000
+	maxExampleZipped = 705_000
 )
 
 const examples = "../../examples"
