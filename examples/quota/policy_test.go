@@ -3,6 +3,7 @@
 package main
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -398,9 +399,9 @@ func minimums(cpu, memory string) map[string]any {
 }
 
 // The least important pod has a core of its minimum and a byte of a loan. It may not be evicted for its core, but others may.
-func TestTinyLoanShieldsNobody(t *testing.T) {
+func TestTinyLoan(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"evil": minimums("2", "0"), "blue": minimums("0", "0"), "red": minimums("4", "1000")})
-	tiny, blue := []*berthtest.PodBuilder{pod("evil", "x").Request("memory", 1)}, pods("blue", 3)
+	tiny, blue := []*berthtest.PodBuilder{pod("evil", "x").Request("memory", 1).Priority(math.MinInt32)}, pods("blue", 3)
 	for i, priority := range []int32{1, 1, 1000} {
 		blue[i].Priority(priority).Request("memory", 500)
 	}
@@ -409,6 +410,39 @@ func TestTinyLoanShieldsNobody(t *testing.T) {
 		if want := []string{"uid-blue-a", "uid-blue-b"}; !slices.Equal(want, slices.Sorted(slices.Values(got.Victims))) {
 			t.Errorf("want the victims %v, got %v (%v)", want, got.Victims, got.Verdict)
 		}
+	}
+}
+
+// The least important pod borrows only its place among the node's pods. Any other victim frees such a place, too.
+func TestLoanOfOnePod(t *testing.T) {
+	spec := func(cpu, pods string) map[string]any {
+		return map[string]any{"min": map[string]any{"cpu": cpu, "pods": pods}}
+	}
+	h, blue := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "blue": spec("0", "100"), "red": spec("3", "100")}), pods("blue", 3)
+	for _, p := range blue {
+		p.Priority(1)
+	}
+	n := node("n", blue).Pod(pod("evil", "x"), berthtest.Pod("evil", "empty")).Allocatable("pods", 5)
+	if got := preempt(h, pod("red", "new").Request("cpu", 2000), n); len(got.Victims) != 2 || slices.Contains(got.Victims, "uid-evil-x") {
+		t.Errorf("want two pods of blue, got %v (%v)", got.Victims, got.Verdict)
+	}
+}
+
+// Something other than resources keeps the pod off the node. A second search would only use up the budget for other nodes.
+func TestNoFutileSearch(t *testing.T) {
+	h, n := newHost(t, map[string]map[string]any{"blue": spec("0", ""), "red": spec("4", "")}), node("n", pods("blue", 4))
+	questions := func(cpu int64) (asked int) {
+		c := h.Cycle(pod("red", "new").Request("cpu", 3000))
+		defer c.End()
+		c.PreFilter(n)
+		c.PostFilter(func(n *berthtest.NodeBuilder) berthtest.Verdict {
+			asked++
+			return berthtest.Fits(pod("red", "new").Request("cpu", cpu))(n)
+		}, n)
+		return asked
+	}
+	if blocked, plain := questions(4000), questions(3000); blocked > plain {
+		t.Errorf("want at most %d questions, as for a node that helps, got %d", plain, blocked)
 	}
 }
 

@@ -97,7 +97,7 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 		}
 		return eligible
 	})
-	if status == nil && !lack.justifies(victims) { // or one pod with a tiny loan would shield the node's other borrowers
+	if status == nil && !lack.justifies(victims) && lack.mixed(victims) { // or one pod with a tiny loan would shield the node's other borrowers
 		lack.narrow()
 		node, _ = c.Node(name)
 		victims, status = c.ReclaimVictims(node, func(other berth.NodePod) bool {
@@ -244,7 +244,7 @@ type lack struct {
 type freed struct {
 	amounts  []float64  // in the order of the quota
 	lent     []berth.ID // nil if the pod may be evicted for any reason
-	priority int32
+	priority int64
 	spared   bool
 }
 
@@ -266,7 +266,7 @@ func (l *lack) note(other berth.NodePod, lent []berth.ID, leaving bool) {
 	if leaving { // it loses nothing
 		lent = nil
 	}
-	f := &freed{amounts: make([]float64, len(l.own.amounts)), lent: lent, priority: other.Priority()}
+	f := &freed{amounts: make([]float64, len(l.own.amounts)), lent: lent, priority: int64(other.Priority())}
 	for i, a := range l.own.amounts {
 		f.amounts[i] = float64(uint64(a.heldBy(other))) // one below 0 has overflowed
 	}
@@ -300,7 +300,7 @@ func (l *lack) narrow() {
 	gone := make([]float64, len(l.own.amounts))
 	count := func(f *freed, sign float64) {
 		for i, a := range l.own.amounts {
-			if f.lent == nil || slices.Contains(f.lent, a.resource) {
+			if f.lent == nil || a.countsPods() || slices.Contains(f.lent, a.resource) {
 				gone[i] += sign * f.amounts[i]
 			}
 		}
@@ -308,8 +308,8 @@ func (l *lack) narrow() {
 	for _, f := range l.order {
 		count(f, 1)
 	}
-	for priority, next := int32(math.MaxInt32), int32(0); priority > math.MinInt32; priority = next { // sorting would add 6 kB to the packed module
-		next = math.MinInt32
+	for priority, next := int64(math.MaxInt32), int64(0); priority >= math.MinInt32; priority = next { // sorting would add 6 kB to the packed module
+		next = math.MinInt32 - 1
 		for _, f := range l.order {
 			if f.priority < priority {
 				next = max(next, f.priority)
@@ -319,4 +319,17 @@ func (l *lack) narrow() {
 			}
 		}
 	}
+}
+
+// mixed says whether a victim has a lacking resource that isn't lent to it.
+func (l *lack) mixed(victims []berth.Victim) bool {
+	for _, v := range victims {
+		f := l.pods[v.UID]
+		for i, a := range l.own.amounts {
+			if f.lent != nil && f.amounts[i] > 0 && l.short[a.resource] > 0 && !slices.Contains(f.lent, a.resource) {
+				return true
+			}
+		}
+	}
+	return false
 }
