@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -97,12 +98,7 @@ type podEvent struct {
 	behind        int  // the number of urgent events that must be handled first
 }
 
-func (e podEvent) pod() *v1.Pod {
-	if e.before != nil {
-		return e.before
-	}
-	return e.after
-}
+func (e podEvent) pod() *v1.Pod { return cmp.Or(e.before, e.after) }
 
 func (e podEvent) tell(h cache.ResourceEventHandler) {
 	switch {

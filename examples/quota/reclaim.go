@@ -97,14 +97,18 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 		}
 		return eligible
 	})
-	if status == nil && !lack.justifies(victims) && lack.mixed(victims) { // or one pod with a tiny loan would shield the node's other borrowers
-		lack.narrow()
-		node, _ = c.Node(name)
-		victims, status = c.ReclaimVictims(node, func(other berth.NodePod) bool {
-			f := lack.pods[other.UID()]
-			return f != nil && !f.spared
-		})
+	if status != nil {
+		return victims, false
 	}
+	if justified := lack.justifies(victims); justified || !lack.mixed(victims) {
+		return victims, justified
+	}
+	lack.narrow() // or one pod with a tiny loan would shield the node's other borrowers
+	node, _ = c.Node(name)
+	victims, status = c.ReclaimVictims(node, func(other berth.NodePod) bool {
+		f := lack.pods[other.UID()]
+		return f != nil && !f.spared
+	})
 	return victims, status == nil && lack.justifies(victims)
 }
 

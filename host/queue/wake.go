@@ -53,7 +53,7 @@ type agenda struct {
 	policies map[string]*duePolicy
 	next     time.Time                 // when run looks again; zero is never
 	turn     time.Time                 // of the next pod in line; zero without any
-	turns    []string                  // the policies that have a line
+	turns    pace.Line[string]         // a policy's name for each pod in its line
 	lines    map[string]*wakeLine      // by policy
 	spaced   map[appointment]time.Time // that WakeSpaced has given away, and when they are over
 }
@@ -150,12 +150,13 @@ func (w *waker) wakeInTurn(policy string, pods []*v1.Pod) {
 		l := a.lines[policy]
 		if l == nil {
 			l = &wakeLine{has: sets.New[types.UID]()}
-			a.lines[policy], a.turns = l, append(a.turns, policy)
+			a.lines[policy] = l
 		}
 		for _, p := range pods {
 			if !l.has.Has(p.UID) {
 				l.has.Insert(p.UID)
 				l.Put(p.Namespace, p.UID)
+				a.turns.Put(policy, policy)
 			}
 		}
 		a.turn = earliest(a.turn, time.Now().Add(time.Second/EarlySecond))
@@ -166,16 +167,14 @@ func (w *waker) wakeInTurn(policy string, pods []*v1.Pod) {
 // takeTurn takes the next pod in line that still waits, if it is time for one.
 func (a *agenda) takeTurn(now time.Time, waiting func(types.UID) *v1.Pod) *v1.Pod {
 	for isDue(a.turn, now) {
-		if len(a.turns) == 0 {
+		policy, ok := a.turns.Take()
+		if !ok {
 			a.turn = time.Time{}
 			break
 		}
-		policy := a.turns[0]
 		l := a.lines[policy]
 		uid, _ := l.Take()
-		if a.turns = a.turns[1:]; len(l.has.Delete(uid)) > 0 {
-			a.turns = append(a.turns, policy)
-		} else {
+		if l.has.Delete(uid); len(l.has) == 0 {
 			delete(a.lines, policy)
 		}
 		if pod := waiting(uid); pod != nil {
