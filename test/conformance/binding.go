@@ -12,9 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	clienttesting "k8s.io/client-go/testing"
-	featuregatetesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/kubernetes/pkg/features"
 
 	bm "github.com/berth-scheduler/berth/host/metrics"
@@ -303,7 +301,7 @@ func testBinding(t *testing.T, e Engine) {
 // testReservedGang has pods of a group reserved, unreserved and reserved again:
 // in the simulation and when it is committed.
 func testReservedGang(t *testing.T, e Engine) {
-	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	gates(t, features.GenericWorkload)
 	w := e.NewWorld(t, Setting{Run: true, Gang: true, Objects: append(objects(node("n1", "a", 4)), gang("trio", 3))})
 	name := w.Load(binding(t, "default", "{keeps: true}", ""))
 	pods := members("trio", 3)

@@ -14,8 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
-	utilfeature "k8s.io/apiserver/pkg/util/feature"
-	featuregatetesting "k8s.io/component-base/featuregate/testing"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
 	frameworkruntime "k8s.io/kubernetes/pkg/scheduler/framework/runtime"
@@ -73,7 +71,7 @@ func testCounts(t *testing.T, e Engine) {
 // testCountedGang has the pods of a group counted that were placed before in the same
 // attempt, which the API server doesn't know yet.
 func testCountedGang(t *testing.T, e Engine) {
-	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	gates(t, features.GenericWorkload)
 	nodes := objects(node("a1", "a", 64), node("a2", "a", 64), node("b1", "b", 64), node("c1", "c", 64))
 	w := e.NewWorld(t, Setting{Run: true, Gang: true, Objects: append(nodes, gang("nine", 9)), First: []Policy{{Name: "racks", Module: goGuest(t, racks)}}})
 	w.evenly(members("nine", 9), 3)

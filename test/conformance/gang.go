@@ -13,8 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
-	utilfeature "k8s.io/apiserver/pkg/util/feature"
-	featuregatetesting "k8s.io/component-base/featuregate/testing"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -25,7 +23,7 @@ import (
 // pods in the snapshot, reserves them, and reverts or commits. A gang that fits
 // is placed as a Go plugin places it; of one that doesn't, no pod is bound.
 func testGang(t *testing.T, e Engine) {
-	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
+	gates(t, features.GenericWorkload)
 	for name, c := range map[string]struct {
 		twin twin
 		fits int

@@ -28,10 +28,13 @@ import (
 	"github.com/berth-scheduler/berth/host"
 )
 
+// gates are on until the test's last attempt has ended, which Scheduler.Run doesn't wait for.
+// Without its gate, a group's member would count as a lone pod, and wait for its own group forever.
 func gates(t *testing.T, list ...featuregate.Feature) {
 	for _, f := range list {
 		featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, f, true)
 	}
+	t.Cleanup(func() { noneLeft(t, "(*Scheduler).ScheduleOne") })
 }
 
 // testPlacement has policies that propose and rank placements of pod groups.

@@ -166,21 +166,20 @@ func Run(t *testing.T, e Engine) {
 	if err := os.Chmod(e.cache, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { noneLeft(t) })
+	t.Cleanup(func() { noneLeft(t, "berth-scheduler/berth/host") })
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) { c.run(t, e) })
 	}
 }
 
-// noneLeft waits until no goroutine of a host runs any more: the worlds are
-// closed.
-func noneLeft(t *testing.T) {
+// noneLeft waits until no goroutine runs in a package or function any more: the worlds are closed.
+func noneLeft(t *testing.T, in string) {
 	var stacks string
 	err := wait.PollUntilContextTimeout(context.Background(), 10*time.Millisecond, patience, true, func(context.Context) (bool, error) {
 		var b bytes.Buffer
 		_ = pprof.Lookup("goroutine").WriteTo(&b, 2)
 		for _, stack := range strings.Split(b.String(), "\n\n") {
-			if strings.Contains(stack, "berth-scheduler/berth/host") && !strings.Contains(stack, "conformance.noneLeft") {
+			if strings.Contains(stack, in) && !strings.Contains(stack, "conformance.noneLeft") {
 				stacks = stack
 				return false, nil
 			}
