@@ -60,8 +60,7 @@ func (m *Manager) catchUp(ctx context.Context) error {
 func (m *Manager) follower() func(context.Context) error {
 	listed := false
 	return func(ctx context.Context) error {
-		*m.copies.Lock() = nil
-		m.copies.Unlock()
+		m.forgetCopies()
 		if listed {
 			return m.followCopies(ctx)
 		}

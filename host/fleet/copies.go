@@ -16,8 +16,8 @@ import (
 	"github.com/berth-scheduler/berth/host/store"
 )
 
-// storedCopy is the copy of a document from before this process started or took
-// over, which may be retired; nil if there is none.
+// storedCopy is the copy of a document from before this process started, took
+// over or lost compiled code, which may be retired; nil if there is none.
 func (m *Manager) storedCopy(d *source.Document) (*store.Copy, error) {
 	if m.store == nil {
 		return nil, nil
@@ -98,6 +98,12 @@ func (m *Manager) deleteCopies(key string, s *standing) {
 	}
 	m.forgetCopy(key, uid)
 	m.store.Delete(key, uid)
+}
+
+// forgetCopies has the copies listed again when one is needed.
+func (m *Manager) forgetCopies() {
+	*m.copies.Lock() = nil
+	m.copies.Unlock()
 }
 
 // forgetCopy drops the copy of an object from those that were listed. Without a UID it is that of any object.

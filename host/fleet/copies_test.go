@@ -72,3 +72,26 @@ func TestRevocationStoredBeforeLoading(t *testing.T) {
 		})
 	}
 }
+
+// The newest document is broken, and the code of the active version is gone. Its copy is newer than this process's list.
+func TestLostCodeFindsNewerCopy(t *testing.T) {
+	module := []byte("module")
+	stored := store.Copy{Key: "p", UID: "1", Name: "p", PolicyYAML: []byte(head + "spec: {}"), Module: module, ModuleDigest: source.Digest(module)}
+	retired := stored
+	retired.Retired, retired.Needs, retired.Policy = true, evict, hosttest.Policy(t, "p", evicts)
+	for name, listed := range map[string][]store.Copy{"none listed": {}, "a retired one listed": {retired}} {
+		synctest.Test(t, func(t *testing.T) {
+			m, _ := standby(t, 0, func(s *store.Store) { s.Save(stored) })
+			*m.copies.Lock() = listed
+			m.copies.Unlock()
+			v, broken, loaded := testVersion(t, "p", ""), errors.New("broken"), false
+			d := source.Document{Key: "p", UID: "1", Name: "p", Err: broken}
+			m.peek().add(&d).rules = v.Policy
+			m.Mods.Check = func(*policy.Policy, string) error { loaded = true; return broken }
+			m.lost(v, &SharedModule{})
+			if _, err := m.lastGood(&d, broken); !loaded {
+				t.Errorf("%s: want the copy loaded, got %v", name, err)
+			}
+		})
+	}
+}
