@@ -3,6 +3,7 @@
 package data
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -55,6 +56,16 @@ func (c client) Resource(gvr schema.GroupVersionResource) dynamic.NamespaceableR
 		return c.builtIn.Resource(gvr)
 	}
 	return c.custom.Resource(gvr)
+}
+
+// listTyped lists a built-in resource in its Go type.
+func (c client) listTyped(ctx context.Context, gvr schema.GroupVersionResource, namespace string, o metav1.ListOptions) (runtime.Object, error) {
+	root := "/apis"
+	if gvr.Group == "" {
+		root = "/api"
+	}
+	request := c.typed.CoreV1().RESTClient().Get().AbsPath(root, gvr.Group, gvr.Version) // it decodes all groups
+	return request.NamespaceIfScoped(namespace, namespace != "").Resource(gvr.Resource).VersionedParams(&o, scheme.ParameterCodec).Do(ctx).Get()
 }
 
 // isBuiltIn says whether a resource has a Go type.

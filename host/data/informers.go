@@ -30,7 +30,7 @@ import (
 // firstList is how long a version waits for the first list of what it reads.
 const firstList = 10 * time.Second
 
-// lookAgain is how often a resource that can't be watched any more is tried.
+// lookAgain is how often a resource that can't be watched any more is tried, and room for incomplete objects is looked for.
 const lookAgain = 10 * time.Second
 
 // Informers watch declared resources for the versions that hold them. They are
@@ -40,7 +40,7 @@ type Informers struct {
 	client dynamic.Interface               // nil: nothing can be watched
 	shared informers.SharedInformerFactory // the scheduler's; may be nil
 	logger klog.Logger
-	again  time.Duration // between two looks whether what was lost is back
+	again  time.Duration // lookAgain
 	most   int           // MaxBytes
 
 	mu   sync.Mutex
@@ -280,6 +280,7 @@ func (in *Informers) feed(ctx context.Context, s *set) {
 		return
 	}
 	go await(ctx, reg, s)
+	go in.restore(ctx, s)
 	informer.RunWithContext(ctx)
 }
 
@@ -334,15 +335,21 @@ func await(ctx context.Context, reg cache.ResourceEventHandlerRegistration, s *s
 
 // transform makes of an object what the informer keeps. It may be given its own result.
 func (s *set) transform() cache.TransformFunc {
+	trim := s.trimmer()
+	return func(obj any) (any, error) { return s.room.fit(trim(obj.(runtime.Object))), nil }
+}
+
+// trimmer leaves the declared fields of objects.
+func (s *set) trimmer() func(runtime.Object) runtime.Object {
 	trimmed := s.fields.and("metadata", "resourceVersion").and(incomplete) // the informer compares the version
-	return func(obj any) (any, error) {
-		kept := typed(obj.(runtime.Object))
+	return func(obj runtime.Object) runtime.Object {
+		kept := typed(obj)
 		kept.(metav1.Object).SetManagedFields(nil)
 		if u, ok := kept.(*unstructured.Unstructured); ok {
 			u.Object = trimmed.trim(u.Object)
 		} else {
 			trimTyped(trimmed.root, reflect.ValueOf(kept))
 		}
-		return s.room.fit(kept), nil
+		return kept
 	}
 }

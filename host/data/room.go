@@ -42,6 +42,7 @@ type room struct {
 // taken is the size of an object in the last version that the informer took in, if only as deleted.
 type taken struct {
 	size    int
+	lacks   int // in place of size, if there was no room for it
 	version string
 }
 
@@ -49,41 +50,100 @@ func newRoom(most int) *room {
 	return &room{most: most, by: map[string]int{}, sizes: map[types.NamespacedName]taken{}}
 }
 
+// lockedRoom has the methods that need the lock.
+type lockedRoom struct{ *room }
+
+func (r *room) lock() lockedRoom {
+	r.mu.Lock()
+	return lockedRoom{r}
+}
+
+func keyOf(o metav1.Object) types.NamespacedName {
+	return types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}
+}
+
+// fits says whether an object may have a new size.
+func (r lockedRoom) fits(object types.NamespacedName, size int) bool {
+	const times = 2
+	last, reserve := r.sizes[object].size, r.most/reserveShare
+	all, own := r.all-last+size, r.by[object.Namespace]-last+size
+	return size <= last || // what it has stays writable
+		own <= times*(r.most-all) ||
+		own <= reserve && all <= r.most+reserves*reserve
+}
+
 // resize notes what an object takes now, 0 if it is gone. It is false if there is no room
 // for so much.
-func (r *room) resize(o metav1.Object, size int) bool {
-	const times = 2
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	object := types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}
-	last := r.sizes[object]
-	if size == 0 && last.version != o.GetResourceVersion() {
-		return true // it is back already: the set hears of changes later than fit
+func (r lockedRoom) resize(o metav1.Object, size int) bool {
+	object, now := keyOf(o), taken{size: size, version: o.GetResourceVersion()}
+	if !r.fits(object, size) {
+		now.size, now.lacks = 0, size
 	}
-	others, own := r.all-last.size, r.by[object.Namespace]-last.size
-	reserve := r.most / reserveShare
-	fits := size <= last.size || // what it has stays writable
-		own+size <= times*(r.most-others-size) ||
-		own+size <= reserve && others+size <= r.most+reserves*reserve
-	if !fits {
-		size = 0
-	}
-	r.all, r.by[object.Namespace], r.sizes[object] = others+size, own+size, taken{size, o.GetResourceVersion()}
+	more := now.size - r.sizes[object].size
+	r.all, r.by[object.Namespace], r.sizes[object] = r.all+more, r.by[object.Namespace]+more, now
 	if size == 0 {
 		delete(r.sizes, object)
 	}
-	if own+size == 0 {
+	if r.by[object.Namespace] == 0 {
 		delete(r.by, object.Namespace)
 	}
-	return fits
+	return now.lacks == 0
 }
 
-// fit is an object as there is room for it.
+// refused says whether an object had no room in this version, which is its last one.
+func (r lockedRoom) refused(o metav1.Object) bool {
+	last := r.sizes[keyOf(o)]
+	return last.lacks > 0 && last.version == o.GetResourceVersion()
+}
+
+// fit is an object as there is room for it. It may be given its own result.
 func (r *room) fit(obj runtime.Object) runtime.Object {
-	if m := obj.(metav1.Object); !r.resize(m, sizeOf(obj)) {
+	m, size := obj.(metav1.Object), sizeOf(obj)
+	l := r.lock()
+	defer r.mu.Unlock()
+	if IsIncomplete(obj) && l.refused(m) || !l.resize(m, size) {
 		return byName(kindOf(obj), m)
 	}
 	return obj
+}
+
+// free gives back the room of a deleted object, unless it is back already: the set hears of changes later than fit.
+func (r *room) free(o metav1.Object) {
+	l := r.lock()
+	defer r.mu.Unlock()
+	if r.sizes[keyOf(o)].version == o.GetResourceVersion() {
+		l.resize(o, 0)
+	}
+}
+
+// refit makes room for an object that was refused, unless the informer has taken in a later version.
+func (r *room) refit(obj runtime.Object) bool {
+	m, size := obj.(metav1.Object), sizeOf(obj)
+	l := r.lock()
+	defer r.mu.Unlock()
+	return l.refused(m) && l.resize(m, size)
+}
+
+// awaited is the version of a refused object for which there is room now.
+func (r *room) awaited(object types.NamespacedName) (version string, ok bool) {
+	l := r.lock()
+	defer r.mu.Unlock()
+	last := r.sizes[object]
+	return last.version, last.lacks > 0 && l.fits(object, last.lacks)
+}
+
+// waiting are refused objects that would fit now, each by itself: at most so many of each namespace.
+func (r *room) waiting(most int) (objects []types.NamespacedName) {
+	l := r.lock()
+	defer r.mu.Unlock()
+	chosen := map[string]int{}
+	for object, last := range r.sizes {
+		if last.lacks > 0 && chosen[object.Namespace] < most && l.fits(object, last.lacks) {
+			chosen[object.Namespace]++
+			objects = append(objects, object)
+		}
+	}
+	return objects
 }
 
 // byName is an incomplete object.

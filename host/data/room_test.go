@@ -4,14 +4,20 @@ package data
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	goruntime "runtime"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -66,6 +72,101 @@ func TestRoom(t *testing.T) {
 	create("tenant")
 }
 
+// A tenant fills the room for a moment. Objects of others that had no room meanwhile come back, though they don't change.
+func TestRoomComesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, early, late = 10_000, 72, 2*restoreEach + 1
+		client := newClient()
+		api := client.Resource(quotas)
+		create := func(namespace string, from, n int) {
+			for i := range n {
+				o := quota(namespace, fmt.Sprintf("o-%03d", from+i), 1, nil)
+				o.Object["spec"] = map[string]any{"text": strings.Repeat("x", size), "undeclared": "x"}
+				if _, err := api.Namespace(namespace).Create(t.Context(), o, metav1.CreateOptions{}); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+			}
+		}
+		in := NewInformers(t.Context(), client, nil)
+		in.most = 200 * size
+		var told atomic.Int32
+		l, err := in.Acquire(t.Context(), []abi.Resource{{Name: quotaName, Fields: []string{"spec.text"}}}, func(_ string, old, new *Object) {
+			if old != nil && new != nil && IsIncomplete(old.Value) && !IsIncomplete(new.Value) {
+				told.Add(1)
+			}
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := func(when string, hidden, reads int) {
+			t.Helper()
+			client.ClearActions()
+			time.Sleep(lookAgain + time.Second)
+			got := slices.DeleteFunc(slices.Clone(l.List(quotaName, "honest")), func(o *Object) bool { return !IsIncomplete(o.Value) })
+			if len(got) != hidden || len(client.Actions()) != reads {
+				t.Fatalf("%s: want %d incomplete objects after %d requests, got %d after %d", when, hidden, reads, len(got), len(client.Actions()))
+			}
+		}
+		create("honest", 0, early)
+		create("tenant", 0, 100)
+		create("honest", early, late)
+		want("without room", late, 0)
+
+		for i := range 100 {
+			if err := api.Namespace("tenant").Delete(t.Context(), fmt.Sprintf("o-%03d", i), metav1.DeleteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+		}
+		var failures atomic.Int32
+		client.PrependReactor("list", "quotas", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return failures.Add(1) <= restoreEach+1, nil, errors.New("told to fail")
+		})
+		want("while requests fail", late, restoreEach)
+		want("with room", 0, late+1)
+		want("later", 0, 0)
+		first, last := l.Get(quotaName, "honest", "o-000"), l.Get(quotaName, "honest", fmt.Sprintf("o-%03d", early))
+		if told.Load() != late || sizeOf(last.Value) != sizeOf(first.Value) || l.sets[quotaName].room.all != (early+late)*sizeOf(first.Value) {
+			t.Errorf("want %d changes, and objects that are trimmed and counted, got %d changes and %d bytes", late, told.Load(), l.sets[quotaName].room.all)
+		}
+	})
+}
+
+// An object that is read again never takes the place or the room of another version.
+func TestRestoreOvertaken(t *testing.T) {
+	version := func(v string) *unstructured.Unstructured {
+		o := quota("tenant", "a", 1, nil)
+		o.SetResourceVersion(v)
+		return o
+	}
+	for name, c := range map[string]struct {
+		meanwhile func(s *set)
+		read      string
+		want      bool
+	}{
+		"nothing":                   {func(*set) {}, "1", true},
+		"transformed twice":         {func(s *set) { s.room.fit(byName(quotas.GroupVersion().WithKind("Quota"), version("1"))) }, "1", true},
+		"the read is ahead":         {func(*set) {}, "2", false},
+		"the informer is ahead":     {func(s *set) { s.room.fit(version("2")) }, "1", false},
+		"only the set is behind":    {func(s *set) { s.room.most = 1; s.room.fit(version("2")); s.room.most = MaxBytes }, "2", false},
+		"deleted":                   {func(s *set) { s.put(s.room.fit(version("2")), true) }, "1", false},
+		"the room is taken already": {func(s *set) { s.room.most = 1 }, "1", false},
+	} {
+		s := testSet()
+		s.room.most = 1
+		s.put(s.room.fit(version("1")), false)
+		s.room.most = MaxBytes
+		c.meanwhile(s)
+		before := s.room.all
+		got := s.restore(version(c.read))
+		o := s.get("tenant", "a")
+		if whole := o != nil && !IsIncomplete(o.Value); got != c.want || whole != c.want || (s.room.all != before) != c.want {
+			t.Errorf("%s: want it restored and counted: %t, got %t, whole: %t, %d more bytes", name, c.want, got, whole, s.room.all-before)
+		}
+	}
+}
+
 // The informer may take in a new object before the set hears that the old one of its name is gone.
 func TestRoomOfReplaced(t *testing.T) {
 	s, old, again := testSet(), quota("tenant", "a", 1, nil), quota("tenant", "a", 1, nil)
@@ -104,7 +205,7 @@ func TestRoomReserve(t *testing.T) {
 	r, size := newRoom(MaxBytes), Reserve/4
 	for namespace := range 100 {
 		n := 0
-		for r.resize(quota(fmt.Sprint("ns-", namespace), fmt.Sprint("o-", n), 1, nil), size) {
+		for (lockedRoom{r}).resize(quota(fmt.Sprint("ns-", namespace), fmt.Sprint("o-", n), 1, nil), size) {
 			n++
 		}
 		if namespace < reserves && n*size < Reserve || r.all > MaxBytes+reserves*Reserve {

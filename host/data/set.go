@@ -17,8 +17,8 @@ import (
 )
 
 // Change is called after an object of a declared resource changed; old or new is
-// nil where there is none. It is called from the informer's goroutine, without
-// locks, in the order of the changes.
+// nil where there is none. It is called for one change at a time, in the order
+// of the changes, and may read the resource.
 type Change func(resource string, old, new *Object)
 
 // set holds the objects of one resource that match one selector, trimmed to one
@@ -36,6 +36,8 @@ type set struct {
 	ready   chan struct{} // closed when the first list is complete
 	failed  chan struct{} // closed when there won't be one: failure says why
 	failure error
+
+	putting sync.Mutex // keeps changes in order, and is taken before mu
 
 	mu       sync.RWMutex // guards what follows
 	closed   bool
@@ -68,6 +70,15 @@ func (s *set) list(namespace string) []*Object {
 // put takes an object as it is now, nil if it is gone, and tells the watchers
 // unless it looks the same to them. Even then it replaces the old one, which may be much larger.
 func (s *set) put(obj any, gone bool) {
+	s.putting.Lock()
+	defer s.putting.Unlock()
+	lockedSet{s}.put(obj, gone)
+}
+
+// lockedSet is a set that nobody else changes.
+type lockedSet struct{ *set }
+
+func (s lockedSet) put(obj any, gone bool) {
 	if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		obj = t.Obj
 	}
@@ -80,14 +91,14 @@ func (s *set) put(obj any, gone bool) {
 		return
 	}
 	o.Resource = s.key.resource
-	key := types.NamespacedName{Namespace: o.namespace, Name: o.meta.GetName()}
+	key := keyOf(o.meta)
 	if gone {
-		s.room.resize(o.meta, 0)
+		s.room.free(o.meta)
 	}
 	if gone || !Selects(s.selector, o.meta) {
 		o = nil
 	}
-	old := s.get(key.Namespace, key.Name) // only the informer's goroutine puts
+	old := s.get(key.Namespace, key.Name)
 	if old == nil && o == nil {
 		return
 	}

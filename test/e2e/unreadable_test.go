@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -103,6 +104,38 @@ func TestUnreadableObjects(t *testing.T) {
 	if diff := cmp.Diff([]string{"ancient", "deep", "deep-template", "slow"}, read); diff != "" {
 		t.Errorf("labels that a policy reads (-want +got):\n%s", diff)
 	}
+}
+
+// An object without room is read again when there is room, in its Go type.
+func TestIncompleteObjectReturns(t *testing.T) {
+	w := newWorld(t)
+	client, err := data.NewClient(cluster.Config)
+	w.check(err)
+	const sets = "apps/v1/replicasets"
+	lease, err := data.NewInformers(w.ctx, client, nil).Acquire(w.ctx, []abi.Resource{{Name: sets}}, func(string, *data.Object, *data.Object) {})
+	w.check(err)
+	defer lease.Release()
+	api := cluster.Client.AppsV1().ReplicaSets(w.name)
+	t.Cleanup(func() {
+		w.check(api.DeleteCollection(context.Background(), metav1.DeleteOptions{}, metav1.ListOptions{}))
+	})
+
+	set := &appsv1.ReplicaSet{}
+	set.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "large"}}
+	set.Spec.Template.Labels = set.Spec.Selector.MatchLabels
+	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "a", Image: "a", Args: make([]string, 400_000)}} // 6 MiB of memory
+	shown := func() *data.Object { return lease.Get(sets, w.name, set.Name) }
+	for i := 0; i == 0 || !data.IsIncomplete(shown().Value); i++ {
+		set.Name = fmt.Sprint("large-", i)
+		_, err := api.Create(w.ctx, set, metav1.CreateOptions{})
+		w.check(err)
+		w.until(set.Name+" to be shown", func() bool { return shown() != nil })
+	}
+	w.check(api.Delete(w.ctx, "large-0", metav1.DeleteOptions{}))
+	w.until(set.Name+" to be complete", func() bool {
+		whole, ok := shown().Value.(*appsv1.ReplicaSet)
+		return ok && cmp.Equal(whole.Spec.Template.Labels, set.Spec.Template.Labels)
+	})
 }
 
 func app(set *unstructured.Unstructured) string {
