@@ -481,6 +481,31 @@ func TestNumberOfPods(t *testing.T) {
 	}
 }
 
+// The node lacks a core and two places. Only cores are lent, but their borrowers also make up for the places.
+func TestBorrowerFreesItsPlace(t *testing.T) {
+	least := func(cpu string) map[string]any {
+		return map[string]any{"min": map[string]any{"cpu": cpu, "pods": "100"}}
+	}
+	h := newHost(t, map[string]map[string]any{"evil": least("0"), "blue": least("2"), "red": least("4")})
+	for places, want := range map[int64]int{4: 2, 3: 0} { // with three, blue would lose a core of its minimum
+		n := node("n", pods("blue", 4)).Pod(berthtest.Pod("evil", "empty")).Allocatable("pods", places)
+		if got := preempt(h, pod("red", "new"), n); len(got.Victims) != want || slices.Contains(got.Victims, "uid-evil-empty") {
+			t.Errorf("%d places: want %d victims of blue, got %v (%v)", places, want, got.Victims, got.Verdict)
+		}
+	}
+}
+
+// A terminating borrower is enough, wherever it is among the node's pods.
+func TestLeavingComesFirst(t *testing.T) {
+	ending, running := pod("blue", "ending").Deleted(time.Unix(1, 0)), pod("blue", "running").Request("cpu", 2000).Priority(1)
+	for _, list := range [][]*berthtest.PodBuilder{{ending, running}, {running, ending}} {
+		h := newHost(t, map[string]map[string]any{"blue": spec("1", ""), "red": spec("2", "")})
+		if got := preempt(h, pod("red", "new"), node("n", list).Allocatable("cpu", 3000)).Victims; !slices.Equal(got, []string{"uid-blue-ending"}) {
+			t.Errorf("want only the terminating pod, got %v", got)
+		}
+	}
+}
+
 // What a terminating pod frees isn't lacking.
 func TestLeavingFrees(t *testing.T) {
 	h := newHost(t, map[string]map[string]any{"evil": spec("1", "1"), "evil2": spec("0", "1"), "blue": spec("0", "")})

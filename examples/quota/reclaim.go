@@ -86,7 +86,11 @@ func (s search) try(node berth.Node, considered func(berth.NodePod) bool) ([]ber
 		case u.of(other.Namespace()) != nil:
 			if earlier := s.evicting.of(c, other.Namespace()); earlier != nil {
 				leaving = leaving || earlier.Get("pods", other.UID()).Exists()
-				lent = s.loans.lentTo(other, leaving, earlier.Get("requests"), lack)
+				loans := s.loans
+				if leaving { // it may come after pods that it makes needless
+					loans = u
+				}
+				lent = loans.lentTo(other, leaving, earlier.Get("requests"), lack)
 			}
 			if eligible = lent != nil; eligible && !s.wide && !leaving {
 				s.loans.giveBack(other, node)
@@ -252,6 +256,9 @@ type freed struct {
 	spared   bool
 }
 
+// counts says whether a borrower may be evicted for a resource: for a loan, or for its place among the node's pods.
+func (f *freed) counts(a amount) bool { return a.countsPods() || slices.Contains(f.lent, a.resource) }
+
 func (p *elastic) lackOn(node berth.Node, own quota, pod berth.Pod, claims []*claim) *lack {
 	l := &lack{own: own, short: map[berth.ID]float64{}, pods: map[string]*freed{}}
 	for _, a := range own.amounts {
@@ -292,7 +299,7 @@ func (l *lack) justifies(victims []berth.Victim) bool {
 // needs says whether a pod may be among victims that together free gone.
 func (l *lack) needs(f *freed, gone []float64) bool {
 	for i, a := range l.own.amounts {
-		if slices.Contains(f.lent, a.resource) && l.short[a.resource] > gone[i]-f.amounts[i] {
+		if f.counts(a) && l.short[a.resource] > gone[i]-f.amounts[i] {
 			return true
 		}
 	}
@@ -304,7 +311,7 @@ func (l *lack) narrow() {
 	gone := make([]float64, len(l.own.amounts))
 	count := func(f *freed, sign float64) {
 		for i, a := range l.own.amounts {
-			if f.lent == nil || a.countsPods() || slices.Contains(f.lent, a.resource) {
+			if f.lent == nil || f.counts(a) {
 				gone[i] += sign * f.amounts[i]
 			}
 		}
