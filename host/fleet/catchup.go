@@ -60,7 +60,8 @@ func (m *Manager) catchUp(ctx context.Context) error {
 func (m *Manager) follower() func(context.Context) error {
 	listed := false
 	return func(ctx context.Context) error {
-		m.forgetCopies()
+		*m.copies.Lock() = nil
+		m.copies.Unlock()
 		if listed {
 			return m.followCopies(ctx)
 		}

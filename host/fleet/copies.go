@@ -16,8 +16,8 @@ import (
 	"github.com/berth-scheduler/berth/host/store"
 )
 
-// storedCopy is the copy of a document from before this process started, took
-// over or lost compiled code, which may be retired; nil if there is none.
+// storedCopy is the copy of a document from before this process started or took
+// over, which may be retired; nil if there is none.
 func (m *Manager) storedCopy(d *source.Document) (*store.Copy, error) {
 	if m.store == nil {
 		return nil, nil
@@ -42,9 +42,13 @@ func (m *Manager) storedCopy(d *source.Document) (*store.Copy, error) {
 
 // lastGood brings back the version that was in force before a restart, if its
 // copy stands, still works, and is allowed by a policy.yaml that is newer. err is what
-// is wrong with the document; the error adds why the copy may not run.
-func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) {
+// is wrong with the document; the error adds why the copy may not run. saved says that
+// this process has saved a copy, which may be newer than the listed one.
+func (m *Manager) lastGood(d *source.Document, saved bool, err error) (*run.Version, error) {
 	good, problem := m.storedCopy(d)
+	if saved && m.store != nil && d.Ref != nil {
+		good, problem = &store.Copy{}, nil // it is read below
+	}
 	if good == nil && problem == nil {
 		return nil, err
 	}
@@ -55,6 +59,9 @@ func (m *Manager) lastGood(d *source.Document, err error) (*run.Version, error) 
 	}
 	var v *run.Version
 	if problem == nil {
+		if good.UID != d.UID {
+			return nil, err
+		}
 		if why := forbidsCopy(rules, good); why != nil {
 			if !good.Retired { // a takeover may have abandoned what Set asked for
 				m.boundCopy(d, rules)
@@ -98,12 +105,6 @@ func (m *Manager) deleteCopies(key string, s *standing) {
 	}
 	m.forgetCopy(key, uid)
 	m.store.Delete(key, uid)
-}
-
-// forgetCopies has the copies listed again when one is needed.
-func (m *Manager) forgetCopies() {
-	*m.copies.Lock() = nil
-	m.copies.Unlock()
 }
 
 // forgetCopy drops the copy of an object from those that were listed. Without a UID it is that of any object.

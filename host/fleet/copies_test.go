@@ -57,7 +57,7 @@ func TestRevocationStoredBeforeLoading(t *testing.T) {
 			}
 			s, broken := m.peek().add(&d), errors.New("broken")
 			for try := range 2 {
-				if v, err := m.lastGood(&d, broken); v != nil || !strings.Contains(err.Error(), c.why) {
+				if v, err := m.lastGood(&d, false, broken); v != nil || !strings.Contains(err.Error(), c.why) {
 					t.Errorf("%s, try %d: want no version because of %q, got %v", name, try, c.why, err)
 				}
 			}
@@ -66,7 +66,7 @@ func TestRevocationStoredBeforeLoading(t *testing.T) {
 			}
 			s.rules, m.copies = nil, locked.Value[[]store.Copy]{} // a restart with a policy.yaml that can't be read
 			m.Mods.Check = func(*policy.Policy, string) error { t.Errorf("%s: want the copy not loaded", name); return broken }
-			if _, err := m.lastGood(&source.Document{Key: "p", UID: c.uid}, broken); err.Error() != "broken" {
+			if _, err := m.lastGood(&source.Document{Key: "p", UID: c.uid}, false, broken); err.Error() != "broken" {
 				t.Errorf("%s: want only the document's error, got %v", name, err)
 			}
 		})
@@ -79,18 +79,28 @@ func TestLostCodeFindsNewerCopy(t *testing.T) {
 	stored := store.Copy{Key: "p", UID: "1", Name: "p", PolicyYAML: []byte(head + "spec: {}"), Module: module, ModuleDigest: source.Digest(module)}
 	retired := stored
 	retired.Retired, retired.Needs, retired.Policy = true, evict, hosttest.Policy(t, "p", evicts)
-	for name, listed := range map[string][]store.Copy{"none listed": {}, "a retired one listed": {retired}} {
+	for name, c := range map[string]struct {
+		listed  []store.Copy
+		uid     types.UID
+		retired bool // which isn't written yet
+		want    bool
+	}{
+		"none listed":          {uid: "1", want: true},
+		"a retired one listed": {listed: []store.Copy{retired}, uid: "1", want: true},
+		"another object":       {uid: "2"},
+		"about to be retired":  {uid: "1", retired: true},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			m, _ := standby(t, 0, func(s *store.Store) { s.Save(stored) })
-			*m.copies.Lock() = listed
+			*m.copies.Lock() = append([]store.Copy{}, c.listed...)
 			m.copies.Unlock()
 			v, broken, loaded := testVersion(t, "p", ""), errors.New("broken"), false
-			d := source.Document{Key: "p", UID: "1", Name: "p", Err: broken}
-			m.peek().add(&d).rules = v.Policy
+			d := source.Document{Key: "p", UID: c.uid, Name: "p", Ref: &v1.ObjectReference{}, Err: broken}
+			s := m.peek().add(&d)
+			s.current, s.rules, s.lost, s.retired = v, v.Policy, true, c.retired
 			m.Mods.Check = func(*policy.Policy, string) error { loaded = true; return broken }
-			m.lost(v, &SharedModule{})
-			if _, err := m.lastGood(&d, broken); !loaded {
-				t.Errorf("%s: want the copy loaded, got %v", name, err)
+			if m.apply(&d); loaded != c.want {
+				t.Errorf("%s: want the copy loaded: %t, got %t", name, c.want, loaded)
 			}
 		})
 	}

@@ -134,7 +134,7 @@ func (m *Manager) apply(d *source.Document) {
 		return // the scheduler's end is no fault of the policy
 	}
 	if err != nil && !errors.Is(err, errExcluded) && (before.current == nil || before.lost) {
-		next, err = m.lastGood(d, err)
+		next, err = m.lastGood(d, before.lost && !before.retired, err)
 	}
 	goOn := func() {}
 	if next != nil && before.current == nil {

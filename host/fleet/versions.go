@@ -77,7 +77,6 @@ func (m *Manager) newVersion(key string, shared *SharedModule, p *policy.Policy,
 // somebody tidied the folder.
 func (m *Manager) lost(v *run.Version, shared *SharedModule) {
 	m.Mods.forget(shared)
-	m.forgetCopies() // its document may be broken by now, and its copy stored since they were listed
 	if m.change(func(p *policies) effects { return p.lost(v) }).load != nil {
 		m.Logger.Info("Policy is loaded anew: its compiled code is gone", "policy", v.Name, "source", v.Key)
 	}
