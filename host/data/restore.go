@@ -21,12 +21,14 @@ const restoreEach = 16
 // restore reads objects again that had no room, when there is some. A watch sends an object only when it
 // changes, so a tenant who fills the room for a moment would else hide objects of others for good.
 func (in *Informers) restore(ctx context.Context, s *set) {
+	failing := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		for more := true; more; {
 			var err error
-			if more, err = in.restoreSome(ctx, s); err != nil && ctx.Err() == nil {
+			if more, err = in.restoreSome(ctx, s); err != nil && !failing && ctx.Err() == nil {
 				s.logger.Error(err, "Read an incomplete object again", "resource", s.key.resource)
 			}
+			failing = err != nil
 		}
 	}, in.again)
 }
@@ -35,16 +37,23 @@ func (in *Informers) restore(ctx context.Context, s *set) {
 func (in *Informers) restoreSome(ctx context.Context, s *set) (restored bool, failed error) {
 	trim := s.trimmer()
 	for _, object := range s.room.waiting(restoreEach) {
-		if version, ok := s.room.awaited(object); ok {
-			obj, err := in.read(ctx, s.gvr, object, version)
-			restored = obj != nil && s.restore(trim(obj)) || restored
+		version, ok := s.room.awaited(object)
+		if !ok {
+			continue
+		}
+		switch obj, err := in.read(ctx, s.gvr, object, version); {
+		case err != nil:
 			failed = cmp.Or(failed, err)
+		case obj == nil: // if only a broken list has shown it, no event says that it is gone
+			s.room.free(&metav1.ObjectMeta{Namespace: object.Namespace, Name: object.Name, ResourceVersion: version})
+		case s.restore(trim(obj)):
+			restored = true
 		}
 	}
 	return restored, failed
 }
 
-// read is an object in a version or a later one, nil if it is gone. It is a list, because the scheduler
+// read is a version of an object, nil if it has changed or is gone. It is a list, because the scheduler
 // need not have the right to get objects. Built-in kinds stay in their Go types, as in own.
 func (in *Informers) read(ctx context.Context, gvr schema.GroupVersionResource, object types.NamespacedName, version string) (found runtime.Object, err error) {
 	ctx, cancel := context.WithTimeout(ctx, firstList)
@@ -60,7 +69,7 @@ func (in *Informers) read(ctx context.Context, gvr schema.GroupVersionResource, 
 		return nil, err
 	}
 	err = apimeta.EachListItem(list, func(obj runtime.Object) error {
-		if keyOf(obj.(metav1.Object)) == object {
+		if m := obj.(metav1.Object); keyOf(m) == object && m.GetResourceVersion() == version {
 			found = obj
 		}
 		return nil

@@ -96,18 +96,21 @@ func (r lockedRoom) refused(o metav1.Object) bool {
 	return last.lacks > 0 && last.version == o.GetResourceVersion()
 }
 
-// fit is an object as there is room for it. It may be given its own result.
+// fit is an object as there is room for it. It may be given its own result, which says nothing about the object's size.
 func (r *room) fit(obj runtime.Object) runtime.Object {
 	m, size := obj.(metav1.Object), sizeOf(obj)
 	l := r.lock()
 	defer r.mu.Unlock()
-	if IsIncomplete(obj) && l.refused(m) || !l.resize(m, size) {
+	if last, known := r.sizes[keyOf(m)]; !known || last.version != m.GetResourceVersion() || !IsIncomplete(obj) {
+		l.resize(m, size)
+	}
+	if l.refused(m) {
 		return byName(kindOf(obj), m)
 	}
 	return obj
 }
 
-// free gives back the room of a deleted object, unless it is back already: the set hears of changes later than fit.
+// free forgets a version that is gone, unless the object is back already: the set hears of changes later than fit.
 func (r *room) free(o metav1.Object) {
 	l := r.lock()
 	defer r.mu.Unlock()

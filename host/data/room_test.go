@@ -167,6 +167,36 @@ func TestRestoreOvertaken(t *testing.T) {
 	}
 }
 
+// A new list has refused an object, which is restored before the informer has passed it on.
+func TestRestoredDuringList(t *testing.T) {
+	s, o := testSet(), quota("honest", "a", 1, nil)
+	s.room.most = 1
+	s.put(s.room.fit(o), false)
+	listed := s.room.fit(o)
+	s.room.most = MaxBytes
+	s.restore(o)
+	s.put(s.room.fit(listed), false) // a streamed list is transformed twice
+	if got := s.get("honest", "a"); IsIncomplete(got.Value) || s.room.all != sizeOf(o) {
+		t.Errorf("want it whole with %d bytes counted, got %v with %d", sizeOf(o), got.Value, s.room.all)
+	}
+}
+
+// Only a list that broke has shown these objects, so the set hears nothing of them.
+func TestGoneObjectsReadOnce(t *testing.T) {
+	changed := quota("tenant", "changed", 1, nil)
+	s, client := testSet(), newClient(changed)
+	s.gvr, s.room.most = quotas, 1
+	changed.SetResourceVersion("0")
+	s.room.fit(changed)
+	s.room.fit(quota("tenant", "deleted", 1, nil))
+	s.room.most = MaxBytes
+	for range 2 {
+		if restored, err := NewInformers(t.Context(), client, nil).restoreSome(t.Context(), s); restored || err != nil || len(client.Actions()) != 2 {
+			t.Errorf("want two requests and nothing restored, got %d, %t, %v", len(client.Actions()), restored, err)
+		}
+	}
+}
+
 // The informer may take in a new object before the set hears that the old one of its name is gone.
 func TestRoomOfReplaced(t *testing.T) {
 	s, old, again := testSet(), quota("tenant", "a", 1, nil), quota("tenant", "a", 1, nil)

@@ -102,6 +102,9 @@ func (s lockedSet) put(obj any, gone bool) {
 	if old == nil && o == nil {
 		return
 	}
+	if old != nil && o != nil && IsIncomplete(r) && old.meta.GetResourceVersion() == o.meta.GetResourceVersion() {
+		return // it may have been restored while a new list's event waited
+	}
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
