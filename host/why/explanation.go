@@ -177,7 +177,10 @@ func (e *Explanation) Latest() *Attempt {
 	return nil
 }
 
-func (e *Explanation) ago(t time.Time) string { return duration.HumanDuration(e.Time.Sub(t)) + " ago" }
+// ago is never negative, though the record is read after e.Time and has another machine's clock.
+func (e *Explanation) ago(t time.Time) string {
+	return duration.HumanDuration(max(e.Time.Sub(t), 0)) + " ago"
+}
 
 // happened is the answer in short, from what the scheduler did.
 func (e *Explanation) happened(pod string, a *Attempt) string {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,31 +14,52 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// The quotas of docs/security.md let a team have pods up to their number, with anti-affinity only in its own namespace.
+// The quotas of docs/security.md let a team have pods up to their number, with anti-affinity only in its own namespace and no system priority.
 func TestTeamQuotas(t *testing.T) {
 	w := newWorld(t)
 	w.apply(strings.ReplaceAll(w.securityYAML("Share a cluster between teams"), "metadata: {", "metadata: {namespace: "+w.name+", "))
 	w.leaveOnePod()
 
-	create := func(name string, others *metav1.LabelSelector, dryRun ...string) error {
-		p := w.pod(name, "a")
-		p.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{
-			{TopologyKey: corev1.LabelTopologyZone, LabelSelector: &metav1.LabelSelector{}, NamespaceSelector: others},
-		}}}
+	create := func(change func(*corev1.PodSpec), dryRun ...string) error {
+		p := w.pod("", "a")
+		p.GenerateName, p.Spec.Affinity = "p-", &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
+			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{TopologyKey: corev1.LabelTopologyZone, LabelSelector: &metav1.LabelSelector{}}},
+		}}
+		change(&p.Spec)
 		_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, metav1.CreateOptions{DryRun: dryRun})
 		return err
 	}
-	refusedBy := func(quota string, others *metav1.LabelSelector) {
+	refusedBy := func(quota string, change func(*corev1.PodSpec)) {
 		w.until("the quota "+quota+" to refuse a pod", func() bool { // the API server has a cache of quotas
-			err := create("refused", others, metav1.DryRunAll)
+			err := create(change, metav1.DryRunAll)
 			return err != nil && strings.Contains(err.Error(), "exceeded quota: "+quota)
 		})
 	}
-	refusedBy("own-affinity-only", &metav1.LabelSelector{})
-	w.check(create("last", nil))
-	refusedBy("objects", nil)
+	refusedBy("own-affinity-only", func(s *corev1.PodSpec) {
+		s.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].NamespaceSelector = &metav1.LabelSelector{}
+	})
+	refusedBy("no-system-priority", func(s *corev1.PodSpec) { s.PriorityClassName = "system-node-critical" })
+	w.check(create(func(*corev1.PodSpec) {}))
+	refusedBy("objects", func(*corev1.PodSpec) {})
+}
+
+// The built-in roles for teams can't write what docs/security.md warns of.
+func TestBuiltInRoles(t *testing.T) {
+	w := newWorld(t)
+	for _, name := range []string{"system:aggregate-to-view", "system:aggregate-to-edit", "system:aggregate-to-admin"} {
+		role, err := cluster.Client.RbacV1().ClusterRoles().Get(w.ctx, name, metav1.GetOptions{})
+		w.check(err)
+		for _, rule := range role.Rules {
+			for _, resource := range []string{"*", "csistoragecapacities", "bindings", "pods/status", "pods/binding", "pods/resize"} {
+				if slices.Contains(rule.Resources, resource) && !sets.New("get", "list", "watch").HasAll(rule.Verbs...) {
+					t.Errorf("%s: want %s only read, got %v", name, resource, rule.Verbs)
+				}
+			}
+		}
+	}
 }
 
 // The admission policy of docs/security.md leaves a team no way around Berth.

@@ -12,7 +12,7 @@ spec:
     kind: Quota
     listKind: QuotaList
     plural: quotas
-    singular: quota
+    singular: elasticquota # kubectl's "quota" must still mean ResourceQuota
   versions:
     - name: v1alpha1
       served: true
