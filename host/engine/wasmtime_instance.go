@@ -53,6 +53,9 @@ func (m *wasmtimeModule) Instantiate(ctx context.Context, opts InstanceOptions) 
 	i.state.Store(stateRunning) // the start function
 	inst, err := m.linker.Instantiate(i.store, m.compiled)
 	if err != nil {
+		if c, ok := err.(interface{ Close() }); ok {
+			defer c.Close() // its backtrace holds the module's code
+		}
 		i.free()
 		if i.failed != nil {
 			return nil, fmt.Errorf("instantiate: %w", i.trap(err))

@@ -5,11 +5,15 @@
 package engine
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"testing"
+
+	"github.com/bytecodealliance/wasmtime-go/v48"
 )
 
 // What isn't wasmtime's, or another wasmtime's, is refused.
@@ -27,6 +31,42 @@ func TestWasmtimeLoad(t *testing.T) {
 		if m, err := e.Load(t.Context(), guest(t, "engine"), CompileOptions{Host: hostFuncs()}, dir); !errors.Is(err, ErrCode) {
 			t.Errorf("%s: want %v, got %v, %v", name, ErrCode, m, err)
 		}
+	}
+}
+
+// The error of a start function has a backtrace, which would keep the closed module's code until Go collects it.
+func TestWasmtimeFailedStartFreesCode(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	e, err := NewWasmtime()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer e.Close()
+	wasm, err := wasmtime.Wat2Wasm(`(module (func $start unreachable) (start $start))`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	executable := func() int {
+		maps, err := os.ReadFile("/proc/self/maps")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return bytes.Count(maps, []byte(" r-xp "))
+	}
+	const modules = 20
+	before := executable()
+	for range modules {
+		m, err := e.Compile(t.Context(), wasm, CompileOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := m.Instantiate(t.Context(), InstanceOptions{}); err == nil {
+			t.Fatal("want a trap, got an instance")
+		}
+		_ = m.Close()
+	}
+	if kept := executable() - before; kept > modules/2 {
+		t.Errorf("want the code of closed modules freed, got %d of %d kept", kept, modules)
 	}
 }
 
