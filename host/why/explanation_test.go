@@ -54,6 +54,15 @@ func TestPageBounded(t *testing.T) {
 	}
 }
 
+// The record is read after the explanation has begun, and comes from another machine.
+func TestAttemptFromTheFuture(t *testing.T) {
+	now := time.Now()
+	e := OfRecord(now, []*record.Attempt{{Pod: "shop/web", Number: 2, Queued: now, Time: now.Add(4 * time.Second)}})
+	if want := "attempt 2, 0s ago"; !strings.Contains(e.Answer, want) {
+		t.Errorf("want %q, got %q", want, e.Answer)
+	}
+}
+
 func TestLongReasonsOfManyNodes(t *testing.T) {
 	names, got := make([]string, 5000), 0
 	for i := range names {
