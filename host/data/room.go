@@ -96,6 +96,12 @@ func (r lockedRoom) refused(o metav1.Object) bool {
 	return last.lacks > 0 && last.version == o.GetResourceVersion()
 }
 
+// due says whether there is room now for an object that was refused.
+func (r lockedRoom) due(object types.NamespacedName) bool {
+	lacks := r.sizes[object].lacks
+	return lacks > 0 && r.fits(object, lacks)
+}
+
 // fit is an object as there is room for it. It may be given its own result, which says nothing about the object's size.
 func (r *room) fit(obj runtime.Object) runtime.Object {
 	m, size := obj.(metav1.Object), sizeOf(obj)
@@ -131,8 +137,7 @@ func (r *room) refit(obj runtime.Object) bool {
 func (r *room) awaited(object types.NamespacedName) (version string, ok bool) {
 	l := r.lock()
 	defer r.mu.Unlock()
-	last := r.sizes[object]
-	return last.version, last.lacks > 0 && l.fits(object, last.lacks)
+	return r.sizes[object].version, l.due(object)
 }
 
 // waiting are refused objects that would fit now, each by itself: at most so many of each namespace.
@@ -140,8 +145,8 @@ func (r *room) waiting(most int) (objects []types.NamespacedName) {
 	l := r.lock()
 	defer r.mu.Unlock()
 	chosen := map[string]int{}
-	for object, last := range r.sizes {
-		if last.lacks > 0 && chosen[object.Namespace] < most && l.fits(object, last.lacks) {
+	for object := range r.sizes {
+		if l.due(object) && chosen[object.Namespace] < most {
 			chosen[object.Namespace]++
 			objects = append(objects, object)
 		}

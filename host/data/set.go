@@ -17,8 +17,8 @@ import (
 )
 
 // Change is called after an object of a declared resource changed; old or new is
-// nil where there is none. It is called for one change at a time, in the order
-// of the changes, and may read the resource.
+// nil where there is none. For each resource, it is called for one change at a time,
+// in their order, and may read the resource.
 type Change func(resource string, old, new *Object)
 
 // set holds the objects of one resource that match one selector, trimmed to one

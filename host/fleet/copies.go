@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/module"
@@ -42,12 +43,12 @@ func (m *Manager) storedCopy(d *source.Document) (*store.Copy, error) {
 
 // lastGood brings back the version that was in force before a restart, if its
 // copy stands, still works, and is allowed by a policy.yaml that is newer. err is what
-// is wrong with the document; the error adds why the copy may not run. saved says that
-// this process has saved a copy, which may be newer than the listed one.
-func (m *Manager) lastGood(d *source.Document, saved bool, err error) (*run.Version, error) {
-	good, problem := m.storedCopy(d)
-	if saved && m.store != nil && d.Ref != nil {
-		good, problem = &store.Copy{}, nil // it is read below
+// is wrong with the document; the error adds why the copy may not run. fresh has the copy
+// read in any case, because it may be newer than the listed one.
+func (m *Manager) lastGood(d *source.Document, fresh bool, err error) (*run.Version, error) {
+	good, problem := &store.Copy{}, error(nil)
+	if !fresh || m.store == nil || d.Ref == nil {
+		good, problem = m.storedCopy(d)
 	}
 	if good == nil && problem == nil {
 		return nil, err
@@ -57,11 +58,11 @@ func (m *Manager) lastGood(d *source.Document, saved bool, err error) (*run.Vers
 	if problem == nil && (!good.Retired || forbidsCopy(rules, good) == nil) { // or each retry would read it again
 		good, problem = m.store.Read(m.Ctx, d.Key)
 	}
+	if fresh && apierrors.IsNotFound(problem) || problem == nil && good.UID != d.UID {
+		return nil, err
+	}
 	var v *run.Version
 	if problem == nil {
-		if good.UID != d.UID {
-			return nil, err
-		}
 		if why := forbidsCopy(rules, good); why != nil {
 			if !good.Retired { // a takeover may have abandoned what Set asked for
 				m.boundCopy(d, rules)

@@ -105,3 +105,14 @@ func TestLostCodeFindsNewerCopy(t *testing.T) {
 		})
 	}
 }
+
+func TestLostCodeWithoutCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := standby(t, 0, func(*store.Store) {})
+		d := source.Document{Key: "p", UID: "1", Name: "p", Ref: &v1.ObjectReference{}}
+		m.peek().add(&d)
+		if _, err := m.lastGood(&d, true, errors.New("broken")); err.Error() != "broken" {
+			t.Errorf("want only the document's error, got %v", err)
+		}
+	})
+}

@@ -32,12 +32,19 @@ func nested(levels int) string {
 	return strings.Repeat(`{"f:a":`, levels-1) + "{}" + strings.Repeat("}", levels-1)
 }
 
+// ancient is a time that can't be read from JSON.
+var ancient = metav1.Date(-1, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func protobufClient() kubernetes.Interface {
+	config := rest.CopyConfig(cluster.Config)
+	config.ContentType = runtime.ContentTypeProtobuf
+	return kubernetes.NewForConfigOrDie(config)
+}
+
 // unreadable creates ReplicaSets that the API server takes as protobuf, and that break its JSON lists or their readers.
 func (w *world) unreadable() {
 	w.t.Helper()
-	config := rest.CopyConfig(cluster.Config)
-	config.ContentType = runtime.ContentTypeProtobuf
-	api := kubernetes.NewForConfigOrDie(config).AppsV1().ReplicaSets(w.name)
+	api := protobufClient().AppsV1().ReplicaSets(w.name)
 	managed := func(fields string) []metav1.ManagedFieldsEntry {
 		return []metav1.ManagedFieldsEntry{{Manager: "m", Operation: "Update", APIVersion: "apps/v1", FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(fields)}}
 	}
@@ -47,9 +54,7 @@ func (w *world) unreadable() {
 		"slow": func(_, template *metav1.ObjectMeta) {
 			template.ManagedFields = managed(`{"a":[` + strings.Repeat("5e-324,", 1000) + `0]}`)
 		},
-		"ancient": func(_, template *metav1.ObjectMeta) {
-			template.CreationTimestamp = metav1.Date(-1, 1, 1, 0, 0, 0, 0, time.UTC)
-		},
+		"ancient": func(_, template *metav1.ObjectMeta) { template.CreationTimestamp = ancient },
 	} {
 		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: name}}
 		set.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": name}}
@@ -106,7 +111,7 @@ func TestUnreadableObjects(t *testing.T) {
 	}
 }
 
-// An object without room is read again when there is room, in its Go type.
+// An object without room is read again when there is room. It isn't converted, which would leave only its name.
 func TestIncompleteObjectReturns(t *testing.T) {
 	w := newWorld(t)
 	client, err := data.NewClient(cluster.Config)
@@ -115,7 +120,7 @@ func TestIncompleteObjectReturns(t *testing.T) {
 	lease, err := data.NewInformers(w.ctx, client, nil).Acquire(w.ctx, []abi.Resource{{Name: sets}}, func(string, *data.Object, *data.Object) {})
 	w.check(err)
 	defer lease.Release()
-	api := cluster.Client.AppsV1().ReplicaSets(w.name)
+	api := protobufClient().AppsV1().ReplicaSets(w.name)
 	t.Cleanup(func() {
 		w.check(api.DeleteCollection(context.Background(), metav1.DeleteOptions{}, metav1.ListOptions{}))
 	})
@@ -123,6 +128,7 @@ func TestIncompleteObjectReturns(t *testing.T) {
 	set := &appsv1.ReplicaSet{}
 	set.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "large"}}
 	set.Spec.Template.Labels = set.Spec.Selector.MatchLabels
+	set.Spec.Template.CreationTimestamp = ancient
 	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "a", Image: "a", Args: make([]string, 400_000)}} // 6 MiB of memory
 	shown := func() *data.Object { return lease.Get(sets, w.name, set.Name) }
 	for i := 0; i == 0 || !data.IsIncomplete(shown().Value); i++ {
@@ -146,9 +152,7 @@ func app(set *unstructured.Unstructured) string {
 // A JSON patch makes such an annotation too long.
 func TestNominationWithInvalidText(t *testing.T) {
 	w := newWorld(t)
-	config := rest.CopyConfig(cluster.Config)
-	config.ContentType = runtime.ContentTypeProtobuf
-	client := kubernetes.NewForConfigOrDie(config)
+	client := protobufClient()
 	api, pod := client.CoreV1().Pods(w.name), w.pod("p", "a")
 	pod.Annotations = map[string]string{"a": strings.Repeat("\xff", 100_000)}
 	pod, err := api.Create(w.ctx, pod, metav1.CreateOptions{})
