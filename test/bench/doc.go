@@ -2,7 +2,7 @@
 
 // Command bench measures how fast Berth is: make bench.
 //
-//	go run ./test/bench                        every row, about an hour on two cores
+//	go run ./test/bench                        every row, about 80 minutes on two cores
 //	go run ./test/bench -quick                 every row with fewer runs, within 8 minutes
 //	go run ./test/bench -rows '^swap_'         only these
 //	go run ./test/bench -list                  what there is
