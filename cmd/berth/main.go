@@ -27,7 +27,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	context.AfterFunc(ctx, stop) // the second signal ends the process at once
-	done := make(chan int) // the first thread's stack is too small for guests on wasmtime
+	done := make(chan int)       // the first thread's stack is too small for guests on wasmtime
 	go func() { done <- run(ctx, os.Args[1:], streams{os.Stdin, os.Stdout, os.Stderr}) }()
 	code := <-done
 	stop()
