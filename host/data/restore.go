@@ -80,12 +80,12 @@ func (in *Informers) read(ctx context.Context, gvr schema.GroupVersionResource, 
 // restore puts an object in the place of the incomplete one. Other versions are left to the informer.
 func (s *set) restore(obj runtime.Object) bool {
 	m := obj.(metav1.Object)
-	s.putting.Lock()
+	l := s.lock()
 	defer s.putting.Unlock()
 	shown := s.get(m.GetNamespace(), m.GetName())
 	if shown == nil || shown.meta.GetResourceVersion() != m.GetResourceVersion() || !s.room.refit(obj) {
 		return false
 	}
-	lockedSet{s}.put(obj, false)
+	l.put(obj, false)
 	return true
 }

@@ -53,9 +53,9 @@ func newRoom(most int) *room {
 // lockedRoom has the methods that need the lock.
 type lockedRoom struct{ *room }
 
-func (r *room) lock() lockedRoom {
+func (r *room) lock() *lockedRoom {
 	r.mu.Lock()
-	return lockedRoom{r}
+	return &lockedRoom{r}
 }
 
 func keyOf(o metav1.Object) types.NamespacedName {
@@ -63,7 +63,7 @@ func keyOf(o metav1.Object) types.NamespacedName {
 }
 
 // fits says whether an object may have a new size.
-func (r lockedRoom) fits(object types.NamespacedName, size int) bool {
+func (r *lockedRoom) fits(object types.NamespacedName, size int) bool {
 	const times = 2
 	last, reserve := r.sizes[object].size, r.most/reserveShare
 	all, own := r.all-last+size, r.by[object.Namespace]-last+size
@@ -74,7 +74,7 @@ func (r lockedRoom) fits(object types.NamespacedName, size int) bool {
 
 // resize notes what an object takes now, 0 if it is gone. It is false if there is no room
 // for so much.
-func (r lockedRoom) resize(o metav1.Object, size int) bool {
+func (r *lockedRoom) resize(o metav1.Object, size int) bool {
 	object, now := keyOf(o), taken{size: size, version: o.GetResourceVersion()}
 	if !r.fits(object, size) {
 		now.size, now.lacks = 0, size
@@ -91,13 +91,13 @@ func (r lockedRoom) resize(o metav1.Object, size int) bool {
 }
 
 // refused says whether an object had no room in this version, which is its last one.
-func (r lockedRoom) refused(o metav1.Object) bool {
+func (r *lockedRoom) refused(o metav1.Object) bool {
 	last := r.sizes[keyOf(o)]
 	return last.lacks > 0 && last.version == o.GetResourceVersion()
 }
 
 // due says whether there is room now for an object that was refused.
-func (r lockedRoom) due(object types.NamespacedName) bool {
+func (r *lockedRoom) due(object types.NamespacedName) bool {
 	lacks := r.sizes[object].lacks
 	return lacks > 0 && r.fits(object, lacks)
 }

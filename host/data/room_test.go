@@ -235,7 +235,7 @@ func TestRoomReserve(t *testing.T) {
 	r, size := newRoom(MaxBytes), Reserve/4
 	for namespace := range 100 {
 		n := 0
-		for (lockedRoom{r}).resize(quota(fmt.Sprint("ns-", namespace), fmt.Sprint("o-", n), 1, nil), size) {
+		for (&lockedRoom{r}).resize(quota(fmt.Sprint("ns-", namespace), fmt.Sprint("o-", n), 1, nil), size) {
 			n++
 		}
 		if namespace < reserves && n*size < Reserve || r.all > MaxBytes+reserves*Reserve {

@@ -70,15 +70,20 @@ func (s *set) list(namespace string) []*Object {
 // put takes an object as it is now, nil if it is gone, and tells the watchers
 // unless it looks the same to them. Even then it replaces the old one, which may be much larger.
 func (s *set) put(obj any, gone bool) {
-	s.putting.Lock()
+	l := s.lock()
 	defer s.putting.Unlock()
-	lockedSet{s}.put(obj, gone)
+	l.put(obj, gone)
 }
 
 // lockedSet is a set that nobody else changes.
 type lockedSet struct{ *set }
 
-func (s lockedSet) put(obj any, gone bool) {
+func (s *set) lock() *lockedSet {
+	s.putting.Lock()
+	return &lockedSet{s}
+}
+
+func (s *lockedSet) put(obj any, gone bool) {
 	if t, ok := obj.(cache.DeletedFinalStateUnknown); ok {
 		obj = t.Obj
 	}
