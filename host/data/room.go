@@ -4,7 +4,6 @@ package data
 
 import (
 	"math"
-	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -12,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/berth-scheduler/berth/host/locked"
 )
 
 // MaxBytes is what the objects of a declared resource may take of memory, roughly. An API
@@ -31,31 +32,25 @@ const incomplete = "incomplete"
 
 // room is the memory that the objects of a set take. Anybody may create some of them, so a
 // namespace may take twice as much as it leaves free. It is safe for concurrent use.
-type room struct {
-	mu    sync.Mutex
-	most  int
-	all   int
-	by    map[string]int // namespace
-	sizes map[types.NamespacedName]taken
+type room struct{ locked.Value[ledger] }
+
+// ledger is what a room has given away.
+type ledger struct {
+	most    int
+	all     int
+	by      map[string]int // namespace
+	sizes   map[types.NamespacedName]taken
+	lacking map[types.NamespacedName]int // the sizes for which there was no room
 }
 
 // taken is the size of an object in the last version that the informer took in, if only as deleted.
 type taken struct {
-	size    int
-	lacks   int // in place of size, if there was no room for it
+	size    int // 0 if there was no room
 	version string
 }
 
 func newRoom(most int) *room {
-	return &room{most: most, by: map[string]int{}, sizes: map[types.NamespacedName]taken{}}
-}
-
-// lockedRoom has the methods that need the lock.
-type lockedRoom struct{ *room }
-
-func (r *room) lock() *lockedRoom {
-	r.mu.Lock()
-	return &lockedRoom{r}
+	return &room{locked.New(ledger{most: most, by: map[string]int{}, sizes: map[types.NamespacedName]taken{}, lacking: map[types.NamespacedName]int{}})}
 }
 
 func keyOf(o metav1.Object) types.NamespacedName {
@@ -63,7 +58,7 @@ func keyOf(o metav1.Object) types.NamespacedName {
 }
 
 // fits says whether an object may have a new size.
-func (r *lockedRoom) fits(object types.NamespacedName, size int) bool {
+func (r *ledger) fits(object types.NamespacedName, size int) bool {
 	const times = 2
 	last, reserve := r.sizes[object].size, r.most/reserveShare
 	all, own := r.all-last+size, r.by[object.Namespace]-last+size
@@ -74,10 +69,11 @@ func (r *lockedRoom) fits(object types.NamespacedName, size int) bool {
 
 // resize notes what an object takes now, 0 if it is gone. It is false if there is no room
 // for so much.
-func (r *lockedRoom) resize(o metav1.Object, size int) bool {
+func (r *ledger) resize(o metav1.Object, size int) bool {
 	object, now := keyOf(o), taken{size: size, version: o.GetResourceVersion()}
-	if !r.fits(object, size) {
-		now.size, now.lacks = 0, size
+	fits := r.fits(object, size)
+	if delete(r.lacking, object); !fits {
+		now.size, r.lacking[object] = 0, size
 	}
 	more := now.size - r.sizes[object].size
 	r.all, r.by[object.Namespace], r.sizes[object] = r.all+more, r.by[object.Namespace]+more, now
@@ -87,27 +83,26 @@ func (r *lockedRoom) resize(o metav1.Object, size int) bool {
 	if r.by[object.Namespace] == 0 {
 		delete(r.by, object.Namespace)
 	}
-	return now.lacks == 0
+	return fits
 }
 
 // refused says whether an object had no room in this version, which is its last one.
-func (r *lockedRoom) refused(o metav1.Object) bool {
-	last := r.sizes[keyOf(o)]
-	return last.lacks > 0 && last.version == o.GetResourceVersion()
+func (r *ledger) refused(o metav1.Object) bool {
+	return r.lacking[keyOf(o)] > 0 && r.sizes[keyOf(o)].version == o.GetResourceVersion()
 }
 
 // due says whether there is room now for an object that was refused.
-func (r *lockedRoom) due(object types.NamespacedName) bool {
-	lacks := r.sizes[object].lacks
+func (r *ledger) due(object types.NamespacedName) bool {
+	lacks := r.lacking[object]
 	return lacks > 0 && r.fits(object, lacks)
 }
 
 // fit is an object as there is room for it. It may be given its own result, which says nothing about the object's size.
 func (r *room) fit(obj runtime.Object) runtime.Object {
 	m, size := obj.(metav1.Object), sizeOf(obj)
-	l := r.lock()
-	defer r.mu.Unlock()
-	if last, known := r.sizes[keyOf(m)]; !known || last.version != m.GetResourceVersion() || !IsIncomplete(obj) {
+	l := r.Lock()
+	defer r.Unlock()
+	if last, known := l.sizes[keyOf(m)]; !known || last.version != m.GetResourceVersion() || !IsIncomplete(obj) {
 		l.resize(m, size)
 	}
 	if l.refused(m) {
@@ -118,9 +113,9 @@ func (r *room) fit(obj runtime.Object) runtime.Object {
 
 // free forgets a version that is gone, unless the object is back already: the set hears of changes later than fit.
 func (r *room) free(o metav1.Object) {
-	l := r.lock()
-	defer r.mu.Unlock()
-	if r.sizes[keyOf(o)].version == o.GetResourceVersion() {
+	l := r.Lock()
+	defer r.Unlock()
+	if l.sizes[keyOf(o)].version == o.GetResourceVersion() {
 		l.resize(o, 0)
 	}
 }
@@ -128,24 +123,24 @@ func (r *room) free(o metav1.Object) {
 // refit makes room for an object that was refused, unless the informer has taken in a later version.
 func (r *room) refit(obj runtime.Object) bool {
 	m, size := obj.(metav1.Object), sizeOf(obj)
-	l := r.lock()
-	defer r.mu.Unlock()
+	l := r.Lock()
+	defer r.Unlock()
 	return l.refused(m) && l.resize(m, size)
 }
 
 // awaited is the version of a refused object for which there is room now.
 func (r *room) awaited(object types.NamespacedName) (version string, ok bool) {
-	l := r.lock()
-	defer r.mu.Unlock()
-	return r.sizes[object].version, l.due(object)
+	l := r.Lock()
+	defer r.Unlock()
+	return l.sizes[object].version, l.due(object)
 }
 
 // waiting are refused objects that would fit now, each by itself: at most so many of each namespace.
 func (r *room) waiting(most int) (objects []types.NamespacedName) {
-	l := r.lock()
-	defer r.mu.Unlock()
+	l := r.Lock()
+	defer r.Unlock()
 	chosen := map[string]int{}
-	for object := range r.sizes {
+	for object := range l.lacking {
 		if l.due(object) && chosen[object.Namespace] < most {
 			chosen[object.Namespace]++
 			objects = append(objects, object)

@@ -127,8 +127,8 @@ func TestRoomComesBack(t *testing.T) {
 		want("with room", 0, late+1)
 		want("later", 0, 0)
 		first, last := l.Get(quotaName, "honest", "o-000"), l.Get(quotaName, "honest", fmt.Sprintf("o-%03d", early))
-		if told.Load() != late || sizeOf(last.Value) != sizeOf(first.Value) || l.sets[quotaName].room.all != (early+late)*sizeOf(first.Value) {
-			t.Errorf("want %d changes, and objects that are trimmed and counted, got %d changes and %d bytes", late, told.Load(), l.sets[quotaName].room.all)
+		if told.Load() != late || sizeOf(last.Value) != sizeOf(first.Value) || l.sets[quotaName].room.counted() != (early+late)*sizeOf(first.Value) {
+			t.Errorf("want %d changes, and objects that are trimmed and counted, got %d changes and %d bytes", late, told.Load(), l.sets[quotaName].room.counted())
 		}
 	})
 }
@@ -149,20 +149,20 @@ func TestRestoreOvertaken(t *testing.T) {
 		"transformed twice":         {func(s *set) { s.room.fit(byName(quotas.GroupVersion().WithKind("Quota"), version("1"))) }, "1", true},
 		"the read is ahead":         {func(*set) {}, "2", false},
 		"the informer is ahead":     {func(s *set) { s.room.fit(version("2")) }, "1", false},
-		"only the set is behind":    {func(s *set) { s.room.most = 1; s.room.fit(version("2")); s.room.most = MaxBytes }, "2", false},
+		"only the set is behind":    {func(s *set) { s.room.limit(1); s.room.fit(version("2")); s.room.limit(MaxBytes) }, "2", false},
 		"deleted":                   {func(s *set) { s.put(s.room.fit(version("2")), true) }, "1", false},
-		"the room is taken already": {func(s *set) { s.room.most = 1 }, "1", false},
+		"the room is taken already": {func(s *set) { s.room.limit(1) }, "1", false},
 	} {
 		s := testSet()
-		s.room.most = 1
+		s.room.limit(1)
 		s.put(s.room.fit(version("1")), false)
-		s.room.most = MaxBytes
+		s.room.limit(MaxBytes)
 		c.meanwhile(s)
-		before := s.room.all
+		before := s.room.counted()
 		got := s.restore(version(c.read))
 		o := s.get("tenant", "a")
-		if whole := o != nil && !IsIncomplete(o.Value); got != c.want || whole != c.want || (s.room.all != before) != c.want {
-			t.Errorf("%s: want it restored and counted: %t, got %t, whole: %t, %d more bytes", name, c.want, got, whole, s.room.all-before)
+		if whole := o != nil && !IsIncomplete(o.Value); got != c.want || whole != c.want || (s.room.counted() != before) != c.want {
+			t.Errorf("%s: want it restored and counted: %t, got %t, whole: %t, %d more bytes", name, c.want, got, whole, s.room.counted()-before)
 		}
 	}
 }
@@ -170,14 +170,14 @@ func TestRestoreOvertaken(t *testing.T) {
 // A new list has refused an object, which is restored before the informer has passed it on.
 func TestRestoredDuringList(t *testing.T) {
 	s, o := testSet(), quota("honest", "a", 1, nil)
-	s.room.most = 1
+	s.room.limit(1)
 	s.put(s.room.fit(o), false)
 	listed := s.room.fit(o)
-	s.room.most = MaxBytes
+	s.room.limit(MaxBytes)
 	s.restore(o)
 	s.put(s.room.fit(listed), false) // a streamed list is transformed twice
-	if got := s.get("honest", "a"); IsIncomplete(got.Value) || s.room.all != sizeOf(o) {
-		t.Errorf("want it whole with %d bytes counted, got %v with %d", sizeOf(o), got.Value, s.room.all)
+	if got := s.get("honest", "a"); IsIncomplete(got.Value) || s.room.counted() != sizeOf(o) {
+		t.Errorf("want it whole with %d bytes counted, got %v with %d", sizeOf(o), got.Value, s.room.counted())
 	}
 }
 
@@ -185,11 +185,11 @@ func TestRestoredDuringList(t *testing.T) {
 func TestGoneObjectsReadOnce(t *testing.T) {
 	changed := quota("tenant", "changed", 1, nil)
 	s, client := testSet(), newClient(changed)
-	s.gvr, s.room.most = quotas, 1
+	s.gvr, s.room = quotas, newRoom(1)
 	changed.SetResourceVersion("0")
 	s.room.fit(changed)
 	s.room.fit(quota("tenant", "deleted", 1, nil))
-	s.room.most = MaxBytes
+	s.room.limit(MaxBytes)
 	for range 2 {
 		if restored, err := NewInformers(t.Context(), client, nil).restoreSome(t.Context(), s); restored || err != nil || len(client.Actions()) != 2 {
 			t.Errorf("want two requests and nothing restored, got %d, %t, %v", len(client.Actions()), restored, err)
@@ -205,11 +205,12 @@ func TestRoomOfReplaced(t *testing.T) {
 	s.room.fit(again)
 	s.put(old, true)
 	s.put(again, false)
-	if want := sizeOf(again); s.room.all != want {
-		t.Errorf("want %d bytes counted, got %d", want, s.room.all)
+	if want := sizeOf(again); s.room.counted() != want {
+		t.Errorf("want %d bytes counted, got %d", want, s.room.counted())
 	}
-	if s.put(again, true); s.room.all != 0 || len(s.room.sizes)+len(s.room.by) != 0 {
-		t.Errorf("want nothing counted, got %+v", s.room)
+	s.put(again, true)
+	if l := s.room.Lock(); l.all+len(l.sizes)+len(l.by)+len(l.lacking) != 0 {
+		t.Errorf("want nothing counted, got %+v", l)
 	}
 }
 
@@ -232,16 +233,26 @@ func TestRoomStaysWritable(t *testing.T) {
 
 // Each namespace takes what it may.
 func TestRoomReserve(t *testing.T) {
-	r, size := newRoom(MaxBytes), Reserve/4
+	r, size := newRoom(MaxBytes).Lock(), Reserve/4
 	for namespace := range 100 {
 		n := 0
-		for (&lockedRoom{r}).resize(quota(fmt.Sprint("ns-", namespace), fmt.Sprint("o-", n), 1, nil), size) {
+		for r.resize(quota(fmt.Sprint("ns-", namespace), fmt.Sprint("o-", n), 1, nil), size) {
 			n++
 		}
 		if namespace < reserves && n*size < Reserve || r.all > MaxBytes+reserves*Reserve {
 			t.Fatalf("namespace %d: want its reserve and the sum bounded, got %d of %d bytes", namespace, n*size, r.all)
 		}
 	}
+}
+
+func (r *room) limit(most int) {
+	r.Lock().most = most
+	r.Unlock()
+}
+
+func (r *room) counted() int {
+	defer r.RUnlock()
+	return r.RLock().all
 }
 
 func heap() int {
@@ -289,8 +300,8 @@ func TestRoomCountsWhatIsKept(t *testing.T) {
 				s.put(kept, false)
 			}
 		}
-		if took := heap() - before; took > 2*s.room.all+4<<20 || len(s.objects) != 10 {
-			t.Errorf("%s: want about the %d bytes that are counted, got %d in %d objects", name, s.room.all, took, len(s.objects))
+		if took := heap() - before; took > 2*s.room.counted()+4<<20 || len(s.objects) != 10 {
+			t.Errorf("%s: want about the %d bytes that are counted, got %d in %d objects", name, s.room.counted(), took, len(s.objects))
 		}
 	}
 }

@@ -85,8 +85,8 @@ func TestTrimTyped(t *testing.T) {
 	kept, _ := s.transform()(whole.DeepCopy())
 	want, _ := view.Tree(view.Object{Value: whole, Keep: s.fields.root})
 	got, err := view.Tree(view.Object{Value: kept.(*v1.Pod), Keep: s.fields.root})
-	if diff := cmp.Diff(want, got); err != nil || diff != "" || s.room.all > len(large) {
-		t.Errorf("want few bytes and no error, got %d and %v (-want +got):\n%s", s.room.all, err, diff)
+	if diff := cmp.Diff(want, got); err != nil || diff != "" || s.room.counted() > len(large) {
+		t.Errorf("want few bytes and no error, got %d and %v (-want +got):\n%s", s.room.counted(), err, diff)
 	}
 	s.room = newRoom(1)
 	if kept, _ = s.transform()(whole); !IsIncomplete(kept) || kept.(runtime.Object).GetObjectKind().GroupVersionKind().Kind != "Pod" {
