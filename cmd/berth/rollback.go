@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/duration"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	applyv1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/dynamic"
@@ -31,6 +30,7 @@ import (
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 	"github.com/berth-scheduler/berth/host/weave"
+	"github.com/berth-scheduler/berth/host/why"
 )
 
 // rollbackManager is who changed a ConfigMap that nobody has applied.
@@ -92,7 +92,7 @@ type kept struct {
 }
 
 func (k *kept) String() string {
-	return fmt.Sprintf("%s (%s, activated %s ago)", cmp.Or(clip.Printable(k.version), "a version"), shortDigest(k.ModuleDigest), duration.HumanDuration(time.Since(k.Saved)))
+	return fmt.Sprintf("%s (%s, activated %s ago)", cmp.Or(clip.Printable(k.version), "a version"), shortDigest(k.ModuleDigest), why.Age(k.Saved, time.Now()))
 }
 
 func (l *liveCluster) rollback(ctx context.Context, name string, o rollbackOptions, io streams) error {

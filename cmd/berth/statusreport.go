@@ -13,12 +13,12 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
+	"github.com/berth-scheduler/berth/host/why"
 )
 
 var statusFormats = []string{"text", "wide", "json", "yaml"}
@@ -181,7 +181,7 @@ func (r *statusReport) writeText(io streams, wide bool) error {
 	for _, p := range r.Policies {
 		age := ""
 		if !p.Since.IsZero() {
-			age = duration.HumanDuration(time.Since(p.Since))
+			age = why.Age(p.Since, time.Now())
 		}
 		row([]string{p.Name, p.State, p.Version, shortDigest(p.Digest), age},
 			[]string{p.Reason, p.Source, fmt.Sprint(p.Weight), strings.Join(p.Points, ",")}, p.text())

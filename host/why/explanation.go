@@ -177,10 +177,10 @@ func (e *Explanation) Latest() *Attempt {
 	return nil
 }
 
-// ago is never negative, though the record is read after e.Time and has another machine's clock.
-func (e *Explanation) ago(t time.Time) string {
-	return duration.HumanDuration(max(e.Time.Sub(t), 0)) + " ago"
-}
+// Age is how long ago something happened. It is never negative, though t may come from another machine's clock.
+func Age(t, now time.Time) string { return duration.HumanDuration(max(now.Sub(t), 0)) }
+
+func (e *Explanation) ago(t time.Time) string { return Age(t, e.Time) + " ago" }
 
 // happened is the answer in short, from what the scheduler did.
 func (e *Explanation) happened(pod string, a *Attempt) string {
@@ -192,7 +192,7 @@ func (e *Explanation) happened(pod string, a *Attempt) string {
 		}
 		return said
 	}
-	said := fmt.Sprintf("%s has been pending for %s", pod, duration.HumanDuration(e.Time.Sub(e.Pod.Created)))
+	said := fmt.Sprintf("%s has been pending for %s", pod, Age(e.Pod.Created, e.Time))
 	if did.Node != "" {
 		said += fmt.Sprintf(". In attempt %d, %s, the scheduler chose node %s", a.Number, e.ago(a.Time), did.Node)
 		if did.Message != "" {

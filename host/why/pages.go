@@ -13,7 +13,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/apimachinery/pkg/util/validation"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
@@ -85,7 +84,7 @@ func pending(pods []*v1.Pod) (list []page.Pending) {
 			why = clip.Dotted(c.Message, shownBytes/2)
 		}
 		scheduler := clip.Dotted(p.Spec.SchedulerName, validation.DNS1123SubdomainMaxLength) // the API server takes any text
-		list = append(list, page.Pending{Namespace: p.Namespace, Name: p.Name, Scheduler: scheduler, For: duration.HumanDuration(time.Since(p.CreationTimestamp.Time)), Why: why})
+		list = append(list, page.Pending{Namespace: p.Namespace, Name: p.Name, Scheduler: scheduler, For: Age(p.CreationTimestamp.Time, time.Now()), Why: why})
 	}
 	return list
 }

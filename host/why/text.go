@@ -13,7 +13,6 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/berth-scheduler/berth/host"
 	"github.com/berth-scheduler/berth/host/run"
@@ -83,7 +82,7 @@ func (e *Explanation) Sentence() string {
 func (e *Explanation) outcome() string {
 	d := e.Decision
 	pod := fmt.Sprintf("pod %s/%s", e.Pod.Namespace, e.Pod.Name)
-	pending := fmt.Sprintf("%s has been pending for %s", pod, duration.HumanDuration(e.Time.Sub(e.Pod.Created)))
+	pending := fmt.Sprintf("%s has been pending for %s", pod, Age(e.Pod.Created, e.Time))
 	switch {
 	case e.About != "" && len(d.Gates) == 0:
 		return e.onNode(pod)
