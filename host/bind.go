@@ -14,6 +14,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -37,7 +38,7 @@ func (b *Berth) Bind(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nod
 		if patch == nil {
 			continue
 		}
-		latest := cmp.Or(current(b.handle.SharedInformerFactory().Core().V1().Pods().Lister(), pod), pod) // it may have waited
+		latest := cmp.Or(index.Current(b.handle.SharedInformerFactory().Core().V1().Pods().Lister(), pod), pod) // it may have waited
 		if err := patch.Unbindable(latest, cs.Patched); err != nil {
 			return fwk.AsStatus(fmt.Errorf("%s: %w", cp.Name, err))
 		}

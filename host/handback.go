@@ -16,6 +16,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/queue"
 )
 
@@ -182,7 +183,7 @@ func (w *way) refresh(p *framework.QueuedPodInfo) bool {
 }
 
 func (w *way) current(pod *v1.Pod) *v1.Pod {
-	return current(w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister(), pod)
+	return index.Current(w.world.Handle.SharedInformerFactory().Core().V1().Pods().Lister(), pod)
 }
 
 // pending is a pod as it is now, nil if it is gone or bound.

@@ -12,10 +12,10 @@ import (
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
-	corelisters "k8s.io/client-go/listers/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/preemption"
 
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -61,15 +61,7 @@ func (q *requests) whileExists(ctx context.Context, gone error, pods ...*v1.Pod)
 	})
 }
 
-func (q *requests) exists(pod *v1.Pod) bool { return current(q.pods, pod) != nil }
-
-// current is the newest version of a pod, nil if it is gone.
-func current(pods corelisters.PodLister, pod *v1.Pod) *v1.Pod {
-	if now, err := pods.Pods(pod.Namespace).Get(pod.Name); err == nil && now.UID == pod.UID {
-		return now
-	}
-	return nil
-}
+func (q *requests) exists(pod *v1.Pod) bool { return index.Current(q.pods, pod) != nil }
 
 // RunPreBindPlugins ends the requests for a pod's volumes and claims with the pod, or when its devices are lost.
 // Those for resource claims go through a claimWriter.
@@ -116,7 +108,7 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
 		// A victim that isn't bound can give its node back while its deletion waits. No later event would wake the preemptor.
-		known := current(q.pods, victim)
+		known := index.Current(q.pods, victim)
 		unbound := known != nil && known.Spec.NodeName == ""
 		wake, err := preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
 		return wake || unbound, err

@@ -4,6 +4,7 @@ package host
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
@@ -14,6 +15,9 @@ import (
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/features"
+
+	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/hosttest"
 )
 
 // Attempts get the nominated pods that the queue would give them, but no copies, and requests are added up only when they change.
@@ -76,6 +80,46 @@ func TestNomineesLikeQueue(t *testing.T) {
 			pod.Spec.Containers[0].Resources.Requests = v1.ResourceList{"example.com/one": resource.MustParse("1"), "example.com/none": {}}
 			if info := l.infoOf(pod); len(info.RequiredAntiAffinityTerms) != 1 || len(info.CalculateResource().Resource.GetScalarResources()) != 1 {
 				t.Errorf("want one term and one resource, got %v and %v", info.RequiredAntiAffinityTerms, info.CalculateResource().Resource)
+			}
+		})
+	}
+}
+
+// withNominees is a handle that has the nominated pods as the framework gets them.
+type withNominees struct {
+	fwk.Handle
+	nominees fwk.PodNominator
+}
+
+func (h withNominees) NominatedPodsForNode(node string) []fwk.PodInfo {
+	return h.nominees.NominatedPodsForNode(node)
+}
+
+// A preemption ends only nominations of a lower priority, also while the nominated pod is being tried.
+func TestNomineeInAttempt(t *testing.T) {
+	for name, c := range map[string]struct {
+		group    bool
+		priority int32
+		want     string
+	}{"higher pod": {false, 1000, "n"}, "higher group": {true, 1000, "n"}, "lower pod": {false, 0, ""}} {
+		featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, c.group)
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "u")
+			l.edit(func(pod *v1.Pod) { pod.Spec.Priority, pod.Status.NominatedNodeName = &c.priority, "n" })
+			api := l.handle.Client.CoreV1().Pods("u")
+			_, err := api.Create(t.Context(), l.pods[0], metav1.CreateOptions{})
+			l.must(err)
+			_, err = l.Pop(klog.Background())
+			l.must(err)
+
+			l.evictor.Start(&evictor.Preemption{
+				Handle: withNominees{l.handle, nomineesOf(l.boundedQueue)}, Pods: []*v1.Pod{hosttest.Pod("other")}, Priority: 1, Nodes: []string{"n"},
+			})
+			synctest.Wait()
+
+			now, err := api.Get(t.Context(), l.pods[0].Name, metav1.GetOptions{})
+			if l.must(err); now.Status.NominatedNodeName != c.want {
+				t.Errorf("want the nomination %q, got %q", c.want, now.Status.NominatedNodeName)
 			}
 		})
 	}

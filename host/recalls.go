@@ -90,7 +90,7 @@ func (r *recalls) begin(h fwk.Handle, pod *v1.Pod, p premises) {
 	w, informers := &recallable{premises: p, pod: pod, handle: h}, h.SharedInformerFactory()
 	r.book.Lock().put(w)
 	r.book.Unlock()
-	if now := current(informers.Core().V1().Pods().Lister(), pod); now != nil {
+	if now := index.Current(informers.Core().V1().Pods().Lister(), pod); now != nil {
 		r.specChanged(now)
 	}
 	newest := func(name string) (metav1.Object, error) {

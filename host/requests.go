@@ -27,6 +27,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -171,7 +172,7 @@ func (q *requests) await(r *http.Request) (*http.Request, error) {
 		r = withUID(r, to)
 		if _, nominates := to.nominates(); nominates { // a wait can end only after this request
 			ctx = mootIf(ctx, func() error {
-				if deleted(current(q.pods, to.pod)) { // with a finalizer, too
+				if deleted(index.Current(q.pods, to.pod)) { // with a finalizer, too
 					return podNotFound(to.name)
 				}
 				return q.recalls.of(to.pod.UID).recalled()

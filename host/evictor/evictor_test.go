@@ -455,9 +455,9 @@ func TestNominationOfLoan(t *testing.T) {
 
 // The clearings of a namespace take turns, and no eviction waits for them.
 func TestSlowClearing(t *testing.T) {
-	a := testPod("a", "n1", 1)
-	s := newStage(t, a)
-	s.nominated = map[string][]*v1.Pod{"n1": {testPod("nominee", "", 5)}}
+	a, nominee := testPod("a", "n1", 1), testPod("nominee", "", 5)
+	s := newStage(t, a, nominee)
+	s.nominated = map[string][]*v1.Pod{"n1": {nominee}}
 	cleared := func() bool {
 		return slices.ContainsFunc(s.client.Actions(), func(a clienttesting.Action) bool {
 			patch, ok := a.(clienttesting.PatchAction)

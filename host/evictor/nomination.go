@@ -17,6 +17,7 @@ import (
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/pace"
 )
 
@@ -56,13 +57,14 @@ func (c *clearing) run() {
 		return
 	}
 	var first error
+	pods := c.handle.SharedInformerFactory().Core().V1().Pods().Lister()
 	for node := range c.nodes {
 		if ctx.Err() != nil {
 			break
 		}
 		for _, info := range c.handle.NominatedPodsForNode(node) {
-			pod := info.GetPod()
-			if corev1.PodPriority(pod) >= c.priority || c.own.Has(pod.UID) || ctx.Err() != nil {
+			pod := index.Current(pods, info.GetPod()) // of a pod that is being tried, the queue has no priority
+			if pod == nil || corev1.PodPriority(pod) >= c.priority || c.own.Has(pod.UID) || ctx.Err() != nil {
 				continue
 			}
 			if pod.Namespace != c.namespace && c.Reclaims(pod.UID) { // or a pod that requests nothing could have its room lent again

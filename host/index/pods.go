@@ -3,6 +3,7 @@
 package index
 
 import (
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/informers"
 	listers "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -16,4 +17,12 @@ func Pods(f informers.SharedInformerFactory, namespace string) listers.PodNamesp
 		_ = pods.Informer().AddIndexers(cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}) // the error says that it is there already
 	}
 	return pods.Lister().Pods(namespace)
+}
+
+// Current is the newest version of a pod, nil if it is gone.
+func Current(pods listers.PodLister, pod *v1.Pod) *v1.Pod {
+	if now, err := pods.Pods(pod.Namespace).Get(pod.Name); err == nil && now.UID == pod.UID {
+		return now
+	}
+	return nil
 }
