@@ -84,6 +84,11 @@ func (a around) TryAgain(policy, namespace string) {
 	a.h.desk.Activate(a.h.desk.Rejections.OfPolicy(policy, namespace))
 }
 
+// TryOutdated leaves the pods alone that the new version has turned down meanwhile.
+func (a around) TryOutdated(policy string) {
+	a.h.desk.Activate(a.h.desk.Rejections.Outdated(policy, a.h.cycles.Active.Load()))
+}
+
 // TryPending has the pods tried again that have no node and that a policy may match.
 func (a around) TryPending(p *policy.Policy, namespace string) {
 	a.h.desk.Activate(matchedBy(p, a.h.desk.Pending(namespace)))

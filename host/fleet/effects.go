@@ -39,7 +39,6 @@ type effects struct {
 func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	p := m.policies.Lock()
 	e = decide(p)
-	before := m.Cycles.Active.Load()
 	var earlier []*run.Version
 	if s := e.standing; s != nil {
 		earlier = e.enforce()
@@ -56,7 +55,6 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	if len(e.changed) > 0 {
 		m.publish(p)
 	}
-	after := m.Cycles.Active.Load()
 	m.note(&e)
 	for _, name := range e.forget {
 		m.forget(name)
@@ -93,9 +91,7 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 		}
 	}
 	for _, name := range e.changed {
-		if !before.Same(after, name) {
-			m.Scheduler.TryAgain(name, "")
-		}
+		m.Scheduler.TryOutdated(name)
 	}
 	if makesRoom(e.replaced, e.next) {
 		m.Scheduler.TryPending(e.next.Policy, "")

@@ -34,6 +34,7 @@ func (c *calm) Waits() bool                               { return c.waits }
 func (c *calm) Ready(string)                              { c.waits = false }
 func (c *calm) Swapped(in string)                         { c.swapped.Store(in) }
 func (c *calm) TryAgain(string, string)                   {}
+func (c *calm) TryOutdated(string)                        {}
 func (c *calm) TryPending(_ *policy.Policy, in string)    { c.tried.Store(in) }
 func (c *calm) OrdersQueue() bool                         { return c.orders }
 func (c *calm) Unmatched(*policy.Policy) []string         { return c.unmatched }

@@ -82,6 +82,8 @@ type Scheduler interface {
 	// TryAgain has the pods tried again that a policy of the name turned down: those of one
 	// namespace, or all with "".
 	TryAgain(policy, namespace string)
+	// TryOutdated has the pods tried again that a policy turned down before it changed.
+	TryOutdated(policy string)
 	// TryPending has the pods tried again that have no node and that a policy may match, in a namespace or with "" in all.
 	TryPending(p *policy.Policy, namespace string)
 	// Unasked says why its configuration keeps a policy from being asked, at all or at some of

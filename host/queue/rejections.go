@@ -343,6 +343,15 @@ func (r *rejections) still(policy string, pods []types.UID) []turnedDown {
 
 // OfPolicy lists the pods that a policy of this name turned down, in a namespace or with "" in all.
 func (r *rejections) OfPolicy(name, namespace string) []*v1.Pod {
+	return r.list(namespace, func(e *run.Entry) bool { return e.Name == name })
+}
+
+// Outdated lists the pods that a policy turned down which decides in another way now, or not at all.
+func (r *rejections) Outdated(name string, now *run.ActiveSet) []*v1.Pod {
+	return r.list("", func(e *run.Entry) bool { return e.Name == name && !now.Has(e) })
+}
+
+func (r *rejections) list(namespace string, by func(*run.Entry) bool) []*v1.Pod {
 	x := r.records.RLock()
 	defer r.records.RUnlock()
 	records := x.pods
@@ -351,7 +360,7 @@ func (r *rejections) OfPolicy(name, namespace string) []*v1.Pod {
 	}
 	var pods []*v1.Pod
 	for _, rec := range records {
-		if rec.turnedDownBy(name) {
+		if slices.ContainsFunc(rec.by, by) {
 			pods = append(pods, rec.pod)
 		}
 	}

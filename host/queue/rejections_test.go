@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
@@ -18,6 +19,22 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
+
+// A new version may turn pods down before those of the old one are tried again.
+func TestOutdated(t *testing.T) {
+	var r rejections
+	old, now := runtest.Entry(runtest.Version(t, "a", "", abi.Filter)), runtest.Entry(runtest.Version(t, "a", "", abi.Filter))
+	early := hosttest.Pod("early")
+	r.Add(early, old)
+	r.Add(hosttest.Pod("late"), now)
+	r.Add(hosttest.Pod("of another policy"), &run.Entry{Name: "b"})
+	if got := r.Outdated("a", run.NewActiveSet(2, []*run.Entry{now})); !slices.Equal(got, []*v1.Pod{early}) {
+		t.Errorf("want only the old version's pod, got %d pods", len(got))
+	}
+	if got := r.Outdated("a", run.NewActiveSet(3, nil)); len(got) != 2 {
+		t.Errorf("want both pods of a removed policy, got %d", len(got))
+	}
+}
 
 func TestRejections(t *testing.T) {
 	var r rejections

@@ -214,16 +214,6 @@ func (s *ActiveSet) Version(name string) *Version {
 	return nil
 }
 
-// Same says whether a policy decides in both sets, in the same way.
-func (s *ActiveSet) Same(other *ActiveSet, name string) bool {
-	for _, e := range s.Entries {
-		if e.Name == name {
-			return other.Has(e)
-		}
-	}
-	return false
-}
-
 // ScoreWeights is the sum of the weights of a profile's policies that score nodes,
 // whether they match a pod or not.
 func (s *ActiveSet) ScoreWeights(profile string) int64 {
