@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -197,8 +196,8 @@ func BenchmarkQueueLock(b *testing.B) {
 	for b.Loop() {
 		const events = 1000 // or two hiccups of the machine would be the 99th percentile
 		worst, native, all := worstHolding(b, own, false), nativeLock(b), map[string][]time.Duration{}
-		all["alone-"] = worst.lock(b, own, events, func() { all["native-"] = append(all["native-"], native()) })
-		all["mixed-"] = worstHolding(b, own, true).lock(b, own, events, func() {})
+		all["alone-"], all["alone-clock-"] = worst.lock(b, own, events, func() { all["native-"] = append(all["native-"], native()) })
+		all["mixed-"], all["mixed-clock-"] = worstHolding(b, own, true).lock(b, own, events, func() {})
 		for prefix, took := range all {
 			slices.Sort(took)
 			for name, i := range map[string]int{"p50-ms": len(took) / 2, "p99-ms": len(took) * 99 / 100, "max-ms": len(took) - 1} {
@@ -238,7 +237,7 @@ func worstHolding(b *testing.B, own *v1.Pod, mixed bool) (at holding) {
 			h = at.alike(r)
 		}
 		h.Mixed = mixed
-		took := h.lock(b, own, 10, func() {})
+		took, _ := h.lock(b, own, 10, func() {})
 		if t := took[len(took)-2]; t > worst { // the longest may be a hiccup, which would end the search
 			worst, at = t, h
 			b.Logf("%.1f ms: %+v", t.Seconds()*1000, h)
@@ -247,8 +246,8 @@ func worstHolding(b *testing.B, own *v1.Pod, mixed bool) (at holding) {
 	return at
 }
 
-// lock is for how long the queue is locked for each of some events, in order of size.
-func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) []time.Duration {
+// lock is for how long the queue is locked for each of some events, in order of size: as holdTime counts, and by the clock.
+func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) (took, passed []time.Duration) {
 	fields := "config: {how: '" + hows[h.How] + "'}\n"
 	if h.Ignore {
 		fields += "failurePolicy: Ignore\n"
@@ -310,7 +309,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	}
 	x.host.world.Handle = lockingHandle{knowing(pods...), lock, timed}
 	x.host.cycles.Active.Store(run.NewActiveSet(3, active))
-	var longest time.Duration
+	var longest, byClock time.Duration
 	rest := func(rests bool) {
 		for _, e := range entries {
 			e.Version.Resting.Store(rests)
@@ -319,21 +318,21 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 	timed.begin = func() (end func()) {
 		lock.Lock()
 		rest(h.Resting)
-		took := holdTime(b, x.versions)
+		took, began := holdTime(b, x.versions), time.Now()
 		return func() {
+			byClock = max(byClock, time.Since(began))
 			longest = max(longest, took())
 			rest(false)
 			lock.Unlock()
 		}
 	}
 	bounded.sieve.lock = &timedLock{Locker: bounded.sieve.lock, begin: timed.begin}
-	took := make([]time.Duration, events)
-	for i := range took {
+	for i := range events {
 		before, after := objectsOf(row, own)
 		for i%5 == 0 && x.host.desk.PutOff(pods[0]) != nil { // some events find the queue at rest
 			time.Sleep(20 * time.Millisecond)
 		}
-		if longest = 0; h.Sign { // the queue signs a pending pod that is updated, which is another event
+		if longest, byClock = 0, 0; h.Sign { // the queue signs a pending pod that is updated, which is another event
 			end := timed.begin()
 			x.plugin.SignPod(b.Context(), pods[i])
 			end()
@@ -347,11 +346,12 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) [
 		}
 		rejectQueued(b, bounded, turnDown, rejectors...)
 		bounded.MoveAllToActiveOrBackoffQueue(logger, row.event(), before, after, nil)
-		took[i] = longest
+		took, passed = append(took, longest), append(passed, byClock)
 		afterEach()
 	}
 	slices.Sort(took)
-	return took
+	slices.Sort(passed)
+	return took, passed
 }
 
 // timedQueue is a queue that has each event timed.
@@ -366,14 +366,18 @@ func (q *timedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
 }
 
-// holdTime begins to time a turn at the queue's lock.
+// holdTime begins to time a turn at the queue's lock. If the goroutine moves to another thread, only the clock counts.
+//
+// The goroutine isn't locked to its thread. Each wait for an answer would then need two switches of threads, and the scheduler needs none.
+// [measured] With another busy goroutine on two processors, 20 calls took 3.6 ms instead of 0.5.
 func holdTime(b *testing.B, versions []*run.Version) (end func() time.Duration) {
 	waitedBefore := waited(b, versions)
-	runtime.LockOSThread()
-	begun, began := threadTime(b), time.Now()
+	thread, begun, began := unix.Gettid(), threadTime(b), time.Now()
 	return func() time.Duration {
 		worked, passed := threadTime(b)-begun, time.Since(began)
-		runtime.UnlockOSThread()
+		if unix.Gettid() != thread {
+			return passed
+		}
 		return min(worked+waited(b, versions)-waitedBefore, passed)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"maps"
 	"reflect"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ const (
 	readAtOnce  = 256              // pods or groups, in one turn at the queue's lock
 	movedAtOnce = 32               // pods, in one turn
 	batchWait   = time.Millisecond // of a helped pod for the hints about later ones
+	yieldAfter  = 4 * time.Millisecond
 )
 
 // headStart is how long the next attempt waits for an event. The first pods in line are back by then, so that
@@ -84,6 +86,20 @@ type candidate struct {
 // mover moves the pods of a batch. It also gets the other members of their groups.
 type mover func(change, batch, []*v1.Pod)
 
+// yielding gives up the processor between two batches. Go takes it from a goroutine after 10 ms, mostly under the queue's
+// lock. With few processors, the garbage collector then keeps it for 5 ms. [measured: queue_lock_ms]
+// Yielding before each batch would make an event much slower on a busy machine.
+func yielding(move mover) mover {
+	last := time.Now()
+	return func(c change, b batch, pods []*v1.Pod) {
+		if time.Since(last) > yieldAfter {
+			runtime.Gosched()
+			last = time.Now()
+		}
+		move(c, b, pods)
+	}
+}
+
 // sift moves the pods outside the crowd that a pile helps. All that are left move, if the time is over before a further change.
 func (s *sieve) sift(p pile, crowd *queue.Crowd, until time.Time, move mover) {
 	waiting := lineUp(s.candidates(p, crowd))
@@ -107,7 +123,7 @@ func (c change) moveHelped(all []candidate, helps func(question) bool, move move
 		size  int
 		since time.Time
 	)
-	stay = all[:0]
+	stay, move = all[:0], yielding(move)
 	for _, e := range all {
 		if len(b) > 0 && (size+e.size > movedAtOnce || time.Since(since) >= batchWait) {
 			move(c, b, pods)

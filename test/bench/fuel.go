@@ -18,7 +18,7 @@ func init() {
 		Row{
 			ID: "queue_lock_ms", Unit: "ms", Target: AtMost(5),
 			What:   "longest time in 99 % of events for which the scheduling queue is locked without a break, with 5,000 pods that wait for policies, or also for another plugin",
-			Gotest: &Gotest{Package: "./host", Bench: []string{"QueueLock"}, Once: true, Value: Metric("QueueLock", "p99-ms", 1, "alone-p50-ms", "alone-p99-ms", "alone-max-ms", "mixed-p50-ms", "mixed-p99-ms", "mixed-max-ms", "native-p50-ms", "native-p99-ms")},
+			Gotest: &Gotest{Package: "./host", Bench: []string{"QueueLock"}, Once: true, Value: Metric("QueueLock", "p99-ms", 1, "alone-p50-ms", "alone-p99-ms", "alone-max-ms", "alone-clock-p99-ms", "mixed-p50-ms", "mixed-p99-ms", "mixed-max-ms", "mixed-clock-p99-ms", "native-p50-ms", "native-p99-ms")},
 		},
 		Row{
 			ID: "queue_lock_own_ms", Unit: "ms", Target: AtMost(5),
