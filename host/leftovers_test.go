@@ -176,7 +176,7 @@ func TestBoundPodIsForgotten(t *testing.T) {
 		l := newStreet(t, "a")
 		f, pod := l.wrap(permitting{}), l.pods[0].DeepCopy()
 		kept := weak.Make(pod)
-		l.way.world.Aggregates.Assume(pod, "n")
+		l.way.world.Aggregates.Assume(pod, "n", false)
 		f.RunPostBindPlugins(t.Context(), nil, pod, "n")
 		if runtime.GC(); kept.Value() != nil {
 			t.Error("want the pod freed, got it kept")

@@ -17,7 +17,7 @@ import (
 // doesn't agree. From now on the cycle goes on beside the next one. A pod-group
 // simulation reserves and reverts.
 func (b *Berth) Reserve(_ context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
-	b.host.world.Aggregates.Assume(pod, node)
+	b.host.world.Aggregates.Assume(pod, node, state.IsPodGroupSchedulingCycle())
 	find := func() (fwk.NodeInfo, error) { return b.nodeOf(abi.Reserve, state, pod, node) }
 	status := run.StateOf(state).Reserve(pod, find)
 	b.host.commit.add(state, pod, node)

@@ -46,7 +46,7 @@ func TestReadsOfOthers(t *testing.T) {
 	v.World.Count(t.Context(), &v.Client)
 	greedy := hosttest.PodOn("n1", "a", "greedy", nil)
 	greedy.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Requests: offered}}}
-	v.World.Aggregates.Assume(greedy, "n1")
+	v.World.Aggregates.Assume(greedy, "n1", false)
 	memory := make([]byte, own+ownBytes)
 	for name, c := range map[string]struct {
 		what abi.Read

@@ -44,8 +44,9 @@ type aggregates struct {
 
 // reservation is a pod from Reserve until it is bound or loses its node.
 type reservation struct {
-	pod  *v1.Pod
-	node string
+	pod       *v1.Pod
+	node      string
+	simulated bool // for a pod group, and taken back within its attempt
 }
 
 // tally is what aggregates count.
@@ -75,11 +76,12 @@ func newTally() tally {
 
 // counted is a pod as it is in the sums.
 type counted struct {
-	pod      *v1.Pod
-	requests map[string]int64
-	node     string
-	assumed  bool // no event said yet that it has a node
-	round    int  // see tally.fresh
+	pod       *v1.Pod
+	requests  map[string]int64
+	node      string
+	assumed   bool // no event said yet that it has a node
+	simulated bool // see reservation
+	round     int  // see tally.fresh
 }
 
 // use keeps aggregates for one more version.
@@ -268,15 +270,15 @@ func (a *aggregates) has(pod *v1.Pod) bool {
 }
 
 // Assume counts a pod that was given a node.
-func (a *aggregates) Assume(pod *v1.Pod, node string) {
-	r := reservation{pod, node}
+func (a *aggregates) Assume(pod *v1.Pod, node string, simulated bool) {
+	r := reservation{pod, node, simulated}
 	if a.reserved.Store(pod.UID, r); a.used.Load() {
 		a.assume(r)
 	}
 }
 
 func (a *aggregates) assume(r reservation) {
-	a.put(counted{pod: r.pod, requests: a.assumedRequests(r.pod, r.node), node: r.node, assumed: true})
+	a.put(counted{pod: r.pod, requests: a.assumedRequests(r.pod, r.node), node: r.node, assumed: true, simulated: r.simulated})
 }
 
 func (a *aggregates) reservation(uid types.UID) reservation {
@@ -322,7 +324,7 @@ func (a *aggregates) put(c counted) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.tally
-	if !a.used.Load() || c.assumed && (t.pods[c.pod.UID].pod != nil || a.reservation(c.pod.UID) != reservation{c.pod, c.node}) {
+	if !a.used.Load() || c.assumed && (t.pods[c.pod.UID].pod != nil || a.reservation(c.pod.UID) != reservation{c.pod, c.node, c.simulated}) {
 		return
 	}
 	for resource := range c.requests {
@@ -381,13 +383,17 @@ func (t *tally) count(name string, c counted, sign int64) {
 		s = &sum{}
 		t.sums[name][value] = s
 	}
-	s.pods += sign
+	if s.pods += sign; c.simulated {
+		s.simulatedPods += sign
+	}
 	for resource, n := range c.requests {
 		into := &s.unoffered
 		if t.offered.Has(resource) {
 			into = &s.offered
 		}
-		into.set(resource, into.of[resource].add(sign*n))
+		if into.set(resource, into.of[resource].add(sign*n)); c.simulated {
+			s.simulated.set(resource, s.simulated.of[resource].add(sign*n))
+		}
 	}
 	if s.pods == 0 {
 		delete(t.sums[name], value)

@@ -77,11 +77,11 @@ func TestAggregates(t *testing.T) {
 		t.Fatal(err)
 	}
 	two := tree{"pods": int64(2), "requests": tree{"cpu": int64(2500), "example.com/gpu": int64(2)}}
-	w.Aggregates.Assume(waits, "n1")
+	w.Aggregates.Assume(waits, "n1", false)
 	want("reserved", "namespace", "a", two)
 	w.Aggregates.Unassume(waits.UID)
 	want("unreserved", "namespace", "a", one)
-	w.Aggregates.Assume(waits, "n1")
+	w.Aggregates.Assume(waits, "n1", false)
 	bound := waits.DeepCopy()
 	bound.Spec.NodeName = "n1"
 	bound.Labels = map[string]string{"team": "y"}
@@ -105,7 +105,7 @@ func TestAggregates(t *testing.T) {
 	if w.Aggregates.used.Load() || len(w.Aggregates.tally.pods)+len(w.Aggregates.tally.sums) > 0 {
 		t.Error("want nothing kept that no version uses")
 	}
-	w.Aggregates.Assume(waits, "n1")
+	w.Aggregates.Assume(waits, "n1", false)
 	w.Aggregates.use(w, []string{"label/team"})
 	want("used again", "label/team", "y", tree{"pods": int64(1), "requests": tree{"cpu": int64(1000)}})
 	w.Aggregates.drop(w, []string{"label/team"})
@@ -118,7 +118,7 @@ func TestEarlierReservations(t *testing.T) {
 	a, pods := &w.Aggregates, map[string]*v1.Pod{}
 	for _, name := range []string{"waits", "rejected", "rejected meanwhile", "bound"} {
 		pods[name] = st.MakePod().UID(name).Obj()
-		a.Assume(pods[name], "n")
+		a.Assume(pods[name], "n", false)
 	}
 	a.Unassume("rejected")
 	a.Bound("bound")
@@ -153,6 +153,31 @@ func asks(name string, requests v1.ResourceList) *v1.Pod {
 	pod := hosttest.PodOn("no-such-node", "evil", name, nil)
 	pod.Spec.Containers[0].Resources.Requests = requests
 	return pod
+}
+
+// Only the cycle sees the pods that a group's simulation has placed.
+func TestSimulatedSums(t *testing.T) {
+	w, r := counting(t)
+	type tree = map[string]any
+	huge := resource.MustParse("7Ei")
+	w.Aggregates.Assume(asks("placed", v1.ResourceList{"memory": resource.MustParse("5")}), "n", false)
+	for _, name := range []string{"a", "b", "c"} {
+		w.Aggregates.Assume(asks(name, v1.ResourceList{"cpu": resource.MustParse("1"), "memory": huge}), "n", true)
+	}
+	r.key = []string{"namespace", "evil"}
+	r.Point = abi.Unreserve
+	all := readAggregate(r).tree.(tree)
+	if all["pods"] != int64(4) || all["requests"].(tree)["cpu"] != int64(3000) {
+		t.Errorf("unreserve: want all pods, got %v", all)
+	}
+	r.Point, r.Scene = abi.Filter, &Scene{}
+	if diff := cmp.Diff(any(all), readAggregate(r).tree); diff != "" {
+		t.Errorf("filter: -want +got\n%s", diff)
+	}
+	r.Point, r.Scene = abi.PreEnqueue, nil
+	if diff := cmp.Diff(any(tree{"pods": int64(1), "requests": tree{"memory": int64(5)}}), readAggregate(r).tree); diff != "" {
+		t.Errorf("pre_enqueue: -want +got\n%s", diff)
+	}
 }
 
 // A pod that shrinks counts with what it still has.

@@ -73,7 +73,7 @@ func TestPodCounts(t *testing.T) {
 		return counts[0].Pods["r1"]
 	}
 	before := inRack()
-	w.Aggregates.Assume(scene.Pod, "n1")
+	w.Aggregates.Assume(scene.Pod, "n1", false)
 	want("reserved", own, 2, map[string]int{"r1": 2, "r2": 1})
 	if got := inRack(); got != before {
 		t.Errorf("want the count of the cycle's start, got %d", got)
@@ -234,7 +234,7 @@ func TestAssumedOnce(t *testing.T) {
 	a, pod := &aggregates{tally: newTally(), offered: func(string) v1.ResourceList { return nil }}, st.MakePod().PodGroupName("g").Req(map[v1.ResourceName]string{"cpu": "1"}).Obj()
 	a.used.Store(true)
 	on := func(node string) int64 {
-		a.Assume(pod, node)
+		a.Assume(pod, node, false)
 		defer a.Unassume(pod.UID)
 		return a.tally.pods[pod.UID].requests["cpu"]
 	}

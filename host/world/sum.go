@@ -8,6 +8,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/fuel"
 )
 
@@ -15,6 +16,10 @@ import (
 type sum struct {
 	pods               int64
 	offered, unoffered totals // see tally.offered
+
+	// The part of them that is only simulated.
+	simulatedPods int64
+	simulated     totals
 }
 
 // maxUnoffered is how many resources a sum shows that nothing is known to offer, such as those of extenders. With more
@@ -50,6 +55,11 @@ func (t total) add(n int64) total {
 	return total{t.high + n>>63 + int64(carry), low}
 }
 
+func (t total) minus(u total) total {
+	low, borrow := bits.Sub64(t.low, u.low, 0)
+	return total{t.high - u.high - int64(borrow), low}
+}
+
 // value is the total, or the largest int64.
 func (t total) value() int64 {
 	if t.high > 0 || t.low > math.MaxInt64 {
@@ -83,10 +93,16 @@ func readAggregate(r *Reading) readAnswer {
 		if err := r.pay(1, fuel.Entries(len(s.offered.of)+len(unoffered))); err != nil {
 			return r.broken(err)
 		}
-		pods = s.pods
+		var hidden map[string]total
+		// A simulation ends without an event, so a pod that was gated for it would stay gated.
+		if pods = s.pods; r.Scene == nil && r.Point != abi.Unreserve {
+			pods, hidden = pods-s.simulatedPods, s.simulated.of
+		}
 		for _, shown := range []map[string]total{s.offered.of, unoffered} {
 			for resource, n := range shown {
-				requests[resource] = n.value()
+				if n = n.minus(hidden[resource]); n != (total{}) {
+					requests[resource] = n.value()
+				}
 			}
 		}
 	}

@@ -273,6 +273,24 @@ func testGroupCounts(t *testing.T, e Engine) {
 	}
 }
 
+// testSimulatedSums has a pod reach a policy's gate while a member of another namespace has a node only in a simulation.
+// No event tells of a simulation's end.
+func testSimulatedSums(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	w := e.NewWorld(t, Setting{Run: true, Gang: true, Objects: objects(node("n1", "a", 64))})
+	w.Load(Policy{Name: "yields", Module: goGuest(t, yields)})
+	member, state := pod("member").Namespace("other").PodGroupName("never-fits").Obj(), framework.NewCycleState()
+	state.SetPodGroupSchedulingCycle(framework.NewCycleState())
+	f := w.framework(member)
+	if s := f.RunReservePluginsReserve(w.ctx, state, member, "n1"); !s.IsSuccess() {
+		t.Fatal(s)
+	}
+	defer f.RunReservePluginsUnreserve(w.ctx, state, member, "n1")
+	p := pod("p").Obj()
+	w.Create(p)
+	w.Bound(p)
+}
+
 // afterSimulation does something just before a group's search puts pods back.
 type afterSimulation struct {
 	framework.Framework

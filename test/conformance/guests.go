@@ -40,6 +40,7 @@ const (
 	queueing       = "queueing"
 	signer         = "signer"
 	database       = "database"
+	yields         = "yields"
 	crossNode      = "cross-node"     // examples/cross-node-preemption
 	fairShare      = "fair-share"     // examples/fair-share
 	gangs          = "gang"           // examples/gang
@@ -72,6 +73,7 @@ var builds = map[string]func() ([]byte, error){
 	queueing:       buildOnce("queueing", ""),
 	signer:         buildOnce("signer", ""),
 	database:       buildOnce("database", ""),
+	yields:         buildOnce("yields", ""),
 	crossNode:      buildPackage("examples/cross-node-preemption", ""),
 	fairShare:      buildPackage("examples/fair-share", ""),
 	gangs:          buildPackage("examples/gang", ""),

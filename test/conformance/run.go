@@ -47,6 +47,7 @@ var cases = []struct {
 	{"Members with long terms", testMemberTerms},
 	{"A group evicts no bystanders", testBystanders},
 	{"Counts of pods in a group's search", testGroupCounts},
+	{"Sums during a group's simulation", testSimulatedSums},
 	{"A rejection by the host", testUnsettled},
 	{"Large pod groups", testLargeGroups},
 	{"Large gang", testLargeGang},
