@@ -76,7 +76,7 @@
 //  5. A first instance is configured and probed. fleet: Manager.build
 //  6. The new version takes the place of the old one, or the old one stays. fleet: policies.loaded
 //  7. What follows is done: the active set is swapped as one pointer. fleet: Manager.change
-//  8. Pods that the old version turned down are tried again. around.TryAgain
+//  8. Pods that the old version turned down are tried again. around.TryOutdated
 //  9. The status says what became of it. fleet: Manager.Status
 //  10. The last cycle that has the old version lets it go. run: Version.Release
 package host

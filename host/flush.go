@@ -83,13 +83,13 @@ func (q *boundedQueue) flushBefore(logger klog.Logger, next time.Time) {
 		due[i].key = q.way.keys.ofPod(due[i].questions[0].pod)
 	}
 	slices.SortStableFunc(due, func(a, b candidate) int { return cmp.Compare(a.key, b.key) }) // the scheduler begins with the first batch
-	change{}.moveHelped(due, func(question) bool { return true }, func(_ change, _ batch, pods []*v1.Pod) {
+	change{}.moveHelped(due, func(question) bool { return true }, yielding(func(_ change, _ batch, pods []*v1.Pod) {
 		named := make(map[string]*v1.Pod, len(pods))
 		for _, pod := range pods {
 			named[string(pod.UID)] = pod
 		}
 		q.SchedulingQueue.Activate(logger, named)
-	})
+	}))
 }
 
 func (f *flushes) backedOff(next time.Time) []candidate {

@@ -90,9 +90,11 @@ type mover func(change, batch, []*v1.Pod)
 // lock. With few processors, the garbage collector then keeps it for 5 ms. [measured: queue_lock_ms]
 // Yielding before each batch would make an event much slower on a busy machine.
 func yielding(move mover) mover {
-	last := time.Now()
+	var last time.Time
 	return func(c change, b batch, pods []*v1.Pod) {
-		if time.Since(last) > yieldAfter {
+		if last.IsZero() { // the first batch has the headStart
+			last = time.Now()
+		} else if time.Since(last) > yieldAfter {
 			runtime.Gosched()
 			last = time.Now()
 		}
@@ -102,7 +104,7 @@ func yielding(move mover) mover {
 
 // sift moves the pods outside the crowd that a pile helps. All that are left move, if the time is over before a further change.
 func (s *sieve) sift(p pile, crowd *queue.Crowd, until time.Time, move mover) {
-	waiting := lineUp(s.candidates(p, crowd))
+	waiting, move := lineUp(s.candidates(p, crowd)), yielding(move)
 	for i, c := range p {
 		helps := func(q question) bool { // a change concerns a group if it concerns any member
 			return (len(p) == 1 || c.check == nil || queue.InGroup(q.pod) || c.check(q.pod)) && s.helps(c, q)
@@ -123,7 +125,7 @@ func (c change) moveHelped(all []candidate, helps func(question) bool, move move
 		size  int
 		since time.Time
 	)
-	stay, move = all[:0], yielding(move)
+	stay = all[:0]
 	for _, e := range all {
 		if len(b) > 0 && (size+e.size > movedAtOnce || time.Since(since) >= batchWait) {
 			move(c, b, pods)

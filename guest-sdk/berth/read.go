@@ -61,6 +61,7 @@ func (c *Cycle) DataSet(name, key string) (Object, *Status) {
 // value: a map of pods, their number, and requests, a map of what they ask for
 // in all. The name is one in Policy.Aggregates: "namespace" or "label/KEY".
 // A label's sum has the pods of all namespaces, so any user can add to it.
+// Calls for the queue and for bindings don't see pods that a pod group's simulation has placed.
 func (c *Cycle) Aggregate(name, value string) (Object, *Status) {
 	return c.read(abi.ReadAggregate, "aggregate", "add it to Policy.Aggregates", name, value)
 }

@@ -348,7 +348,8 @@ func (r *rejections) OfPolicy(name, namespace string) []*v1.Pod {
 
 // Outdated lists the pods that a policy turned down which decides in another way now, or not at all.
 func (r *rejections) Outdated(name string, now *run.ActiveSet) []*v1.Pod {
-	return r.list("", func(e *run.Entry) bool { return e.Name == name && !now.Has(e) })
+	current := now.Entry(name)
+	return r.list("", func(e *run.Entry) bool { return e.Name == name && !e.DecidesLike(current) })
 }
 
 func (r *rejections) list(namespace string, by func(*run.Entry) bool) []*v1.Pod {

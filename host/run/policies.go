@@ -195,21 +195,28 @@ func (v *Version) needed(at abi.Point) bool {
 
 // Has says whether the set has the policy of an entry as it was: what decides
 // about a pod that matches it is the same.
-func (s *ActiveSet) Has(e *Entry) bool {
-	for _, x := range s.Entries {
-		if x.Name == e.Name {
-			return x.Version == e.Version && x.Narrow == e.Narrow && (x.Version != nil || x.Policy == e.Policy) && x.Suspend == e.Suspend && x.Fail == e.Fail && x.Reason == e.Reason
+func (s *ActiveSet) Has(e *Entry) bool { return e.DecidesLike(s.Entry(e.Name)) }
+
+// DecidesLike compares with another entry of the same policy, which may be nil.
+func (e *Entry) DecidesLike(x *Entry) bool {
+	return x != nil && x.Version == e.Version && x.Narrow == e.Narrow && (x.Version != nil || x.Policy == e.Policy) &&
+		x.Suspend == e.Suspend && x.Fail == e.Fail && x.Reason == e.Reason
+}
+
+// Entry is that of a policy, nil if the set has none.
+func (s *ActiveSet) Entry(name string) *Entry {
+	for _, e := range s.Entries {
+		if e.Name == name {
+			return e
 		}
 	}
-	return false
+	return nil
 }
 
 // Version is what decides for a policy, nil if none does.
 func (s *ActiveSet) Version(name string) *Version {
-	for _, e := range s.Entries {
-		if e.Name == name {
-			return e.Version
-		}
+	if e := s.Entry(name); e != nil {
+		return e.Version
 	}
 	return nil
 }

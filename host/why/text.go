@@ -13,7 +13,6 @@ import (
 	"strings"
 	"text/tabwriter"
 
-
 	"github.com/berth-scheduler/berth/host"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/simulator"

@@ -155,7 +155,7 @@ func asks(name string, requests v1.ResourceList) *v1.Pod {
 	return pod
 }
 
-// Only the cycle sees the pods that a group's simulation has placed.
+// Only the cycle and unreserve see the pods that a group's simulation has placed.
 func TestSimulatedSums(t *testing.T) {
 	w, r := counting(t)
 	type tree = map[string]any

@@ -94,7 +94,7 @@ func readAggregate(r *Reading) readAnswer {
 			return r.broken(err)
 		}
 		var hidden map[string]total
-		// A simulation ends without an event, so a pod that was gated for it would stay gated.
+		// A simulation ends without an event, so a pod that was gated for it would stay gated. Unreserve may be a part of it.
 		if pods = s.pods; r.Scene == nil && r.Point != abi.Unreserve {
 			pods, hidden = pods-s.simulatedPods, s.simulated.of
 		}
