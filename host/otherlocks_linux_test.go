@@ -56,6 +56,7 @@ func BenchmarkFlushLock(b *testing.B) {
 			for _, wait := range waits {
 				_, due := wait(s)
 				longest = 0
+				wakeUp()
 				q.flushBefore(klog.Logger{}, time.Now().Add(due))
 				if ours = append(ours, longest); len(q.PodsInActiveQ()) != waitingPods {
 					b.Fatalf("want %d pods back, got %d", waitingPods, len(q.PodsInActiveQ()))
@@ -85,6 +86,7 @@ func BenchmarkReplayLock(b *testing.B) {
 			for range events {
 				s.event()
 			}
+			wakeUp()
 			end := holdTime(b, nil)
 			s.reject(p, "A")
 			took = append(took, end())

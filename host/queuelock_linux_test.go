@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -221,6 +222,7 @@ func nativeLock(b *testing.B) func() time.Duration {
 	}
 	rejectQueued(b, q, func(*v1.Pod) {})
 	return func() time.Duration {
+		wakeUp()
 		took := holdTime(b, nil)
 		q.MoveAllToActiveOrBackoffQueue(klog.Background(), claimAdded, nil, nil, nil)
 		return took()
@@ -345,6 +347,7 @@ func (h holding) lock(b *testing.B, own *v1.Pod, events int, afterEach func()) (
 			lock.Unlock()
 		}
 		rejectQueued(b, bounded, turnDown, rejectors...)
+		wakeUp()
 		bounded.MoveAllToActiveOrBackoffQueue(logger, row.event(), before, after, nil)
 		took, passed = append(took, longest), append(passed, byClock)
 		afterEach()
@@ -365,6 +368,9 @@ func (q *timedQueue) MoveAllToActiveOrBackoffQueue(logger klog.Logger, event fwk
 	defer end()
 	q.SchedulingQueue.MoveAllToActiveOrBackoffQueue(logger, event, before, after, check)
 }
+
+// wakeUp begins a new time slice, as for a goroutine that an event or a timer has woken. Else the set-up would have used it up.
+func wakeUp() { runtime.Gosched() }
 
 // holdTime begins to time a turn at the queue's lock. If the goroutine moves to another thread, only the clock counts.
 //
