@@ -31,8 +31,9 @@ func (q *boundedQueue) move(c change) {
 	line, _ := q.lines.LoadOrStore(c.event.Resource, new(sync.Mutex))
 	line.(*sync.Mutex).Lock() // each event needs memory for all pending pods, and a thousand waiting pods can lose their nodes at once
 	defer line.(*sync.Mutex).Unlock()
+	// Else the queue prints the label under its lock: for each pod, and for each event of an attempt that ends. [measured: queue_lock_replay_ms]
+	c.event.CustomLabel = c.event.Label()
 	if q.moveNamed(c, nil) { // for the pods in flight, so it comes first
-		c.event.CustomLabel = c.event.Label() // or it would be printed for each pod
 		q.spread(c)
 		return
 	}
