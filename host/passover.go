@@ -31,7 +31,7 @@ func (q *boundedQueue) move(c change) {
 	line, _ := q.lines.LoadOrStore(c.event.Resource, new(sync.Mutex))
 	line.(*sync.Mutex).Lock() // each event needs memory for all pending pods, and a thousand waiting pods can lose their nodes at once
 	defer line.(*sync.Mutex).Unlock()
-	// Else the queue prints the label under its lock: for each pod, and for each event of an attempt that ends. [measured: queue_lock_replay_ms]
+	// Without a label, the queue prints one under its lock: for each pod, and for each event of an attempt that ends. [measured: queue_lock_replay_ms]
 	c.event.CustomLabel = c.event.Label()
 	if q.moveNamed(c, nil) { // for the pods in flight, so it comes first
 		q.spread(c)

@@ -361,10 +361,8 @@ func (d *Desk) findPending(policy, namespace, name string) *v1.Pod {
 		return nil
 	}
 	set := d.cycles.Active.Load()
-	for _, e := range set.Entries {
-		if e.Name == policy && set.Matches(e, pod.Spec.SchedulerName, pod) {
-			return pod
-		}
+	if e := set.Entry(policy); e != nil && set.Matches(e, pod.Spec.SchedulerName, pod) {
+		return pod
 	}
 	return nil
 }
