@@ -280,7 +280,7 @@ func (in *Informers) feed(ctx context.Context, s *set) {
 		return
 	}
 	go await(ctx, reg, s)
-	go in.restore(ctx, s)
+	go in.restore(ctx, s, informer.GetStore())
 	informer.RunWithContext(ctx)
 }
 

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/cache"
 )
 
 // restoreEach is how many objects of one namespace are read before all others have had their turn.
@@ -20,9 +21,10 @@ const restoreEach = 16
 
 // restore reads objects again that had no room, when there is some. A watch sends an object only when it
 // changes, so a tenant who fills the room for a moment would else hide objects of others for good.
-func (in *Informers) restore(ctx context.Context, s *set) {
+func (in *Informers) restore(ctx context.Context, s *set, store cache.Store) {
 	failing := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		s.room.sweep(store, s.len())
 		for more := true; more; {
 			var err error
 			if more, err = in.restoreSome(ctx, s); err != nil && !failing && ctx.Err() == nil {

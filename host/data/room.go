@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/resourceversion"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/berth-scheduler/berth/host/locked"
 )
@@ -117,6 +119,25 @@ func (r *room) free(o metav1.Object) {
 	defer r.Unlock()
 	if l.sizes[keyOf(o)].version == o.GetResourceVersion() {
 		l.resize(o, 0)
+	}
+}
+
+// sweep frees what only a broken list has shown: no event says that such an object is gone. It is if the
+// informer's store has come past its version, and lacks it. The set holds so many objects.
+func (r *room) sweep(store cache.Store, held int) {
+	l := r.Lock()
+	defer r.Unlock()
+	if len(l.sizes) <= held {
+		return
+	}
+	reached := store.LastStoreSyncResourceVersion()
+	for object, last := range l.sizes {
+		if order, err := resourceversion.CompareResourceVersion(last.version, reached); err != nil || order > 0 {
+			continue
+		}
+		if _, has, _ := store.GetByKey(cache.NamespacedNameAsObjectName(object).String()); !has {
+			l.resize(&metav1.ObjectMeta{Namespace: object.Namespace, Name: object.Name}, 0)
+		}
 	}
 }
 

@@ -17,6 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/dynamic"
 	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -195,6 +197,37 @@ func TestGoneObjectsReadOnce(t *testing.T) {
 			t.Errorf("want two requests and nothing restored, got %d, %t, %v", len(client.Actions()), restored, err)
 		}
 	}
+}
+
+// An object is deleted between a streamed list that breaks and the next one. Another one is still on its way to the store.
+func TestBrokenListFreesRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kept, deleted, coming, end := quota("honest", "kept", 1, nil), quota("tenant", "deleted", 1, nil), quota("honest", "coming", 1, nil), quota("", "", 1, nil)
+		coming.SetResourceVersion("3")
+		end.SetResourceVersion("2")
+		end.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})
+		trial, broken, whole := watch.NewRaceFreeFake(), watch.NewRaceFreeFake(), watch.NewRaceFreeFake()
+		broken.Add(deleted)
+		broken.Stop()
+		whole.Add(kept)
+		whole.Action(watch.Bookmark, end)
+		client, watches := newClient(), []watch.Interface{trial, broken, whole}
+		client.PrependWatchReactor("quotas", func(clienttesting.Action) (_ bool, next watch.Interface, _ error) {
+			next, watches = watches[0], watches[1:]
+			return true, next, nil
+		})
+		streaming := struct{ dynamic.Interface }{client} // the fake itself asks for plain lists
+		l, err := NewInformers(t.Context(), streaming, nil).Acquire(t.Context(), []abi.Resource{{Name: quotaName}}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		room := l.sets[quotaName].room
+		room.fit(coming)
+		time.Sleep(lookAgain + time.Second)
+		if want := sizeOf(kept) + sizeOf(coming); room.counted() != want {
+			t.Errorf("want %d bytes counted, got %d", want, room.counted())
+		}
+	})
 }
 
 // The informer may take in a new object before the set hears that the old one of its name is gone.

@@ -59,6 +59,12 @@ func (s *set) get(namespace, name string) *Object {
 	return s.objects[types.NamespacedName{Namespace: namespace, Name: name}]
 }
 
+func (s *set) len() int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.objects)
+}
+
 // list is Lease.List.
 func (s *set) list(namespace string) []*Object {
 	s.mu.Lock()
