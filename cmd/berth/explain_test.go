@@ -120,3 +120,36 @@ func TestExplainQuarantine(t *testing.T) {
 		t.Errorf("want %q, got %s", want, got.out)
 	}
 }
+
+// Without the scheduler's record, the pod's condition says what preemption came to.
+func TestExplainPreemption(t *testing.T) {
+	const message = "0/2 nodes are available: 2 Insufficient cpu. preemption: not eligible due to preemptionPolicy=Never."
+	dump := strings.Replace(aDump, `cpu: "9"}}}]}`, `cpu: "9"}}}]}
+  status: {conditions: [{type: PodScheduled, message: "`+message+`"}]}`, 1)
+	got := berth(t, dump, "explain", "pod", "train", "-n", "ml", "-f", "-").want(t, exitOK)
+	if want := "The scheduler's message: " + message + "\n"; !strings.Contains(got.out, want) {
+		t.Errorf("want %q, got %s", want, got.out)
+	}
+}
+
+// The proposed request is what a policy allows, though a node has room for more.
+func TestExplainQuota(t *testing.T) {
+	module := filepath.Join(t.TempDir(), "policy.wasm")
+	berth(t, "", "build", "-f", module, "../../examples/quota").want(t, exitOK)
+	wasm, err := os.ReadFile(module)
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy, err := yaml.Marshal(recordedPolicy(t, "quota", "permissions: [{resource: example.com/v1alpha1/quotas}, {action: evict}, {action: reclaim}]", wasm).Other.Object)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const quota = `apiVersion: example.com/v1alpha1
+kind: Quota
+metadata: {namespace: ml, name: quota}
+spec: {min: {cpu: 3500m}, max: {cpu: 3500m}}`
+	got := berth(t, aDump+"---\n"+string(policy)+"---\n"+quota, "explain", "pod", "train", "-n", "ml", "-f", "-").want(t, exitOK)
+	if want := "with 2500m of cpu requested instead of 9: node large"; !strings.Contains(got.out, want) {
+		t.Errorf("want %q, got %s", want, got.out)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 	corev1helper "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/klog/v2"
+	v1helper "k8s.io/kubernetes/pkg/apis/core/v1/helper"
 
 	"github.com/berth-scheduler/berth/host/view"
 )
@@ -147,56 +148,54 @@ func (s *Simulator) tolerations(pod *v1.Pod, d *Decision) (list []edit) {
 	return list
 }
 
-// smaller are the largest requests, resource by resource, with which the pod would fit: less
-// never fits fewer nodes, so half of what is left to try goes with each decision.
+// smaller are the largest requests, resource by resource, with which the pod would fit. The limit
+// may be a policy's, such as a quota, so what is free on the nodes doesn't tell.
 func (s *Simulator) smaller(ctx context.Context, pod *v1.Pod) (list []edit, _ error) {
 	requests := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
-	nodes, err := s.snapshot.NodeInfos().List()
-	if err != nil {
-		return nil, err
-	}
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		want := requests[name]
-		var sizes []resource.Quantity // what is free somewhere, and less
-		for _, ni := range nodes {
-			free := ni.Node().Status.Allocatable[name].DeepCopy()
-			for _, p := range ni.GetPods() {
-				free.Sub(view.PodRequests(p.GetPod())[name])
-			}
-			if free.Sign() > 0 && free.Cmp(want) < 0 {
-				sizes = append(sizes, free)
-			}
-		}
-		slices.SortFunc(sizes, func(a, b resource.Quantity) int { return b.Cmp(a) })
-		sizes = slices.CompactFunc(sizes, func(a, b resource.Quantity) bool { return a.Cmp(b) == 0 })
-		sizes = append(sizes, resource.Quantity{})
-		of := func(size resource.Quantity) edit {
-			what := fmt.Sprintf("with %s of %s requested instead of %s", size.String(), name, want.String())
-			if size.IsZero() {
-				what = fmt.Sprintf("without the request for %s", name)
-			}
-			return edit{what, func(p *v1.Pod) { shrink(p, name, size) }}
-		}
-		low, high := 0, len(sizes) // the largest one that fits is among these
-		for low < high {
-			middle := (low + high) / 2
+		// Less never fits fewer nodes. The first try is tiny, because most resources aren't the cause. A policy may forbid 0.
+		fits, fails := int64(-1), (view.Unit(name, &want)-1)/stepOf(name)+1
+		for steps := min(1, fails-1); fits < steps; steps = fits + (fails-fits)/2 {
 			changed := pod.DeepCopy()
-			of(sizes[middle]).apply(changed)
-			got, err := s.Decide(ctx, changed)
-			if err != nil {
+			lowered(name, want, steps).apply(changed)
+			switch got, err := s.Decide(ctx, changed); {
+			case err != nil:
 				return nil, err
-			}
-			if got.Node != "" {
-				high = middle
-			} else {
-				low = middle + 1
+			case got.Node != "":
+				fits = steps
+			default:
+				fails = steps
 			}
 		}
-		if low < len(sizes) {
-			list = append(list, of(sizes[low]))
+		if fits >= 0 {
+			list = append(list, lowered(name, want, fits))
 		}
 	}
 	return list, nil
+}
+
+// stepOf is how exact a proposed request is, in the units of view.Unit.
+func stepOf(name v1.ResourceName) int64 {
+	if name == v1.ResourceMemory || name == v1.ResourceEphemeralStorage || v1helper.IsHugePageResourceName(name) {
+		return 1 << 20
+	}
+	return 1
+}
+
+// lowered is the edit that lowers a request to so many steps.
+func lowered(name v1.ResourceName, want resource.Quantity, steps int64) edit {
+	size := resource.NewQuantity(steps, resource.DecimalSI)
+	if step := stepOf(name); step > 1 {
+		size = resource.NewQuantity(steps*step, resource.BinarySI)
+	} else if name == v1.ResourceCPU {
+		size.SetMilli(steps)
+	}
+	what := fmt.Sprintf("with %s of %s requested instead of %s", size, name, &want)
+	if steps == 0 {
+		what = fmt.Sprintf("without the request for %s", name)
+	}
+	return edit{what, func(p *v1.Pod) { shrink(p, name, *size) }}
 }
 
 // shrink lowers a pod's requests for a resource to a size in all: the largest first.

@@ -114,6 +114,21 @@ func TestChangesDuringResize(t *testing.T) {
 	}
 }
 
+// Memory is proposed in whole MiB, also for the largest request.
+func TestChangesOfMemory(t *testing.T) {
+	memory := func(name, size string) *st.PodWrapper {
+		return pod(name, "1").Req(map[v1.ResourceName]string{v1.ResourceMemory: size})
+	}
+	s := of(t, stock, node("n", "4").Obj(), memory("other", "1G").Node("n").Obj())
+	for _, size := range []string{"100G", "7Ei"} {
+		waiting := memory("waiting", size).Obj()
+		changes, err := s.Changes(t.Context(), waiting, &Decision{})
+		if want := "with 64582Mi of memory requested instead of " + size; err != nil || len(changes) != 1 || changes[0].What[0] != want {
+			t.Errorf("want %q, got %v, %v", want, changes, err)
+		}
+	}
+}
+
 // The scheduler repeats an attempt in which a call about several nodes was cut short. A decision is that of the second.
 func TestStarvedAttempt(t *testing.T) {
 	large := pod("large", "1").Namespace("tenant").Node("b").Obj()

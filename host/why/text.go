@@ -14,6 +14,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/simulator"
 	"github.com/berth-scheduler/berth/host/why/page"
@@ -40,7 +41,9 @@ func (e *Explanation) Text() string {
 		}
 	case d.Failure != "": // the answer has all that is known
 	case d.Node == "":
-		reasons(&b, d)
+		own := *d
+		own.Message = cmp.Or(clip.Dotted(e.Pod.Message, shownBytes), d.Message) // no preemption was tried here
+		reasons(&b, &own)
 		e.changes(&b)
 	default:
 		scores(&b, d, e.Pod.Node)
