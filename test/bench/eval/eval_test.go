@@ -24,8 +24,8 @@ import (
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// nodeCount is how many nodes the benchmarks go round: more than fit any cache,
-// as in a large cluster. chunk is how many the host asks a guest for at once.
+// nodeCount is how many nodes the benchmarks go round, as in a large cluster. They fit
+// a cache of 32 MiB that nobody else uses. chunk is how many the host asks a guest for at once.
 const nodeCount, chunk = 5000, 64
 
 // testNodes are nodes as a cloud makes them: twenty labels, of ten nodes one
