@@ -46,7 +46,8 @@ func countClaims(pod *v1.Pod) (n int) {
 	return n
 }
 
-func isLarge(pod *v1.Pod) bool {
+// IsLarge says whether a pod's own lists can make its attempt slow.
+func IsLarge(pod *v1.Pod) bool {
 	disks := 0
 	for i := range pod.Spec.Volumes {
 		disks += diskBytes(&pod.Spec.Volumes[i])
@@ -56,11 +57,11 @@ func isLarge(pod *v1.Pod) bool {
 
 // spent says whether pods have to wait, also if no others do. Any that came a moment later would wait for their whole attempt.
 func (l *largePods) spent(pods []*v1.Pod) bool {
-	return len(pods) > 0 && l.shares.Spent(pods[0].Namespace) && slices.ContainsFunc(pods, isLarge)
+	return len(pods) > 0 && l.shares.Spent(pods[0].Namespace) && slices.ContainsFunc(pods, IsLarge)
 }
 
 func (l *largePods) begin(pods []*v1.Pod) {
-	if i := slices.IndexFunc(pods, isLarge); i >= 0 {
+	if i := slices.IndexFunc(pods, IsLarge); i >= 0 {
 		most := largeAttempt
 		if queue.InGroup(pods[i]) { // a policy's own limit comes first, because that keeps what was found
 			most += run.GroupTime + time.Duration(len(pods))*run.MemberTime

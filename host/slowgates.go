@@ -18,9 +18,22 @@ import (
 // That takes a second for 20,000 claims from templates. PreFilter checks all claims, in the time of the pod's namespace.
 const maxGated = 64
 
-// boundGates changes a private field. TestCorrections fails if that is renamed.
+// gatesOf is a private field, by profile and plugin. TestCorrections fails if that is renamed.
+func gatesOf(q upstream.SchedulingQueue) map[string]map[string]fwk.PreEnqueuePlugin {
+	return valueOf[map[string]map[string]fwk.PreEnqueuePlugin](fieldOf(reflect.ValueOf(q), "preEnqueuePluginMap"))
+}
+
+// Ungate keeps a simulation's queue from asking policies about its pods. It would take the late answers
+// that the simulation waits for. It is called before the informers start.
+func Ungate(q upstream.SchedulingQueue) {
+	for _, gates := range gatesOf(q) {
+		delete(gates, Name)
+		delete(gates, SortName)
+	}
+}
+
 func boundGates(q upstream.SchedulingQueue, cycles *run.Cycles) {
-	for _, gates := range valueOf[map[string]map[string]fwk.PreEnqueuePlugin](fieldOf(reflect.ValueOf(q), "preEnqueuePluginMap")) {
+	for _, gates := range gatesOf(q) {
 		for _, name := range []string{pluginnames.DynamicResources, pluginnames.SchedulingGates} {
 			if gates[name] != nil {
 				gates[name] = briefGate{gates[name], cycles}

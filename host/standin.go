@@ -72,7 +72,7 @@ func (q *boundedQueue) prepare(ctx context.Context, pod *v1.Pod) prepared {
 	switch {
 	case !q.way.cycles.HasPolicies() || pod.Spec.NodeName != "":
 		return prepared{}
-	case isLarge(pod): // the queue would keep a megabyte for its signature
+	case IsLarge(pod): // the queue would keep a megabyte for its signature
 		return prepared{signed: true, large: true}
 	}
 	return prepared{signed: true, signature: q.standIns.sign(ctx, pod)}

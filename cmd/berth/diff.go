@@ -133,8 +133,10 @@ type diffReport struct {
 	// Pods is how many were decided about.
 	Pods int `json:"pods"`
 	// LeftOut is how many pods were beyond --pods.
-	LeftOut int       `json:"leftOut,omitempty"`
-	Changes []podDiff `json:"changes"`
+	LeftOut int `json:"leftOut,omitempty"`
+	// Unfinished are large pods that took too long, as namespace/name.
+	Unfinished []string  `json:"unfinished,omitempty"`
+	Changes    []podDiff `json:"changes"`
 	// Uses are how the cluster would be left, of a replay.
 	Uses []useDiff `json:"uses,omitempty"`
 }
@@ -188,6 +190,10 @@ func diff(ctx context.Context, in snapshot, namespace string, doc source.Documen
 		b, err := then.Decide(ctx, p)
 		if err != nil {
 			return nil, err
+		}
+		if a.Unfinished || b.Unfinished {
+			r.Unfinished = append(r.Unfinished, a.Pod)
+			continue
 		}
 		r.Pods++
 		if what := change(a, b); what != "" {
@@ -319,6 +325,9 @@ func (r *diffReport) write(io streams, format string) error {
 		r.Policy, len(r.Changes), r.Pods, count[becomesMoved], count[becomesPending], count[becomesFitting])
 	if r.LeftOut > 0 {
 		fmt.Fprintf(&b, "%d more pods weren't compared. Raise --pods to include them.\n", r.LeftOut)
+	}
+	if len(r.Unfinished) > 0 {
+		fmt.Fprintf(&b, "%d large pods weren't compared, because they took too long. The first is %s.\n", len(r.Unfinished), r.Unfinished[0])
 	}
 	if len(r.Changes) > 0 {
 		w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)

@@ -30,6 +30,11 @@ items:
   kind: Pod
   metadata: {namespace: ml, name: serve, creationTimestamp: "2026-01-02T03:04:00Z"}
   spec: {schedulerName: berth, nodeName: large, containers: [{name: main, resources: {requests: {cpu: "1"}}}]}
+- apiVersion: v1
+  kind: Pod
+  metadata: {namespace: jobs, name: done}
+  spec: {schedulerName: berth, nodeName: large, containers: [{name: main, resources: {requests: {cpu: "8"}}}]}
+  status: {phase: Succeeded}
 `
 
 // What kubectl prints of a cluster is enough to explain its pods, and to try a policy. The answer is

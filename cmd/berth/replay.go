@@ -186,6 +186,10 @@ func compareWorlds(policy string, now, then *replayed) *diffReport {
 	r := &diffReport{Policy: policy, Pods: len(now.outcomes), Changes: []podDiff{}}
 	for i, a := range now.outcomes {
 		b := then.outcomes[i]
+		if a.Unfinished || b.Unfinished {
+			r.Pods, r.Unfinished = r.Pods-1, append(r.Unfinished, a.Pod)
+			continue
+		}
 		if a.Node == b.Node {
 			continue
 		}

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -21,6 +22,7 @@ import (
 
 	berthconfig "github.com/berth-scheduler/berth/config"
 	"github.com/berth-scheduler/berth/host/record"
+	"github.com/berth-scheduler/berth/host/simulator"
 	"github.com/berth-scheduler/berth/host/source"
 )
 
@@ -139,6 +141,15 @@ func TestFailuresCompared(t *testing.T) {
 	}
 	if got := berth(t, "", "diff", "-f", dump, policy, module, "--pods", "1").want(t, exitOK); !strings.Contains(got.out, "2 more pods weren't compared") {
 		t.Errorf("--pods 1: want the others counted, got %s", got.out)
+	}
+}
+
+// A pod that only one side had the time for is no difference.
+func TestUnfinishedNotCompared(t *testing.T) {
+	r := compareWorlds("p", &replayed{outcomes: []simulator.Outcome{{Pod: "x/large", Node: "a"}}}, &replayed{outcomes: []simulator.Outcome{{Pod: "x/large", Unfinished: true}}})
+	var out strings.Builder
+	if err := errors.Join(r.fail("any"), r.write(streams{out: &out}, "text")); err != nil || !strings.Contains(out.String(), "took too long. The first is x/large.") {
+		t.Errorf("want the pod named and no failure, got %v, %s", err, &out)
 	}
 }
 

@@ -205,6 +205,11 @@ func shrink(pod *v1.Pod, name v1.ResourceName, size resource.Quantity) {
 			r.Requests[name] = size
 		}
 	}
+	for _, c := range pod.Spec.InitContainers {
+		if size.Cmp(c.Resources.Requests[name]) < 0 {
+			c.Resources.Requests[name] = size
+		}
+	}
 	for range pod.Spec.Containers {
 		over := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})[name]
 		if over.Sub(size); over.Sign() <= 0 {
@@ -214,7 +219,10 @@ func shrink(pod *v1.Pod, name v1.ResourceName, size resource.Quantity) {
 			x, y := a.Resources.Requests[name], b.Resources.Requests[name]
 			return x.Cmp(y)
 		})
-		left := largest.Resources.Requests[name]
+		left, ok := largest.Resources.Requests[name]
+		if !ok { // the rest is for sidecars, or overhead
+			return
+		}
 		if left.Sub(over); left.Sign() < 0 {
 			left = resource.Quantity{}
 		}

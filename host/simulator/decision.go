@@ -41,6 +41,8 @@ type Decision struct {
 	Message string `json:"message,omitempty"`
 	// Failure is the error that ended the attempt, such as a policy's fault.
 	Failure string `json:"failure,omitempty"`
+	// Unfinished says that the failure is the simulator's own: the pod is large, and has used up its time.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// Nodes is how many nodes the cluster has.
 	Nodes int `json:"nodes"`
 	// Rejected are the nodes that the pod doesn't fit, by name.
@@ -139,13 +141,12 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 		return &Verdict{Decision: d}, err
 	}
 	info, _ := framework.NewPodInfo(pod) // as the queue does: the plugin that reads a bad term reports it
-	r := &remembering{Framework: f, known: known}
-	w := &watched{steady: steady{r, s.seed}, parts: r.parts}
-	state := framework.NewCycleState()
-	result, err := s.scheduler.SchedulePod(ctx, w, state, &framework.QueuedPodInfo{PodInfo: info})
-	if run.FailedInChunk(state) { // the scheduler would try again
-		return s.try(ctx, pod, known)
-	}
+	var w *watched
+	state, result, err := s.schedule(ctx, info, func() framework.Framework {
+		r := &remembering{Framework: f, known: known}
+		w = &watched{steady: steady{r, s.seed}, parts: r.parts}
+		return w
+	})
 	d.Policies, d.Ignored = run.PoliciesOf(state), run.LeftOutOf(state)
 	var fit *framework.FitError
 	switch {
@@ -161,7 +162,7 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 		d.Message = err.Error()
 		return &Verdict{Decision: d}, nil
 	default:
-		d.Message, d.Failure = err.Error(), err.Error()
+		d.Message, d.Failure, d.Unfinished = err.Error(), err.Error(), errors.Is(err, errUnfinished)
 		return &Verdict{Decision: d}, ctx.Err()
 	}
 	return &Verdict{d, nodes, w}, nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clientscheme "k8s.io/client-go/kubernetes/scheme"
 	clienttesting "k8s.io/client-go/testing"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/berth-scheduler/berth/host/data"
 )
@@ -38,6 +40,9 @@ func Clients(objects []*unstructured.Unstructured) (kubernetes.Interface, dynami
 			}
 			if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, obj); err != nil {
 				return nil, nil, &badObject{o, err}
+			}
+			if p, ok := obj.(*v1.Pod); ok && podutil.IsPodTerminal(p) { // the fake client ignores the scheduler's selector
+				continue
 			}
 			if err := known.Tracker().Add(obj); err != nil {
 				return nil, nil, &badObject{o, err}

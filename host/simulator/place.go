@@ -20,7 +20,6 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
-	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -43,12 +42,11 @@ func (s *Simulator) Place(ctx context.Context, pod *v1.Pod) (*v1.Pod, error) {
 	if err != nil {
 		return nil, err
 	}
-	state := framework.NewCycleState()
-	result, err := s.scheduler.SchedulePod(ctx, &steady{&remembering{Framework: f, known: &s.known}, s.seed}, state, &framework.QueuedPodInfo{PodInfo: info})
+	state, result, err := s.schedule(ctx, info, func() framework.Framework {
+		return &steady{&remembering{Framework: f, known: &s.known}, s.seed}
+	})
 	var unfit *framework.FitError
 	switch {
-	case run.FailedInChunk(state): // the scheduler would try again
-		return s.Place(ctx, pod)
 	case errors.As(err, &unfit), errors.Is(err, scheduler.ErrNoNodesAvailable):
 		return nil, nil
 	case err != nil:

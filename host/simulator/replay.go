@@ -26,6 +26,8 @@ type Outcome struct {
 	Node string
 	// Message is the scheduler's last one for a pod without a node.
 	Message string
+	// Unfinished is that of the last decision.
+	Unfinished bool
 	// Why is for who watches the replay.
 	Why string
 }
@@ -211,7 +213,7 @@ func (p *replay) try(ctx context.Context, pod *v1.Pod) error {
 	if err != nil {
 		return fmt.Errorf("pod %s: %w", o.Pod, err)
 	}
-	if o.Node, o.Message = d.Node, d.Message; len(d.Gates) > 0 {
+	if o.Node, o.Message, o.Unfinished = d.Node, d.Message, d.Unfinished; len(d.Gates) > 0 {
 		o.Message = d.Gates[0].Plugin + ": " + d.Gates[0].Reason
 	}
 	if p.watch(o, d); o.Node == "" {

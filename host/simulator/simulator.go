@@ -6,7 +6,7 @@
 //
 // Two runs give the same answer: all nodes are looked at, whatever the configuration says, and
 // of the nodes with the highest score the first one by name is chosen, or one by a seed. Policies
-// are told the time of the snapshot.
+// are told the time of the snapshot. Only large pods have a limit on their time: see Decision.Unfinished.
 package simulator
 
 import (
@@ -66,6 +66,7 @@ type Simulator struct {
 	evicted   []string // by the last preemption
 	patches   *patches
 	known     known // of pods that are placed
+	patience  patience
 }
 
 // ParseConfig reads a KubeSchedulerConfiguration as kube-scheduler does, defaults included.
@@ -85,6 +86,7 @@ func ParseConfig(text []byte) (*config.KubeSchedulerConfiguration, error) {
 // scheduler treats it, by its failure policy.
 func New(ctx context.Context, o Options) (_ *Simulator, err error) {
 	s := &Simulator{snapshot: cache.NewEmptySnapshot(), seed: o.Seed, patches: &patches{Interface: o.Client}}
+	s.patience = patience{each: largePodTime, extra: namespaceTime, used: map[string]time.Duration{}}
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}
@@ -116,6 +118,7 @@ func New(ctx context.Context, o Options) (_ *Simulator, err error) {
 		return nil, err
 	}
 	host.Correct(s.host, s.scheduler, int(o.Config.Parallelism))
+	host.Ungate(s.scheduler.SchedulingQueue)
 	s.host.SetProfiles(o.Config.Profiles)
 	s.known.plugins = map[string]*config.Plugins{}
 	for name, f := range s.scheduler.Profiles {

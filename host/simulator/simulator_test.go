@@ -114,6 +114,21 @@ func TestChangesDuringResize(t *testing.T) {
 	}
 }
 
+// Only an init container requests something.
+func TestChangesOfInitContainer(t *testing.T) {
+	waiting := pod("waiting", "9").Obj()
+	waiting.Spec.InitContainers, waiting.Spec.Containers = waiting.Spec.Containers, []v1.Container{{Name: "main"}}
+	s := of(t, stock, node("n", "4").Obj())
+	changes, err := s.Changes(t.Context(), waiting, &Decision{})
+	if want := "with 4 of cpu requested instead of 9"; err != nil || len(changes) != 1 || changes[0].What[0] != want {
+		t.Errorf("want %q, got %v, %v", want, changes, err)
+	}
+	waiting.Spec.Overhead = v1.ResourceList{v1.ResourceCPU: resource.MustParse("5")}
+	if changes, err := s.Changes(t.Context(), waiting, &Decision{}); err != nil || len(changes) != 0 {
+		t.Errorf("want no change that helps against the overhead, got %v, %v", changes, err)
+	}
+}
+
 // Memory is proposed in whole MiB, also for the largest request.
 func TestChangesOfMemory(t *testing.T) {
 	memory := func(name, size string) *st.PodWrapper {

@@ -215,6 +215,9 @@ func Unfit(d *simulator.Decision) string {
 	if m := policyFailure.FindStringSubmatch(d.Failure); m != nil {
 		return fmt.Sprintf("policy %s fails for this pod (%s)", m[1], m[2])
 	}
+	if d.Unfinished {
+		return d.Failure
+	}
 	if d.Failure != "" {
 		return fmt.Sprintf("the scheduler fails for this pod (%s)", d.Failure)
 	}
