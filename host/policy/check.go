@@ -200,10 +200,7 @@ func selectorOf(d *decoder, field string, written *metav1.LabelSelector) labels.
 	if written == nil {
 		return nil
 	}
-	selector, err := metav1.LabelSelectorAsSelector(written)
-	if err == nil {
-		err = CheckSelector(selector)
-	}
+	selector, err := compileSelector(written)
 	if err != nil {
 		d.failField(field, "%s", strings.ReplaceAll(err.Error(), "\n", " "))
 		return nil

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
-	"regexp/syntax"
 	"slices"
 	"strings"
 	"unicode"
@@ -33,6 +32,7 @@ const (
 	MaxAlternativeDepth = 3           // levels of allOf, anyOf, oneOf and not: the library merges all errors at each
 	MaxExtraChecks      = 8192        // see effort
 	MaxMatching         = 200_000_000 // steps of a pattern times bytes of a text, for all texts: a few seconds at worst
+	MaxMerging          = 200_000_000 // see mismatches: a few seconds at worst
 )
 
 // schemaTypes are the words that "type" may be.
@@ -109,7 +109,7 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d values, got %d", MaxConfigValues, values)}}
 	}
 	work := effort{steps: map[string]int{}}
-	work.add(compiled, config)
+	check{schema: compiled, value: config}.each(work.add)
 	if n := work.checks - values; n > MaxExtraChecks {
 		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d alternatives and missing fields to check, got %d", MaxExtraChecks, n)}}
 	}
@@ -128,6 +128,11 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 	}()
 	formats := patternFormats{strfmt.Default, map[string]*regexp.Regexp{}}
 	formats.takeOver(compiled)
+	wrong := mismatches{formats: formats}
+	check{schema: compiled, value: config}.each(wrong.add)
+	if wrong.errors*wrong.weight > MaxMerging {
+		return Problems{{Field: "config", Message: fmt.Sprintf("want values that match the module's schema, got about %d errors, too many to list; check a smaller config first", wrong.errors)}}
+	}
 	result := validate.NewSchemaValidator(compiled, nil, "config", formats).Validate(config)
 	var problems Problems
 	for _, e := range result.Errors {
@@ -238,75 +243,6 @@ func countValues(v any) int {
 		}
 	}
 	return n
-}
-
-// effort is the library's work for a config. It compares each error with all before, and can't be stopped.
-type effort struct {
-	checks   int            // how often it compares a value with a schema, plus the names that its errors list
-	matching int            // steps of patterns
-	steps    map[string]int // by pattern, for each byte
-}
-
-// quotingSteps are the least for a byte that a pattern or a format checks: their errors repeat the whole text.
-const quotingSteps = 50
-
-func (e *effort) add(s *spec.Schema, v any) {
-	if s == nil {
-		return
-	}
-	e.checks++
-	e.add(s.Not, v)
-	for _, alternatives := range [][]spec.Schema{s.AllOf, s.AnyOf, s.OneOf} {
-		for i := range alternatives {
-			e.add(&alternatives[i], v)
-		}
-	}
-	known := v
-	if whole, ok := v.(int64); ok {
-		known = float64(whole) // as the library has read the schema's numbers
-	}
-	if !slices.Contains(s.Enum, known) {
-		e.checks += len(s.Enum)
-	}
-	switch v := v.(type) {
-	case string:
-		if s.Pattern != "" || s.Format != "" {
-			e.matching += max(e.stepsOf(s.Pattern), quotingSteps) * (1 + len(v))
-		}
-	case map[string]any:
-		e.addFields(s, v)
-	case []any:
-		for i := 0; i < len(v) && s.Items != nil; i++ {
-			e.add(s.Items.Schema, v[i])
-		}
-	}
-}
-
-func (e *effort) addFields(s *spec.Schema, fields map[string]any) {
-	for _, name := range s.Required {
-		if _, ok := fields[name]; !ok {
-			e.checks++
-		}
-	}
-	for name, item := range fields {
-		switch field, ok := s.Properties[name]; {
-		case ok:
-			e.add(&field, item)
-		case s.AdditionalProperties == nil:
-		case s.AdditionalProperties.Schema == nil:
-			e.checks++
-		default:
-			e.add(s.AdditionalProperties.Schema, item)
-		}
-	}
-}
-
-func (e *effort) stepsOf(pattern string) int {
-	if pattern != "" && e.steps[pattern] == 0 {
-		parsed, _ := syntax.Parse(pattern, syntax.Perl) // the schema is checked
-		e.steps[pattern] = patternSteps(parsed)
-	}
-	return e.steps[pattern]
 }
 
 func compileSchema(tree any) (*spec.Schema, error) {

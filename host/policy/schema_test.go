@@ -116,6 +116,30 @@ func TestChecksBounded(t *testing.T) {
 	}
 }
 
+// Thousands of errors are listed, unless they are deep in the config. A right config may be as deep.
+func TestErrorsBounded(t *testing.T) {
+	const tooMany = "too many to list"
+	for name, test := range map[string]struct {
+		items    object
+		depth, n int
+		want     string
+	}{
+		"flat":         {object{"type": "string"}, 1, 2000, "and 1995 more"},
+		"deep":         {object{"type": "string"}, 58, 2000, tooMany},
+		"forbidden":    {object{"not": object{}}, 58, 2000, tooMany},
+		"right":        {object{"type": "integer"}, 58, 16_000, ""},
+		"alternatives": {object{"oneOf": list{object{"type": "string"}, object{"type": "integer"}}}, 1, 2000, ""},
+	} {
+		var schema, config any = object{"items": test.items}, slices.Repeat(list{int64(1)}, test.n)
+		for range test.depth {
+			schema, config = object{"type": "object", "additionalProperties": schema}, object{strings.Repeat("k", 100): config}
+		}
+		if err := CheckConfig(schema, config.(object)); (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s: want the error %q, got %v", name, test.want, err)
+		}
+	}
+}
+
 func TestMatchingBounded(t *testing.T) {
 	for pattern, want := range map[string]string{
 		`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$`: "",

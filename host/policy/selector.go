@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 )
 
@@ -38,10 +39,33 @@ func ParseSelector(text string) (labels.Selector, error) {
 	for _, rest := range strings.Split(text, "(")[1:] {
 		list, _, _ := strings.Cut(rest, ")")
 		for value := range strings.SplitSeq(list, ",") {
-			if value = strings.Trim(value, " \t\r\n"); len(content.IsLabelValue(value)) > 0 {
-				return nil, fmt.Errorf("want a valid label value, got %.80q", value)
+			if err := checkValue(strings.Trim(value, " \t\r\n")); err != nil {
+				return nil, err
 			}
 		}
 	}
 	return labels.Parse(text)
+}
+
+// compileSelector stops at the first invalid value, as ParseSelector does, and checks the selector's length.
+func compileSelector(written *metav1.LabelSelector) (labels.Selector, error) {
+	for _, r := range written.MatchExpressions {
+		for _, value := range r.Values {
+			if err := checkValue(value); err != nil {
+				return nil, err
+			}
+		}
+	}
+	selector, err := metav1.LabelSelectorAsSelector(written)
+	if err != nil {
+		return nil, err
+	}
+	return selector, CheckSelector(selector)
+}
+
+func checkValue(value string) error {
+	if len(content.IsLabelValue(value)) > 0 {
+		return fmt.Errorf("want a valid label value, got %.80q", value)
+	}
+	return nil
 }

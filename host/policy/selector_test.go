@@ -22,3 +22,13 @@ func TestParseSelector(t *testing.T) {
 		}
 	}
 }
+
+// The library would repeat the key for each invalid value.
+func TestInvalidValuesOfMatch(t *testing.T) {
+	for _, field := range []string{"podSelector", "namespaceSelector"} {
+		_, err := Parse([]byte(head + "spec: {match: {" + field + ": {matchExpressions: [{key: k, operator: In, values: [a, _b, _c]}]}}}"))
+		if err == nil || !strings.HasSuffix(err.Error(), `want a valid label value, got "_b"`) {
+			t.Errorf("%s: want only the first invalid value, got %v", field, err)
+		}
+	}
+}
