@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -65,7 +66,10 @@ func (s *Images) credential(ctx context.Context, image string) (auth.CredentialF
 		return nil, fmt.Errorf("pull secret: want secret/%s of type %s, as kubectl create secret docker-registry makes it, got type %s", s.PullSecret, v1.SecretTypeDockerConfigJson, secret.Type)
 	}
 	found, _ := keys.Lookup(registry.Repository(image))
-	if len(found) == 0 {
+	// To the kubelet, a first part like localhost is a user of Docker Hub. Here it is a host, which must not get Docker Hub's credentials.
+	host, _, _ := strings.Cut(image, "/")
+	hub, _ := keys.Lookup("unlisted/image")
+	if len(found) == 0 || !strings.ContainsAny(host, ".:") && len(hub) > 0 && found[0].AuthConfig == hub[0].AuthConfig {
 		return nil, nil
 	}
 	c := auth.Credential{Username: found[0].Username, Password: found[0].Password, RefreshToken: found[0].IdentityToken, AccessToken: found[0].RegistryToken}

@@ -23,6 +23,23 @@ import (
 	labregistry "github.com/berth-scheduler/berth/test/lab/registry"
 )
 
+func TestDockerHubCredentials(t *testing.T) {
+	images := &Images{Namespace: "ns", PullSecret: "s", Client: fake.NewClientset(&v1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "s"}, Type: v1.SecretTypeDockerConfigJson,
+		Data: map[string][]byte{v1.DockerConfigJsonKey: []byte(`{"auths": {"https://index.docker.io/v1/": {"password": "hub"}, "named": {"password": "own"}}}`)},
+	})}
+	for host, want := range map[string]string{"docker.io": "hub", "named": "own", "localhost": "", "example.com": ""} {
+		var got auth.Credential
+		credential, err := images.credential(t.Context(), host+"/team/p:v1")
+		if credential != nil {
+			got, err = credential(t.Context(), host)
+		}
+		if err != nil || got.Password != want {
+			t.Errorf("%s: want the password %q, got %q, %v", host, want, got.Password, err)
+		}
+	}
+}
+
 func TestImages(t *testing.T) {
 	server := httptest.NewServer(&labregistry.Registry{User: "u", Password: "p"})
 	defer server.Close()
