@@ -96,9 +96,14 @@ func (m *Manager) change(decide func(*policies) effects) (e effects) {
 	if makesRoom(e.replaced, e.next) {
 		m.Scheduler.TryPending(e.next.Policy, "")
 	}
-	if e.replaced != nil {
+	switch {
+	case e.replaced == nil:
+	case e.next != nil: // before the next load takes more memory
 		e.replaced.Release()
 		m.bound(earlier)
+	default: // both may wait for a running call, and the source has the changes of other policies to deliver
+		e.replaced.GiveBack()
+		m.World.Closing.Go(func() { m.bound(earlier) })
 	}
 	return e
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/run"
+	"github.com/berth-scheduler/berth/host/run/runtest"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/store"
 )
@@ -107,4 +108,23 @@ func TestOffHoldsNoPods(t *testing.T) {
 	if m.Set(d); scheduler.waits || m.undecided(runs) != 0 || len(m.Failed()) != 0 {
 		t.Errorf("want no wait and no failure, got a wait %t and %v", scheduler.waits, m.Failed())
 	}
+}
+
+// The end of a version may wait for a running call. Its source has the changes of other policies to deliver.
+func TestDeleteDoesNotWait(t *testing.T) {
+	metrics.Register()
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := testManager(t, klog.Logger{})
+		defer m.queue.ShutDown()
+		x, begun := runtest.Loaded(t, "a", ""), time.Now()
+		x.Close = func() { time.Sleep(time.Second) }
+		v := run.NewVersion(m.World, m, x)
+		m.activate(v)
+		v.Release()
+		m.Delete(v.Key)
+		waited := time.Since(begun)
+		if m.World.Closing.Wait(); waited != 0 || time.Since(begun) != time.Second {
+			t.Errorf("want no wait and the version closed after 1s, got %s and %s", waited, time.Since(begun))
+		}
+	})
 }

@@ -330,7 +330,7 @@ func Heavy(pod *v1.Pod) bool {
 	return view.Entries(pod) > HeavyEntries || view.TextBytes(pod) > HeavyText
 }
 
-// GiveBack releases a version where the queue's lock is held: what it costs to
+// GiveBack releases a version where others wait, as under the queue's lock: what it costs to
 // close the last instance isn't paid there.
 func (v *Version) GiveBack() {
 	if v.Refs.Add(-1) > 0 {
