@@ -59,7 +59,7 @@ With -f, you need no cluster. FILE is the output of
 
 With --fail-if, the command ends with exit code 3 if there is such a pod: ` + becomesPending + ` if one that
 fits a node now wouldn't fit any, ` + becomesMoved + ` if one would go to another node or wouldn't fit any,
-any for every difference.
+any for every difference. Large pods that take too long aren't compared, and don't count.
 
 ` + moreFlags,
 		Example: `  berth diff policy.yaml team-pools.wasm

@@ -203,7 +203,9 @@ func decided(ctx context.Context, in snapshot, pod *v1.Pod, o explainOptions, no
 		return nil, exitError{exitNotFound, fmt.Errorf("want a node of the cluster, got %q", o.node)}
 	}
 	if e.Decision.Node == "" && len(e.Decision.Gates) == 0 && o.node == "" && !ended {
-		if e.Changes, err = s.Changes(ctx, pod, e.Decision); err != nil {
+		if e.Changes, err = s.Changes(ctx, pod, e.Decision); errors.Is(err, simulator.ErrUnfinished) {
+			e.Notes = append(e.Notes, "not all changes were tried, because "+err.Error())
+		} else if err != nil {
 			return nil, err
 		}
 	}

@@ -127,7 +127,7 @@ func TestExplainPreemption(t *testing.T) {
 	dump := strings.Replace(aDump, `cpu: "9"}}}]}`, `cpu: "9"}}}]}
   status: {conditions: [{type: PodScheduled, message: "`+message+`"}]}`, 1)
 	got := berth(t, dump, "explain", "pod", "train", "-n", "ml", "-f", "-").want(t, exitOK)
-	if want := "The scheduler's message: " + message + "\n"; !strings.Contains(got.out, want) {
+	if want := "The scheduler's last message: " + message + "\n"; !strings.Contains(got.out, want) {
 		t.Errorf("want %q, got %s", want, got.out)
 	}
 }

@@ -13,40 +13,32 @@ import (
 
 // check is a value of a config, and a schema that the library compares it with.
 type check struct {
-	schema      *spec.Schema
-	value       any
-	depth, path int // in checks above it, and in bytes of names
+	schema *spec.Schema
+	value  any
+	path   int // bytes of names
 }
 
-// each visits a check and all below it.
-func (c check) each(visit func(check)) {
+// parts visits the checks of the value's fields or items.
+func (c check) parts(visit func(check)) {
 	s := c.schema
-	if s == nil {
-		return
-	}
-	visit(c)
-	below := func(s *spec.Schema, v any, name string) { check{s, v, c.depth + 1, c.path + len(name)}.each(visit) }
-	below(s.Not, c.value, "")
-	for _, alternatives := range [][]spec.Schema{s.AllOf, s.AnyOf, s.OneOf} {
-		for i := range alternatives {
-			below(&alternatives[i], c.value, "")
-		}
-	}
 	switch v := c.value.(type) {
 	case map[string]any:
 		for name, item := range v {
 			if field, ok := s.Properties[name]; ok {
-				below(&field, item, name)
-			} else if s.AdditionalProperties != nil {
-				below(s.AdditionalProperties.Schema, item, name)
+				visit(check{&field, item, c.path + len(name)})
+			} else if more := s.AdditionalProperties; more != nil && more.Schema != nil {
+				visit(check{more.Schema, item, c.path + len(name)})
 			}
 		}
 	case []any:
-		for i := 0; i < len(v) && s.Items != nil; i++ {
-			below(s.Items.Schema, v[i], "")
+		for i := 0; i < len(v) && s.Items != nil && s.Items.Schema != nil; i++ {
+			visit(check{s.Items.Schema, v[i], c.path})
 		}
 	}
 }
+
+// by is the check of the same value by an alternative.
+func (c check) by(s *spec.Schema) check { return check{s, c.value, c.path} }
 
 // wrongFields counts those that are missing, or that may not be there.
 func (c check) wrongFields() (n int) {
@@ -59,7 +51,7 @@ func (c check) wrongFields() (n int) {
 			n++
 		}
 	}
-	if more := c.schema.AdditionalProperties; more != nil && more.Schema == nil {
+	if more := c.schema.AdditionalProperties; more != nil && !more.Allows {
 		for name := range fields {
 			if _, ok := c.schema.Properties[name]; !ok {
 				n++
@@ -91,6 +83,15 @@ func (e *effort) add(c check) {
 	if text, ok := c.value.(string); ok && (s.Pattern != "" || s.Format != "") {
 		e.matching += max(e.stepsOf(s.Pattern), quotingSteps) * (1 + len(text))
 	}
+	if s.Not != nil {
+		e.add(c.by(s.Not))
+	}
+	for _, alternatives := range [][]spec.Schema{s.AllOf, s.AnyOf, s.OneOf} {
+		for i := range alternatives {
+			e.add(c.by(&alternatives[i]))
+		}
+	}
+	c.parts(e.add)
 }
 
 func (e *effort) stepsOf(pattern string) int {
@@ -101,23 +102,54 @@ func (e *effort) stepsOf(pattern string) int {
 	return e.steps[pattern]
 }
 
-// mismatches are about the errors that the library would find. On each level of the config, it compares each
+// merging is the library's work for the errors that it would find. On each level of the config, it compares each
 // with all before. [measured: 3,000 errors at depth 58 took a minute]
-type mismatches struct {
-	formats        strfmt.Registry
-	errors, weight int // the work is their product
+type merging struct {
+	formats strfmt.Registry
+	steps   int
+}
+
+// mismatches are the most errors that a check hands on. Their weight is one each, and more for long paths.
+type mismatches struct{ errors, weight int }
+
+func (m *mismatches) add(more mismatches) {
+	m.errors, m.weight = m.errors+more.errors, m.weight+more.weight
 }
 
 // comparedBytes of two errors take as long as the rest of their comparison.
 const comparedBytes = 128
 
-func (m *mismatches) add(c check) {
-	own := *c.schema // without the checks below
+func (m *merging) add(c check) (found mismatches) {
+	s, own := c.schema, *c.schema // without the checks below
 	own.Not, own.AllOf, own.AnyOf, own.OneOf, own.Items, own.Properties, own.AdditionalProperties, own.Required = nil, nil, nil, nil, nil, nil, nil, nil
 	n := c.wrongFields() + len(validate.NewSchemaValidator(&own, nil, "", m.formats).Validate(c.value).Errors)
-	if c.schema.Not != nil || len(c.schema.OneOf) > 0 { // these can fail though nothing below does
+	for i := range s.AllOf {
+		found.add(m.add(c.by(&s.AllOf[i])))
+	}
+	anyOf := m.unlessOne(c, s.AnyOf)
+	n += min(found.errors, 1) + min(anyOf.errors, 1) + min(len(s.OneOf), 1) // their own errors; oneOf and not can fail if nothing below does
+	if s.Not != nil {
+		m.add(c.by(s.Not))
 		n++
 	}
-	m.errors += n
-	m.weight += n * (1 + c.depth) * (1 + c.path/comparedBytes)
+	found.add(mismatches{n, n * (1 + c.path/comparedBytes)})
+	found.add(anyOf)
+	found.add(m.unlessOne(c, s.OneOf))
+	c.parts(func(part check) { found.add(m.add(part)) })
+	m.steps += found.errors * found.weight
+	return found
+}
+
+// unlessOne are the mismatches of all alternatives, or none if one is right.
+func (m *merging) unlessOne(c check, alternatives []spec.Schema) (all mismatches) {
+	right := false
+	for i := range alternatives {
+		found := m.add(c.by(&alternatives[i]))
+		all.add(found)
+		right = right || found.errors == 0
+	}
+	if right {
+		return mismatches{}
+	}
+	return all
 }

@@ -32,7 +32,7 @@ const (
 	MaxAlternativeDepth = 3           // levels of allOf, anyOf, oneOf and not: the library merges all errors at each
 	MaxExtraChecks      = 8192        // see effort
 	MaxMatching         = 200_000_000 // steps of a pattern times bytes of a text, for all texts: a few seconds at worst
-	MaxMerging          = 200_000_000 // see mismatches: a few seconds at worst
+	MaxMerging          = 200_000_000 // see merging: a few seconds at worst
 )
 
 // schemaTypes are the words that "type" may be.
@@ -109,7 +109,7 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d values, got %d", MaxConfigValues, values)}}
 	}
 	work := effort{steps: map[string]int{}}
-	check{schema: compiled, value: config}.each(work.add)
+	work.add(check{schema: compiled, value: config})
 	if n := work.checks - values; n > MaxExtraChecks {
 		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d alternatives and missing fields to check, got %d", MaxExtraChecks, n)}}
 	}
@@ -128,10 +128,9 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 	}()
 	formats := patternFormats{strfmt.Default, map[string]*regexp.Regexp{}}
 	formats.takeOver(compiled)
-	wrong := mismatches{formats: formats}
-	check{schema: compiled, value: config}.each(wrong.add)
-	if wrong.errors*wrong.weight > MaxMerging {
-		return Problems{{Field: "config", Message: fmt.Sprintf("want values that match the module's schema, got about %d errors, too many to list; check a smaller config first", wrong.errors)}}
+	errs := merging{formats: formats}
+	if errs.add(check{schema: compiled, value: config}); errs.steps > MaxMerging {
+		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d steps to collect errors, got %d; correct the values in a smaller config first, or nest them less", MaxMerging, errs.steps)}}
 	}
 	result := validate.NewSchemaValidator(compiled, nil, "config", formats).Validate(config)
 	var problems Problems

@@ -118,17 +118,19 @@ func TestChecksBounded(t *testing.T) {
 
 // Thousands of errors are listed, unless they are deep in the config. A right config may be as deep.
 func TestErrorsBounded(t *testing.T) {
-	const tooMany = "too many to list"
+	const tooMany = "steps to collect errors"
 	for name, test := range map[string]struct {
 		items    object
 		depth, n int
 		want     string
 	}{
-		"flat":         {object{"type": "string"}, 1, 2000, "and 1995 more"},
-		"deep":         {object{"type": "string"}, 58, 2000, tooMany},
-		"forbidden":    {object{"not": object{}}, 58, 2000, tooMany},
-		"right":        {object{"type": "integer"}, 58, 16_000, ""},
-		"alternatives": {object{"oneOf": list{object{"type": "string"}, object{"type": "integer"}}}, 1, 2000, ""},
+		"flat":      {object{"type": "string"}, 1, 2000, "and 1995 more"},
+		"deep":      {object{"type": "string"}, 58, 2000, tooMany},
+		"forbidden": {object{"not": object{}}, 58, 2000, tooMany},
+		"right":     {object{"type": "integer"}, 58, 16_000, ""},
+		"summaries": {object{"anyOf": list{object{"allOf": list{object{"anyOf": list{object{"type": "string"}}}}}}}, 52, 1000, tooMany},
+		"one of":    {object{"oneOf": list{object{"type": "string"}, object{"type": "integer"}}}, 2, 4000, ""},
+		"any of":    {object{"anyOf": list{object{"type": "string"}, object{"type": "integer"}}}, 58, 4000, ""},
 	} {
 		var schema, config any = object{"items": test.items}, slices.Repeat(list{int64(1)}, test.n)
 		for range test.depth {
@@ -137,6 +139,16 @@ func TestErrorsBounded(t *testing.T) {
 		if err := CheckConfig(schema, config.(object)); (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: want the error %q, got %v", name, test.want, err)
 		}
+	}
+}
+
+func TestAllowedFieldsAreNoErrors(t *testing.T) {
+	fields := object{}
+	for i := range 16_000 {
+		fields[fmt.Sprint("k", i)] = true
+	}
+	if err := CheckConfig(object{"type": "object", "additionalProperties": true}, fields); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -40,7 +40,7 @@ type edit struct {
 const maxEdits = 8
 
 // Changes are the smallest changes of a pod that would let it run: single ones, or, if none
-// is enough, two together. Each is tried by a decision of its own.
+// is enough, two together. Each is tried by a decision of its own. The error is ErrUnfinished if one takes too long.
 func (s *Simulator) Changes(ctx context.Context, pod *v1.Pod, d *Decision) (list []Change, _ error) {
 	edits := s.edits(pod, d)
 	try := func(edits ...edit) error {
@@ -48,7 +48,7 @@ func (s *Simulator) Changes(ctx context.Context, pod *v1.Pod, d *Decision) (list
 		for _, e := range edits {
 			c.What = append(c.What, e.what)
 		}
-		got, err := s.Decide(ctx, c.of(pod))
+		got, err := s.finish(ctx, c.of(pod))
 		if err != nil || got.Node == "" {
 			return err
 		}
@@ -79,6 +79,15 @@ func (s *Simulator) Changes(ctx context.Context, pod *v1.Pod, d *Decision) (list
 	}
 	slices.SortStableFunc(list, func(a, b Change) int { return cmp.Compare(b.Nodes, a.Nodes) })
 	return list, nil
+}
+
+// finish is Decide where an unfinished decision must not be taken for a refusal.
+func (s *Simulator) finish(ctx context.Context, pod *v1.Pod) (*Decision, error) {
+	d, err := s.Decide(ctx, pod)
+	if err == nil && d.Unfinished {
+		return nil, ErrUnfinished
+	}
+	return d, err
 }
 
 // of is the pod with the change.
@@ -153,24 +162,31 @@ func (s *Simulator) tolerations(pod *v1.Pod, d *Decision) (list []edit) {
 func (s *Simulator) smaller(ctx context.Context, pod *v1.Pod) (list []edit, _ error) {
 	requests := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
-		want := requests[name]
-		// Less never fits fewer nodes. The first try is tiny, because most resources aren't the cause. A policy may forbid 0.
+		want, best := requests[name], (*v1.Pod)(nil)
 		fits, fails := int64(-1), (view.Unit(name, &want)-1)/stepOf(name)+1
-		for steps := min(1, fails-1); fits < steps; steps = fits + (fails-fits)/2 {
-			changed := pod.DeepCopy()
-			lowered(name, want, steps).apply(changed)
-			switch got, err := s.Decide(ctx, changed); {
+		for fails-1 > fits { // less seldom fits fewer nodes
+			steps, changed := fits+1+(fails-1-fits)/2, pod.DeepCopy()
+			shrink(changed, name, sizeOf(name, steps))
+			switch got, err := s.finish(ctx, changed); {
 			case err != nil:
 				return nil, err
 			case got.Node != "":
-				fits = steps
+				fits, best = steps, changed
 			default:
 				fails = steps
 			}
 		}
-		if fits >= 0 {
-			list = append(list, lowered(name, want, fits))
+		if best == nil {
+			continue
 		}
+		size := sizeOf(name, fits)
+		total := resourcehelper.PodRequests(best, resourcehelper.PodResourcesOptions{})[name] // with sidecars and overhead
+		total.Format = size.Format
+		what := fmt.Sprintf("with %s of %s requested instead of %s", &total, name, &want)
+		if total.IsZero() {
+			what = fmt.Sprintf("without the request for %s", name)
+		}
+		list = append(list, edit{what, func(p *v1.Pod) { shrink(p, name, size) }})
 	}
 	return list, nil
 }
@@ -183,19 +199,14 @@ func stepOf(name v1.ResourceName) int64 {
 	return 1
 }
 
-// lowered is the edit that lowers a request to so many steps.
-func lowered(name v1.ResourceName, want resource.Quantity, steps int64) edit {
-	size := resource.NewQuantity(steps, resource.DecimalSI)
-	if step := stepOf(name); step > 1 {
-		size = resource.NewQuantity(steps*step, resource.BinarySI)
-	} else if name == v1.ResourceCPU {
-		size.SetMilli(steps)
+func sizeOf(name v1.ResourceName, steps int64) resource.Quantity {
+	switch step := stepOf(name); {
+	case step > 1:
+		return *resource.NewQuantity(steps*step, resource.BinarySI)
+	case name == v1.ResourceCPU:
+		return *resource.NewMilliQuantity(steps, resource.DecimalSI)
 	}
-	what := fmt.Sprintf("with %s of %s requested instead of %s", size, name, &want)
-	if steps == 0 {
-		what = fmt.Sprintf("without the request for %s", name)
-	}
-	return edit{what, func(p *v1.Pod) { shrink(p, name, *size) }}
+	return *resource.NewQuantity(steps, resource.DecimalSI)
 }
 
 // shrink lowers a pod's requests for a resource to a size in all: the largest first.

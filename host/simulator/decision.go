@@ -162,7 +162,7 @@ func (s *Simulator) try(ctx context.Context, pod *v1.Pod, known *known) (*Verdic
 		d.Message = err.Error()
 		return &Verdict{Decision: d}, nil
 	default:
-		d.Message, d.Failure, d.Unfinished = err.Error(), err.Error(), errors.Is(err, errUnfinished)
+		d.Message, d.Failure, d.Unfinished = err.Error(), err.Error(), errors.Is(err, ErrUnfinished)
 		return &Verdict{Decision: d}, ctx.Err()
 	}
 	return &Verdict{d, nodes, w}, nil

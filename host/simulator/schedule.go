@@ -24,7 +24,8 @@ const (
 	namespaceTime = 30 * time.Second
 )
 
-var errUnfinished = errors.New("the pod is large, and its simulation takes too long")
+// ErrUnfinished is the failure of a decision that is Unfinished.
+var ErrUnfinished = errors.New("the pod is large, and its simulation takes too long")
 
 // patience keeps one namespace's large pods from holding up the decisions about all others.
 type patience struct {
@@ -37,7 +38,7 @@ type patience struct {
 func (s *Simulator) schedule(ctx context.Context, info *framework.PodInfo, fresh func() framework.Framework) (state fwk.CycleState, result scheduler.ScheduleResult, err error) {
 	if p, namespace := &s.patience, info.Pod.Namespace; host.IsLarge(info.Pod) {
 		free := time.Now().Add(p.each)
-		limited, stop := context.WithDeadlineCause(ctx, free.Add(max(p.extra-p.used[namespace], 0)), errUnfinished)
+		limited, stop := context.WithDeadlineCause(ctx, free.Add(max(p.extra-p.used[namespace], 0)), ErrUnfinished)
 		defer stop()
 		defer func() { p.used[namespace] += max(time.Since(free), 0) }()
 		ctx = limited

@@ -3,6 +3,7 @@
 package simulator
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -58,6 +59,10 @@ func TestPatience(t *testing.T) {
 		if err != nil || d.Unfinished != c.unfinished || (d.Node == "") != c.unfinished {
 			t.Errorf("%+v: got %+v, %v", c, d, err)
 		}
+	}
+	large := pod("p", "9").Namespace("tenant").Tolerations(make([]v1.Toleration, run.HeavyEntries+1)).Obj()
+	if changes, err := s.Changes(t.Context(), large, &Decision{}); !errors.Is(err, ErrUnfinished) {
+		t.Errorf("want the search for changes given up, got %v, %v", changes, err)
 	}
 	if s.patience.used["other"] == 0 {
 		t.Error("want the time of a large pod counted, got none")

@@ -123,7 +123,12 @@ func TestChangesOfInitContainer(t *testing.T) {
 	if want := "with 4 of cpu requested instead of 9"; err != nil || len(changes) != 1 || changes[0].What[0] != want {
 		t.Errorf("want %q, got %v, %v", want, changes, err)
 	}
-	waiting.Spec.Overhead = v1.ResourceList{v1.ResourceCPU: resource.MustParse("5")}
+	waiting.Spec.Overhead = v1.ResourceList{v1.ResourceCPU: resource.MustParse("1")}
+	changes, err = s.Changes(t.Context(), waiting, &Decision{})
+	if want := "with 4 of cpu requested instead of 10"; err != nil || len(changes) != 1 || changes[0].What[0] != want {
+		t.Errorf("want %q, got %v, %v", want, changes, err)
+	}
+	waiting.Spec.Overhead[v1.ResourceCPU] = resource.MustParse("5")
 	if changes, err := s.Changes(t.Context(), waiting, &Decision{}); err != nil || len(changes) != 0 {
 		t.Errorf("want no change that helps against the overhead, got %v, %v", changes, err)
 	}

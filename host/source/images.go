@@ -65,11 +65,12 @@ func (s *Images) credential(ctx context.Context, image string) (auth.CredentialF
 	if err != nil || keys == nil {
 		return nil, fmt.Errorf("pull secret: want secret/%s of type %s, as kubectl create secret docker-registry makes it, got type %s", s.PullSecret, v1.SecretTypeDockerConfigJson, secret.Type)
 	}
-	found, _ := keys.Lookup(registry.Repository(image))
-	// To the kubelet, a first part like localhost is a user of Docker Hub. Here it is a host, which must not get Docker Hub's credentials.
-	host, _, _ := strings.Cut(image, "/")
-	hub, _ := keys.Lookup("unlisted/image")
-	if len(found) == 0 || !strings.ContainsAny(host, ".:") && len(hub) > 0 && found[0].AuthConfig == hub[0].AuthConfig {
+	host, path, _ := strings.Cut(registry.Repository(image), "/")
+	if !strings.ContainsAny(host, ".:") { // the kubelet would take it for a user of Docker Hub, and hand out Docker Hub's credentials
+		host += ":"
+	}
+	found, _ := keys.Lookup(host + "/" + path)
+	if len(found) == 0 {
 		return nil, nil
 	}
 	c := auth.Credential{Username: found[0].Username, Password: found[0].Password, RefreshToken: found[0].IdentityToken, AccessToken: found[0].RegistryToken}

@@ -40,10 +40,14 @@ func (e *Explanation) Text() string {
 			e.changes(&b)
 		}
 	case d.Failure != "": // the answer has all that is known
+	case d.Node == "" && e.Pod.Message != "": // only this says what preemption came to
+		now := *d
+		now.Message = ""
+		reasons(&b, &now)
+		fmt.Fprintf(&b, "\nThe scheduler's last message: %s\n", clip.Dotted(e.Pod.Message, shownBytes))
+		e.changes(&b)
 	case d.Node == "":
-		own := *d
-		own.Message = cmp.Or(clip.Dotted(e.Pod.Message, shownBytes), d.Message) // no preemption was tried here
-		reasons(&b, &own)
+		reasons(&b, d)
 		e.changes(&b)
 	default:
 		scores(&b, d, e.Pod.Node)
