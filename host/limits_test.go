@@ -240,6 +240,7 @@ var loadLimits = []limit{
 	{"alternatives and missing fields when `config` is checked", policy.MaxExtraChecks, "", refusedLoad, "missing fields to check", "host/policy/schema_test.go TestChecksBounded"},
 	{"complexity of all patterns in a config schema", policy.MaxPatternSteps, "", refusedLoad, "steps in all", "host/policy/schema_test.go TestCheckSchema"},
 	{"errors in `config`, squared, times their depth. Long paths count more. Each value under `oneOf` or `not` counts as an error.", policy.MaxMerging, "", refusedLoad, "steps to collect errors", "host/policy/schema_test.go TestErrorsBounded"},
+	{"fields of the schema times the objects in `config` that it describes. Long paths count more.", policy.MaxNamesSought, "", refusedLoad, "fields of the schema to look for", "host/policy/schema_test.go TestNamesBounded"},
 	{"complexity of a pattern times the bytes that it checks, summed over `config`", policy.MaxMatching, "", refusedLoad, "steps to match texts", "host/policy/schema_test.go TestMatchingBounded"},
 	{"size of the module's description, bytes", abi.MaxDescribeBytes, "", refusedLoad, "got 262145", "test/conformance/hostile.go testLoad"},
 	{"selector of a resource that a module declares, bytes", world.MaxSelector, "", refusedLoad, "selector: want at most", "host/world/read_test.go TestWatchResourcesRefuses"},

@@ -65,6 +65,7 @@ func (c check) wrongFields() (n int) {
 type effort struct {
 	checks   int            // how often it compares a value with a schema, plus the names that its errors list
 	matching int            // steps of patterns
+	names    int            // of fields that it looks for. It builds the path of each, so long paths count more.
 	steps    map[string]int // by pattern, for each byte
 }
 
@@ -72,6 +73,9 @@ type effort struct {
 const quotingSteps = 50
 
 func (e *effort) add(c check) {
+	if e.names > MaxNamesSought { // counting on would be slow, too
+		return
+	}
 	s, known := c.schema, c.value
 	e.checks += 1 + c.wrongFields()
 	if whole, ok := known.(int64); ok {
@@ -82,6 +86,9 @@ func (e *effort) add(c check) {
 	}
 	if text, ok := c.value.(string); ok && (s.Pattern != "" || s.Format != "") {
 		e.matching += max(e.stepsOf(s.Pattern), quotingSteps) * (1 + len(text))
+	}
+	if _, ok := c.value.(map[string]any); ok {
+		e.names += (len(s.Properties) + len(s.Required)) * (1 + c.path/comparedBytes)
 	}
 	if s.Not != nil {
 		e.add(c.by(s.Not))

@@ -91,6 +91,9 @@ func (p *Policy) clean() {
 	}
 }
 
+// tagDirective follows any of YAML's line breaks. The parser copies its text into each value with a tag, which can take gigabytes.
+var tagDirective = regexp.MustCompile(`(^|[\r\n\x{85}\x{2028}\x{2029}\x{feff}])%TAG`)
+
 // document parses the one YAML document of data.
 func document(data []byte) (root *yaml.Node, err error) {
 	switch {
@@ -98,6 +101,8 @@ func document(data []byte) (root *yaml.Node, err error) {
 		return nil, Problems{{Message: fmt.Sprintf("want at most %d bytes, got %d", MaxBytes, len(data))}}
 	case !utf8.Valid(data):
 		return nil, Problems{{Message: "want UTF-8 text"}}
+	case tagDirective.Match(data):
+		return nil, Problems{{Message: "tags are not allowed, got a %TAG directive"}}
 	}
 	// The parser has panicked on hostile input before (CVE-2022-28948); here it
 	// would take the scheduler with it.

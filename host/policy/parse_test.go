@@ -357,3 +357,12 @@ func TestLongMatch(t *testing.T) {
 		}
 	}
 }
+
+// The parser must not see the directive, wherever a line may begin.
+func TestTagDirective(t *testing.T) {
+	for _, before := range []string{"", "\ufeff", "#\n", "#\r", "#\u0085", "#\u2028", "#\u2029", head + "...\n"} {
+		if _, err := Parse([]byte(before + "%TAG ! long\n---\n[!a ]")); err == nil || !strings.Contains(err.Error(), "got a %TAG directive") {
+			t.Errorf("after %q: want the directive refused, got %v", before, err)
+		}
+	}
+}

@@ -32,6 +32,7 @@ const (
 	MaxAlternativeDepth = 3           // levels of allOf, anyOf, oneOf and not: the library merges all errors at each
 	MaxExtraChecks      = 8192        // see effort
 	MaxMatching         = 200_000_000 // steps of a pattern times bytes of a text, for all texts: a few seconds at worst
+	MaxNamesSought      = 10_000_000  // see effort
 	MaxMerging          = 200_000_000 // see merging: a few seconds at worst
 )
 
@@ -110,6 +111,9 @@ func CheckConfig(schema any, config map[string]any) (err error) {
 	}
 	work := effort{steps: map[string]int{}}
 	work.add(check{schema: compiled, value: config})
+	if work.names > MaxNamesSought {
+		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d fields of the schema to look for, got more; use fewer objects, or nest them less", MaxNamesSought)}}
+	}
 	if n := work.checks - values; n > MaxExtraChecks {
 		return Problems{{Field: "config", Message: fmt.Sprintf("want at most %d alternatives and missing fields to check, got %d", MaxExtraChecks, n)}}
 	}

@@ -142,6 +142,21 @@ func TestErrorsBounded(t *testing.T) {
 	}
 }
 
+// The library builds a path for each field of the schema, also if an object lacks it.
+func TestNamesBounded(t *testing.T) {
+	fields := object{}
+	for i := range 450 {
+		fields[fmt.Sprint("f", i)] = object{}
+	}
+	schema := object{"type": "object", "additionalProperties": object{"items": object{"properties": fields}}}
+	for path, refused := range map[int]bool{100: false, 10_000: true} {
+		err := CheckConfig(schema, object{strings.Repeat("k", path): slices.Repeat(list{object{}}, 1000)})
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "fields of the schema to look for") {
+			t.Errorf("path of %d bytes: want it refused: %t, got %v", path, refused, err)
+		}
+	}
+}
+
 func TestAllowedFieldsAreNoErrors(t *testing.T) {
 	fields := object{}
 	for i := range 16_000 {
