@@ -19,8 +19,11 @@ import (
 	"strings"
 )
 
-// maxAnswer bounds an answer of Prometheus, in bytes.
-const maxAnswer = 16 << 20
+// Bounds of an answer of Prometheus and of one sample in it, in bytes. Labels take over ten times their text in memory.
+const (
+	maxAnswer = 16 << 20
+	maxSample = 256 << 10
+)
 
 // Prometheus is a query for one number a label value.
 type Prometheus struct {
@@ -103,12 +106,7 @@ func (p Prometheus) read(body []byte) (map[string]float64, error) {
 	values := map[string]float64{}
 	switch answer.Data.ResultType {
 	case "scalar":
-		var s sample
-		if err := json.Unmarshal(answer.Data.Result, &s); err != nil {
-			return nil, err
-		}
-		s.into(values, scalarKey)
-		return values, nil
+		return values, addValue(values, scalarKey, answer.Data.Result)
 	case "vector":
 	default:
 		return nil, fmt.Errorf("query: want a vector or a scalar, got %s", quotedWord(answer.Data.ResultType))
@@ -122,11 +120,8 @@ func (p Prometheus) read(body []byte) (map[string]float64, error) {
 		if samples == maxValues {
 			return nil, fmt.Errorf("query: want at most %d samples, got more", maxValues)
 		}
-		var v struct {
-			Metric map[string]string `json:"metric"`
-			Value  sample            `json:"value"`
-		}
-		if err := vector.Decode(&v); err != nil {
+		v, err := nextSample(vector)
+		if err != nil {
 			return nil, err
 		}
 		key := v.Metric[p.Label]
@@ -137,7 +132,9 @@ func (p Prometheus) read(body []byte) (map[string]float64, error) {
 			return nil, fmt.Errorf("query: want one sample for each value of label %q, got more for %q: aggregate by it", p.Label, key)
 		}
 		seen[key] = true
-		v.Value.into(values, key)
+		if err := addValue(values, key, v.Value); err != nil {
+			return nil, err
+		}
 	}
 	if samples > 0 && len(seen) == 0 {
 		return nil, fmt.Errorf("query: want samples with the label %s, got %d without it", p.Label, samples)
@@ -148,28 +145,37 @@ func (p Prometheus) read(body []byte) (map[string]float64, error) {
 // quotedWord is a word of the answer, cut.
 func quotedWord(s string) string { return strconv.Quote(s[:min(len(s), 32)]) }
 
-// sample is a pair of a time and a number as text.
-type sample float64
-
-// UnmarshalJSON reads the pair.
-func (s *sample) UnmarshalJSON(data []byte) error {
-	var pair []any
-	if err := json.Unmarshal(data, &pair); err != nil {
-		return err
-	}
-	if len(pair) == 2 {
-		if text, ok := pair[1].(string); ok {
-			if f, err := strconv.ParseFloat(text, 64); err == nil {
-				*s = sample(f)
-				return nil
-			}
-		}
-	}
-	return errors.New("query: want a time and a number for each sample")
+// sample is an entry of a vector.
+type sample struct {
+	Metric map[string]string `json:"metric"`
+	Value  json.RawMessage   `json:"value"`
 }
 
-func (s sample) into(values map[string]float64, key string) {
-	if f := float64(s); !math.IsNaN(f) && !math.IsInf(f, 0) {
+func nextSample(vector *json.Decoder) (s sample, _ error) {
+	var text json.RawMessage
+	if err := vector.Decode(&text); err != nil {
+		return s, err
+	}
+	if len(text) > maxSample {
+		return s, fmt.Errorf("query: want at most %d bytes per sample, got %d: aggregate by one label", maxSample, len(text))
+	}
+	err := json.Unmarshal(text, &s)
+	return s, err
+}
+
+// addValue reads a pair of a time and a number as text.
+func addValue(values map[string]float64, key string, value json.RawMessage) error {
+	var pair [3]json.RawMessage // further entries are skipped, however many
+	var text string
+	if json.Unmarshal(value, &pair) == nil && pair[2] == nil {
+		_ = json.Unmarshal(pair[1], &text) // else it stays empty
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return errors.New("query: want a time and a number for each sample")
+	}
+	if !math.IsNaN(f) && !math.IsInf(f, 0) {
 		values[key] = f
 	}
+	return nil
 }
