@@ -24,8 +24,8 @@ func (c check) parts(visit func(check)) {
 	switch v := c.value.(type) {
 	case map[string]any:
 		for name, item := range v {
-			if field, ok := s.Properties[name]; ok {
-				visit(check{&field, item, c.path + len(name)})
+			if _, ok := s.Properties[name]; ok { // a variable for it would be allocated for each name
+				visit(check{new(s.Properties[name]), item, c.path + len(name)})
 			} else if more := s.AdditionalProperties; more != nil && more.Schema != nil {
 				visit(check{more.Schema, item, c.path + len(name)})
 			}
@@ -72,6 +72,9 @@ type effort struct {
 // quotingSteps are the least for a byte that a pattern or a format checks: their errors repeat the whole text.
 const quotingSteps = 50
 
+// pathsPerCheck is how often the errors of a check may repeat its path, quoted, also if another alternative is right.
+const pathsPerCheck = 16
+
 func (e *effort) add(c check) {
 	if e.names > MaxNamesSought { // counting on would be slow, too
 		return
@@ -87,8 +90,9 @@ func (e *effort) add(c check) {
 	if text, ok := c.value.(string); ok && (s.Pattern != "" || s.Format != "") {
 		e.matching += max(e.stepsOf(s.Pattern), quotingSteps) * (1 + len(text))
 	}
-	if _, ok := c.value.(map[string]any); ok {
-		e.names += (len(s.Properties) + len(s.Required)) * (1 + c.path/comparedBytes)
+	e.names += pathsPerCheck * (c.path / comparedBytes)
+	if fields, ok := c.value.(map[string]any); ok {
+		e.names += (len(s.Properties)+len(s.Required))*(1+c.path/comparedBytes) + len(fields)
 	}
 	if s.Not != nil {
 		e.add(c.by(s.Not))

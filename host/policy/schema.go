@@ -189,7 +189,7 @@ func configProblem(err error, schema *spec.Schema) Problem {
 		for _, one := range v.Values {
 			want = append(want, quotedValue(one))
 		}
-		p.Message = fmt.Sprintf("want one of %s, got %s", strings.Join(want, ", "), quotedValue(v.Value))
+		p.Message = fmt.Sprintf("want one of %s, got %s", strings.Join(want, ", "), briefValue(v.Value))
 	case openapierrors.TooLongFailCode, openapierrors.TooShortFailCode,
 		openapierrors.MaxFailCode, openapierrors.MinFailCode, openapierrors.MultipleOfFailCode:
 		p.Message = fmt.Sprintf("want %s, got %s", after("should be "), quotedValue(v.Value))
@@ -220,6 +220,17 @@ func fieldsAt(s *spec.Schema, path string) []string {
 		}
 	}
 	return slices.Sorted(maps.Keys(s.Properties))
+}
+
+// briefValue doesn't print a large value, which hundreds of errors may be about.
+func briefValue(v any) string {
+	switch v.(type) {
+	case map[string]any:
+		return "an object"
+	case []any:
+		return "a list"
+	}
+	return quotedValue(v)
 }
 
 func quotedValue(v any) string {

@@ -127,7 +127,7 @@ func TestErrorsBounded(t *testing.T) {
 		"flat":      {object{"type": "string"}, 1, 2000, "and 1995 more"},
 		"deep":      {object{"type": "string"}, 58, 2000, tooMany},
 		"forbidden": {object{"not": object{}}, 58, 2000, tooMany},
-		"right":     {object{"type": "integer"}, 58, 16_000, ""},
+		"right":     {object{"type": "integer"}, 58, 10_000, ""},
 		"summaries": {object{"anyOf": list{object{"allOf": list{object{"anyOf": list{object{"type": "string"}}}}}}}, 52, 1000, tooMany},
 		"one of":    {object{"oneOf": list{object{"type": "string"}, object{"type": "integer"}}}, 2, 4000, ""},
 		"any of":    {object{"anyOf": list{object{"type": "string"}, object{"type": "integer"}}}, 58, 4000, ""},
@@ -154,6 +154,23 @@ func TestNamesBounded(t *testing.T) {
 		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "fields of the schema to look for") {
 			t.Errorf("path of %d bytes: want it refused: %t, got %v", path, refused, err)
 		}
+	}
+}
+
+// Each alternative writes the path into its errors, and goes through all fields.
+func TestAlternativesBounded(t *testing.T) {
+	alternatives := object{"anyOf": append(slices.Repeat(list{object{"type": "string"}}, 400), object{})}
+	schema := object{"type": "object", "additionalProperties": alternatives}
+	if err := CheckConfig(schema, object{strings.Repeat("k", 250_000): true}); err == nil || !strings.Contains(err.Error(), "to look for") {
+		t.Errorf("want a long path refused, got %.200v", err)
+	}
+	fields := object{}
+	for i := range 1000 {
+		fields[fmt.Sprint("k", i)] = true
+	}
+	schema = object{"type": "object", "allOf": slices.Repeat(list{object{"type": "object", "enum": list{int64(1)}}}, 100)}
+	if n := testing.AllocsPerRun(1, func() { _ = CheckConfig(schema, fields) }); n > 100_000 {
+		t.Errorf("want no allocation for each field and alternative, got %v", n)
 	}
 }
 
