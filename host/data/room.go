@@ -122,8 +122,8 @@ func (r *room) free(o metav1.Object) {
 	}
 }
 
-// sweep frees what only a broken list has shown: no event says that such an object is gone. It is if the
-// informer's store has come past its version, and lacks it. The set holds so many objects.
+// sweep frees objects that only a broken list has shown, because no event says that they are gone. Such an object is
+// missing from a store that has come past its version. There are none if the room counts no more objects than are held.
 func (r *room) sweep(store cache.Store, held int) {
 	l := r.Lock()
 	defer r.Unlock()
