@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 	"sigs.k8s.io/yaml"
 
@@ -131,7 +132,7 @@ func (d *clusterDump) add(o *unstructured.Unstructured) error {
 		for _, c := range p.Status.Conditions {
 			d.happened(c.LastTransitionTime)
 		}
-		if p.Status.Phase != v1.PodSucceeded && p.Status.Phase != v1.PodFailed {
+		if !podutil.IsPodTerminal(p) {
 			d.pods = append(d.pods, p)
 		}
 	}

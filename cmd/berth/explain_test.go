@@ -4,8 +4,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -79,12 +77,7 @@ The best node is gpu-1 with 90 points: NodeResourcesFit 60, policy cost 30.
 
 // A policy that fails for a pod is the answer, and no error of the command.
 func TestExplainFailure(t *testing.T) {
-	module := filepath.Join(t.TempDir(), "policy.wasm")
-	berth(t, "", "build", "-f", module, "testdata/fails").want(t, exitOK)
-	wasm, err := os.ReadFile(module)
-	if err != nil {
-		t.Fatal(err)
-	}
+	wasm := built(t, "testdata/fails")
 	const fails = "policy tenant fails for this pod (filter: trap: unreachable (panic: no tenant))"
 	const small = `cpu: "1"`
 	for _, c := range []struct{ spec, cpu, args, want string }{
@@ -134,12 +127,7 @@ func TestExplainPreemption(t *testing.T) {
 
 // The proposed request is what a policy allows, though a node has room for more.
 func TestExplainQuota(t *testing.T) {
-	module := filepath.Join(t.TempDir(), "policy.wasm")
-	berth(t, "", "build", "-f", module, "../../examples/quota").want(t, exitOK)
-	wasm, err := os.ReadFile(module)
-	if err != nil {
-		t.Fatal(err)
-	}
+	wasm := built(t, "../../examples/quota")
 	policy, err := yaml.Marshal(recordedPolicy(t, "quota", "permissions: [{resource: example.com/v1alpha1/quotas}, {action: evict}, {action: reclaim}]", wasm).Other.Object)
 	if err != nil {
 		t.Fatal(err)

@@ -104,6 +104,12 @@ func labelsModule(t *testing.T) string {
 	return writeTemp(t, "labels.wasm", wasm)
 }
 
+// built is the module that berth build makes of a folder.
+func built(t *testing.T, dir string) []byte {
+	t.Helper()
+	return []byte(berth(t, "", "build", "-f", "-", dir).want(t, exitOK).out)
+}
+
 func writeTemp(t *testing.T, name string, data []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
