@@ -128,12 +128,15 @@ func TestPrometheus(t *testing.T) {
 		{name: "some without the label", label: "x", body: good, want: map[string]float64{"y": 0.5}},
 		{name: "no such label", label: "host", body: good, err: "want samples with the label host, got 3 without it"},
 		{name: "ambiguous", label: "a", body: `{"status":"success","data":{"resultType":"vector","result":[{"metric":{"a":"1","b":"1"},"value":[1,"1"]},{"metric":{"a":"1","b":"2"},"value":[1,"1"]}]}}`, err: "aggregate by it"},
-		{name: "matrix", body: `{"status":"success","data":{"resultType":"matrix","result":[]}}`, err: `want a vector or a scalar, got "matrix"`},
+		{name: "matrix", label: "a", body: `{"status":"success","data":{"resultType":"matrix","result":[{"metric":{"a":"1"},"values":[]}]}}`, err: `want a vector or a scalar, got "matrix"`},
 		{name: "refused", body: `{"status":"error","errorType":"bad_data","error":"parse error"}`, status: 400, err: `want status 200, got 400: query: want success, got "bad_data"`},
 		{name: "not Prometheus", body: "secret: 1", err: "want an answer of Prometheus' HTTP API"},
 		{name: "redirect", body: "", status: 302, err: "got 302"},
 		{name: "bad sample", label: "a", body: `{"status":"success","data":{"resultType":"vector","result":[{"metric":{"a":"1"},"value":["1"]}]}}`, err: "want a time and a number"},
-		{name: "huge", body: strings.Repeat(" ", maxAnswer+1), err: "got more"},
+		{name: "sorted fields", body: `{"data":{"result":[1,"7"],"resultType":"scalar"},"status":"success","warnings":["w"]}`, want: map[string]float64{"scalar": 7}},
+		{name: "null", label: "node", body: `{"status":"success","data":{"resultType":"vector","result":null}}`, want: map[string]float64{}},
+		{name: "huge", body: "{" + strings.Repeat(`"`+strings.Repeat("a", 1<<16)+`":0,`, maxAnswer>>16), err: "want at most 16777216 bytes"},
+		{name: "many fields", body: "{" + strings.Repeat(`"a":0,`, maxNames) + good[1:], label: "node", err: "want an answer of Prometheus' HTTP API"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
