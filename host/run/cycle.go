@@ -168,6 +168,7 @@ type stage struct {
 	absent     *world.Absent    // in such a simulation, also one of kube-scheduler
 	own        int              // cycles that group had when the simulation began
 	overran    expiring[string] // groups with sets of nodes that weren't tried, by key
+	swept      time.Time        // when outdated views were dropped
 	kinds      kinds
 	count      uint64
 	groups     uint64
@@ -247,7 +248,7 @@ func (x *Cycles) Begin(state fwk.CycleState, profile string, pod *v1.Pod, nodes 
 		Cycles: x, Serial: set.Serial, group: group, Policies: policies, without: without,
 	}
 	c.sampling = samplingOf(&c.Scene)
-	s.noteNodes(set, nodes)
+	s.noteNodes(set, nodes, c.Now)
 	if group != nil {
 		joinPolicies(policies, state.GetPodGroupSchedulingCycle())
 	}

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -186,7 +187,7 @@ func (x *Cycles) BeginGroup(state fwk.PodGroupCycleState, profile string, handle
 		return nil, ErrClosed
 	}
 	g := s.turn(state, profile, pods[0], nodes)
-	s.noteNodes(g.set, nodes)
+	s.noteNodes(g.set, nodes, x.world.Clock())
 	if d, err := state.Read(StateKey); err == nil {
 		if cs, ok := d.(*CycleState); ok && cs.group == g {
 			return cs, nil
@@ -233,15 +234,18 @@ func joinPolicies(policies []*CyclePolicy, state fwk.PodGroupCycleState) {
 	}
 }
 
-// noteNodes brings the index of nodes to a list.
-func (s *stage) noteNodes(set *ActiveSet, nodes []fwk.NodeInfo) {
-	gone := s.world.Index.Update(nodes)
-	if len(gone) == 0 {
+// noteNodes brings the index of nodes to a list, and drops the views that are of no more use.
+func (s *stage) noteNodes(set *ActiveSet, nodes []fwk.NodeInfo, now time.Time) {
+	gone, sweep := s.world.Index.Update(nodes), now.Sub(s.swept) >= RestAfter
+	if len(gone) == 0 && !sweep {
 		return
+	}
+	if sweep {
+		s.swept = now
 	}
 	for _, e := range set.Entries {
 		if e.Version != nil {
-			e.Version.noteGone(gone)
+			e.Version.dropViews(gone, sweep)
 		}
 	}
 }
@@ -302,6 +306,6 @@ func (x *Cycles) EndSimulation(handle fwk.Handle) error {
 		g.cycles = slices.Delete(g.cycles, s.own, len(g.cycles))
 	}
 	s.simulating = false
-	s.noteNodes(set, nodes)
+	s.noteNodes(set, nodes, x.world.Clock())
 	return nil
 }

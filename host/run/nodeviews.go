@@ -21,6 +21,7 @@ import (
 	"github.com/berth-scheduler/berth/host/answers"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/intern"
+	"github.com/berth-scheduler/berth/host/nodes"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -136,7 +137,27 @@ func (x *views) crowded() bool {
 	return r.strings != nil && r.strings.Crowded()
 }
 
-// drop forgets nodes that are gone.
+// largeView is more than a node without pods takes, in bytes.
+const largeView = 2 << 10
+
+// outdated are the slots of large views whose nodes have changed. They may be of pods that were deleted long ago:
+// tenants choose the nodes that their attempts look at, and no other attempt may come there.
+func (x *views) outdated(index *nodes.Index) (slots []uint32) {
+	r := x.lock()
+	defer x.mu.Unlock()
+	if r.nodes == nil {
+		return nil
+	}
+	for place := range int32(index.Nodes()) {
+		slot, ni := index.At(place)
+		if int(slot) < len(r.nodes) && cap(r.nodes[slot].packed) > largeView && r.versions.Of(slot, ni.GetGeneration()) == 0 {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
+// drop forgets the views of nodes.
 func (x *views) drop(slots []uint32) {
 	r := x.lock()
 	defer x.mu.Unlock()
@@ -204,10 +225,7 @@ func (r *records) node(slot uint32, ni fwk.NodeInfo, group uint64) (*nodeView, u
 	r.buf, r.spare = record, r.packer.Pack(r.spare[:0], record)
 	change := answers.Unchanged
 	if !bytes.Equal(nv.packed, r.spare) {
-		if len(r.spare) > cap(nv.packed) { // append would double it
-			nv.packed = nil
-		}
-		nv.packed, nv.misleads = append(nv.packed[:0], r.spare...), view.Misleads(record)
+		nv.packed, nv.misleads = view.Refill(nv.packed, r.spare), view.Misleads(record)
 		r.meters.encoded.Inc()
 		if change = answers.WhollyChanged; last != nil && !nv.misleads {
 			change = answers.LoadChanged

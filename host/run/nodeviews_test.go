@@ -5,11 +5,15 @@ package run
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/answers"
@@ -67,6 +71,40 @@ func TestGoneNodes(t *testing.T) {
 	x.mustSchedule(hosttest.ClusterPod("a", "b"), 2, 1)
 	if has := v.own.inst.Ref(slot); has == had {
 		t.Errorf("want the node's view dropped by the policy's next cycle, got %+v before and %+v after it", had, has)
+	}
+}
+
+// Pods that tour the nodes leave no memory behind, whether or not an attempt looks at their nodes again.
+func TestViewsShrink(t *testing.T) {
+	const nodes = 8
+	for _, lookAgain := range []bool{true, false} {
+		x := newCluster(t, settings{nodes: nodes, wasm: brittle})
+		now, pod, views := hosttest.Now, hosttest.ClusterPod("a", "a"), &x.versions[0].views
+		x.host.world.Clock = func() time.Time { return now }
+		size := func(ni fwk.NodeInfo) int {
+			slot, _ := x.host.world.Index.SlotOf(ni)
+			return cap(views.records.nodes[slot].packed)
+		}
+		for i := range 30 * nodes {
+			hosttest.AddPod(t, x.nodes[i%nodes], fmt.Sprintf("%0253d", i), "1m")
+		}
+		x.mustSchedule(pod, nodes, 1)
+		left, kept := x.nodes[nodes-1], x.nodes[nodes-2]
+		for _, p := range slices.Clone(left.GetPods()) {
+			if err := left.RemovePod(klog.Background(), p.GetPod()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if x.start = 0; lookAgain {
+			x.mustSchedule(pod, nodes, 1)
+		} else {
+			now = now.Add(RestAfter)
+			x.mustSchedule(pod, 1, 1)
+		}
+		if size(left) > largeView || size(kept) <= largeView {
+			t.Errorf("looked at again: %t: want a small view of the node that pods have left, and a large one of the other, got %d and %d bytes", lookAgain, size(left), size(kept))
+		}
+		x.mustSchedule(pod, nodes, 1)
 	}
 }
 

@@ -184,11 +184,14 @@ func (v *Version) hidden(pod *v1.Pod, what string) {
 	v.Log(world.NamespaceOf(pod), abi.LogWarning, "not shown to the policy: "+what)
 }
 
-// noteGone remembers slots whose nodes are gone; the next cycle of the version drops them.
-// Any pod's attempt calls it, so it doesn't wait for the instance.
-func (v *Version) noteGone(slots []uint32) {
-	v.views.drop(slots)
-	v.isolatedViews.drop(slots)
+// dropViews forgets the slots of nodes that are gone, and optionally the outdated views. Any pod's attempt
+// calls it, so it doesn't wait for the instance, which forgets them in its next cycle.
+func (v *Version) dropViews(gone []uint32, outdated bool) {
+	for _, x := range [...]*views{&v.views, &v.isolatedViews} {
+		if x.drop(gone); outdated {
+			x.drop(x.outdated(&v.World.Index))
+		}
+	}
 }
 
 // Retain holds the version for a cycle. It is false if the version is closed:

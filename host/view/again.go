@@ -34,7 +34,16 @@ func (to *Stamps) keep(s *stamps) {
 	if to.kept == nil {
 		to.kept = new(stamps)
 	}
-	*to.kept = stamps{append(to.kept.pods[:0], s.pods...), append(to.kept.terms[:0], s.terms...), s.crowd}
+	*to.kept = stamps{Refill(to.kept.pods, s.pods), Refill(to.kept.terms, s.terms), s.crowd}
+}
+
+// Refill copies a list into the room of one that is kept for a node. It takes new room unless this fits about: append would
+// double the room, and keep it for ever after large pods have been on the node.
+func Refill[T any](kept, list []T) []T {
+	if len(list) > cap(kept) || cap(kept) > 2*len(list)+8 {
+		kept = nil
+	}
+	return append(kept[:0], list...)
 }
 
 // To try the pods of such a node again takes up to 50 ms. That is done when mustLeave have left, or few remain.
