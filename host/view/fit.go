@@ -21,8 +21,8 @@ const (
 	maxOthers  = 1 << 12
 )
 
-// What else than labels a pod on a node may have; one with more is shown without it. 600
-// pods that have all of it fit a node's record.
+// What else than labels a pod on a node may have; one with more is shown without it. Over 250
+// pods with the longest names, labels, owners and annotations fit a node's record.
 const (
 	MaxPodResources  = 16
 	maxPodContainers = 64

@@ -87,10 +87,19 @@ func TestOtherPodAsOnNode(t *testing.T) {
 
 // Nor does a policy take off what it hasn't counted. One that doesn't look at the node's pods sees all.
 func TestOtherPodNoMoreThanOnNode(t *testing.T) {
-	long := strings.Repeat("1", abi.MaxPodNoteBytes+1)
-	pod := st.MakePod().Labels(numbered(view.MaxPodLabels+1)).Annotation("card", long).Annotation("protected", "").
+	t.Run("long texts", func(t *testing.T) {
+		long := strings.Repeat("1", abi.MaxPodNoteBytes+1)
+		testNoMoreThanOnNode(t, long, long)
+	})
+	t.Run("texts that their repair makes long", func(t *testing.T) {
+		testNoMoreThanOnNode(t, strings.Repeat("\xffa", abi.MaxPodNoteBytes/2), strings.Repeat("\xffa", abi.MaxNameBytes/2))
+	})
+}
+
+func testNoMoreThanOnNode(t *testing.T, note, owner string) {
+	pod := st.MakePod().Labels(numbered(view.MaxPodLabels+1)).Annotation("card", note).Annotation("protected", "").
 		PodAntiAffinityIn("team", "zone", make([]string, 300), st.PodAntiAffinityWithRequiredReq).Containers(make([]v1.Container, 65)).Obj()
-	pod.OwnerReferences = []metav1.OwnerReference{{Name: long, Controller: new(true)}}
+	pod.OwnerReferences = []metav1.OwnerReference{{Name: owner, Controller: new(true)}}
 	ni := nodeInfo(&v1.Node{}, pod)
 	for ofNode, want := range map[string]string{
 		"node.labels":                      "65 2 1 1 []",

@@ -66,7 +66,16 @@ func placedOwner(pod *v1.Pod) *metav1.OwnerReference {
 
 // longOwner says whether an owner can't exist. The API server takes any length.
 func longOwner(o *metav1.OwnerReference) bool {
-	return max(len(o.Kind), len(o.Name), len(o.UID)) > abi.MaxNameBytes
+	return max(shownBytes(o.Kind), shownBytes(o.Name), shownBytes(string(o.UID))) > abi.MaxNameBytes
+}
+
+// shownBytes is the length of a text in a record, where the repair of its UTF-8 can double it. A text that
+// is too long for every limit of placed pods isn't read.
+func shownBytes(text string) int {
+	if len(text) > abi.MaxPodNoteBytes {
+		return len(text)
+	}
+	return len(intern.UTF8(text))
 }
 
 // oncePerPod keeps the results for pods that aren't small.

@@ -54,7 +54,7 @@ func (e *Encoder) declaredNotes(pod *v1.Pod) (_ map[string]string, shown bool) {
 	}
 	notes, size := e.promised(pod, e.reads.OnNode), 0
 	for _, v := range notes {
-		size += len(v)
+		size += shownBytes(v)
 	}
 	if size > abi.MaxPodNoteBytes {
 		return nil, false
