@@ -231,6 +231,7 @@ var loadLimits = []limit{
 	{"size of the unpacked module, bytes", source.MaxModuleBytes, "spec.limits.module", refusedLoad, "want at most", "host/source/assemble_test.go TestFromConfigMap"},
 	{"name of an import, an export or a section of the module, bytes", weave.MaxNameBytes, "", refusedLoad, "name: want at most 1024 bytes", "host/weave/checks_test.go TestRefused"},
 	{"size of policy.yaml, bytes", policy.MaxBytes, "", refusedLoad, "want at most", "host/policy/parse_test.go TestParseRefuses"},
+	{"lines of comments in policy.yaml", policy.MaxCommentLines, "", refusedLoad, "want at most", "host/policy/parse_test.go TestCommentLines"},
 	{"values in `config`", policy.MaxConfigValues, "", refusedLoad, "values", "host/policy/schema_test.go TestCheckConfig"},
 	{"levels in `config`, and in every object that a policy reads", abi.MaxValueDepth, "", refusedLoad, "nested deeper than 64", "host/policy/parse_test.go TestParseRefuses"},
 	{"schemas in a config schema", policy.MaxSchemas, "", refusedLoad, "schemas within schemas", "host/policy/schema_test.go TestCheckSchema"},

@@ -91,8 +91,16 @@ func (p *Policy) clean() {
 	}
 }
 
-// tagDirective follows any of YAML's line breaks. The parser copies its text into each value with a tag, which can take gigabytes.
-var tagDirective = regexp.MustCompile(`(^|[\r\n\x{85}\x{2028}\x{2029}\x{feff}])%TAG`)
+// MaxCommentLines bounds those of a policy.yaml. The parser reads them again for each level that ends before them.
+const MaxCommentLines = 4096
+
+// newLine is the beginning of a line, after any of YAML's line breaks.
+const newLine = `(^|[\r\n\x{85}\x{2028}\x{2029}\x{feff}])`
+
+var (
+	tagDirective = regexp.MustCompile(newLine + `%TAG`) // the parser copies its text into each value with a tag, which can take gigabytes
+	commentLine  = regexp.MustCompile(newLine + `[ \t]*#`)
+)
 
 // document parses the one YAML document of data.
 func document(data []byte) (root *yaml.Node, err error) {
@@ -103,6 +111,8 @@ func document(data []byte) (root *yaml.Node, err error) {
 		return nil, Problems{{Message: "want UTF-8 text"}}
 	case tagDirective.Match(data):
 		return nil, Problems{{Message: "tags are not allowed, got a %TAG directive"}}
+	case len(commentLine.FindAllIndex(data, MaxCommentLines+1)) > MaxCommentLines:
+		return nil, Problems{{Message: fmt.Sprintf("want at most %d lines of comments, got more", MaxCommentLines)}}
 	}
 	// The parser has panicked on hostile input before (CVE-2022-28948); here it
 	// would take the scheduler with it.

@@ -366,3 +366,15 @@ func TestTagDirective(t *testing.T) {
 		}
 	}
 }
+
+func TestCommentLines(t *testing.T) {
+	for _, line := range []string{"#\n", "  # x\r\n", "#\u2028"} {
+		comments := strings.Repeat(line, MaxCommentLines)
+		if _, err := ParseNamed([]byte(comments+head), "p"); err != nil {
+			t.Errorf("%q at the limit: %v", line, err)
+		}
+		if _, err := Parse([]byte(comments + line + head)); err == nil || !strings.Contains(err.Error(), "lines of comments") {
+			t.Errorf("%q above the limit: want the comments refused, got %v", line, err)
+		}
+	}
+}
