@@ -4,8 +4,6 @@ package host
 
 import (
 	"cmp"
-	"maps"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"sync"
@@ -17,13 +15,14 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedutil "k8s.io/kubernetes/pkg/scheduler/util"
 
+	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
 // nodeCache is the scheduler's cache, with which the pods of a node can harm others:
 //   - It frees the host ports of a pod that leaves, also if another pod has them.
-//   - It keeps the names of resources and claims that no pod has, which users can invent without end.
+//   - It keeps the names of resources and claims that no pod has, which users can invent without end, and the room for their ports.
 //   - For each change of a pod, it goes through the claims of all pods on the node.
 type nodeCache struct {
 	cache.Cache
@@ -194,14 +193,19 @@ func hostPortsOf(pod *v1.Pod) (ports []hostPort) {
 
 // left corrects the node that a pod has left.
 func (c *nodeCache) left(node *framework.NodeInfo, pod *v1.Pod) {
-	ports := hostPortsOf(pod)
-	for _, p := range ports {
-		if c.ports[p] > 0 && c.cycles.HasPolicies() {
+	byAddress := map[string]int{}
+	for _, p := range hostPortsOf(pod) {
+		if byAddress[p.ip]++; c.ports[p] > 0 && c.cycles.HasPolicies() {
 			node.UsedPorts.Add(p.ip, p.protocol, p.port)
 		}
 	}
-	node.UsedPorts = shrunk(node.UsedPorts, len(ports))
-	node.PVCRefCounts = shrunk(node.PVCRefCounts, len(pod.Spec.Volumes))
+	for ip, lost := range byAddress {
+		if others := node.UsedPorts[ip]; others != nil {
+			node.UsedPorts[ip] = index.Shrunk(others, lost)
+		}
+	}
+	node.UsedPorts = index.Shrunk(node.UsedPorts, len(byAddress))
+	node.PVCRefCounts = index.Shrunk(node.PVCRefCounts, len(pod.Spec.Volumes))
 	dropZeros(node, pod)
 }
 
@@ -217,14 +221,5 @@ func dropZeros(node *framework.NodeInfo, pod *v1.Pod) {
 			delete(sums, name)
 		}
 	}
-	node.Requested.ScalarResources = shrunk(sums, before-len(sums))
-}
-
-// shrunk is a map that has lost some entries, or now and then a copy: a map never gives back its room. On average,
-// the copies cost as much as the lost entries, and nobody has to remember how large the map was.
-func shrunk[M ~map[K]V, K comparable, V any](m M, lost int) M {
-	if lost == 0 || rand.IntN(len(m)+lost) >= lost {
-		return m
-	}
-	return maps.Collect(maps.All(m))
+	node.Requested.ScalarResources = index.Shrunk(sums, before-len(sums))
 }

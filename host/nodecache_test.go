@@ -127,3 +127,29 @@ func TestNodesShrink(t *testing.T) {
 		t.Errorf("want at most %d bytes per node and no claims, got %d and %d", most, each, delta)
 	}
 }
+
+// An address at which a small pod stays keeps no room for the ports of a large pod that has left.
+func TestPortsShrink(t *testing.T) {
+	const addresses, most = 50, 32 << 10 // by chance, one in 5,000 addresses keeps its 300 KiB
+	var l klog.Logger
+	_, c := twoCaches(t)
+	withPorts := func(name, ip string, from, n int32) *v1.Pod {
+		var ports []v1.ContainerPort
+		for i := range n {
+			ports = append(ports, v1.ContainerPort{HostIP: ip, HostPort: from + i})
+		}
+		return placedPod(name, "n").ContainerPort(ports).Obj()
+	}
+	before := hosttest.LiveHeap()
+	for i := range addresses {
+		ip := fmt.Sprint("10.0.0.", i)
+		large := withPorts("large", ip, 2, 5000)
+		if err := errors.Join(c.AddPod(l, withPorts(ip, ip, 1, 1)), c.AddPod(l, large), c.RemovePod(l, large)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.ports = nil // one map for all nodes
+	if each, ports := (hosttest.LiveHeap()-before)/addresses, c.Dump().Nodes["n"].UsedPorts.Len(); each > most || ports != addresses {
+		t.Errorf("want at most %d bytes per address and %d ports, got %d and %d", most, addresses, each, ports)
+	}
+}

@@ -45,6 +45,7 @@ func (s spread) add(domain string, n int) spread {
 	}
 	if s.others[domain] += n; s.others[domain] == 0 {
 		delete(s.others, domain)
+		s.others = index.Shrunk(s.others, 1)
 	}
 	return s
 }

@@ -147,6 +147,23 @@ func TestCountsOfManyKinds(t *testing.T) {
 	t.Log(each, "bytes per pod")
 }
 
+// Kinds that were in many domains keep no room for them.
+func TestSpreadShrinks(t *testing.T) {
+	const domains, most = 1000, 10 << 10 // by chance, one in 1,000 kinds keeps its 50 KiB
+	kinds, before := make([]spread, 100), hosttest.LiveHeap()
+	for k := range kinds {
+		for i := range domains {
+			kinds[k] = kinds[k].add(fmt.Sprint(i), 1)
+		}
+		for i := 2; i < domains; i++ {
+			kinds[k] = kinds[k].add(fmt.Sprint(i), -1)
+		}
+	}
+	if each := int(hosttest.LiveHeap()-before) / len(kinds); each > most || len(kinds[0].all()) != 2 {
+		t.Errorf("want at most %d bytes per kind and two domains, got %d and %v", most, each, kinds[0].all())
+	}
+}
+
 // BenchmarkPodCount is what a count costs an attempt: a team of 5,000 pods in 100 racks
 // of 50 nodes, beside as many pods of other teams.
 func BenchmarkPodCount(b *testing.B) {
