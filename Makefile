@@ -16,6 +16,7 @@ FUZZTIME ?= 20s
 VERSION ?= dev
 IMAGE ?= ghcr.io/berth-scheduler/berth-scheduler
 TRIMPATH ?= true
+SHORT ?= false
 
 EXAMPLES := $(notdir $(patsubst %/,%,$(wildcard examples/*/)))
 KUBERNETES := $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2}' go.mod)
@@ -32,6 +33,10 @@ SLOW_RACE := ^(TestWeavingMemory|TestCollectorGetsIn|TestMutatedGoModule|FuzzReg
 
 # What is built for the engine wasmtime, too.
 WASMTIME := -tags netgo,osusergo,wasmtime $(RACE_PKGS) ./host/codecache ./host/module ./test/conformance ./test/bench/eval
+
+# Without cached results: Go doesn't see the sources of guests and schedulers that tests build.
+# Without vet: `make check` runs it.
+TEST := go test -count=1 -timeout 30m -vet=off
 
 # Shows how many packages are compiled, if any must be.
 PROGRESS := go run ./test/progress
@@ -68,21 +73,20 @@ policies: build
 
 .PHONY: test
 ## test: all that must pass before a change lands (the first time takes about 50 minutes on two cores)
-# Without cached results: Go doesn't see the sources of guests and schedulers that tests build.
 test: check
-	time go test -count=1 -timeout 30m ./...
-	$(MAKE) -j2 short-race wasmtime
+	time $(TEST) ./...
+	$(MAKE) -j2 short-race wasmtime SHORT=true
 
 .PHONY: wasmtime
-## wasmtime: the tests of engines and the conformance suite, on wasmtime
+## wasmtime: the tests of engines and the conformance suite, on wasmtime (SHORT=true: without the long cases about the host)
 wasmtime:
-	time CGO_ENABLED=1 go test -count=1 -timeout 30m -skip TestWazero/. $(WASMTIME)
+	time CGO_ENABLED=1 $(TEST) -short=$(SHORT) -skip TestWazero/. $(WASMTIME)
 
 .PHONY: short-race
 ## short-race: the packages that don't import Kubernetes, under the race detector
 # One package at a time, because `make test` runs wasmtime's conformance suite meanwhile.
 short-race:
-	time CGO_ENABLED=1 go test -p 1 -count=1 -timeout 30m -race -skip '$(SLOW_RACE)' $(RACE_PKGS)
+	time CGO_ENABLED=1 $(TEST) -p 1 -race -skip '$(SLOW_RACE)' $(RACE_PKGS)
 
 .PHONY: race
 ## race: all that runs concurrently, under the race detector (compiles Kubernetes anew)

@@ -53,10 +53,7 @@ func (o outcome) diff(p outcome) string {
 // A woven module does what the module does, for the same price each time, and
 // for half the price is cut.
 func TestGeneratedModules(t *testing.T) {
-	modules := 200
-	if testing.Short() {
-		modules = 30
-	}
+	const modules = 200
 	ran, trapped, cut := 0, 0, 0
 	for seed := range uint64(modules) {
 		func() {

@@ -40,10 +40,7 @@ func accountOf(g *guest) account {
 // The same calls have the same results, fuel and depth on both engines, to the
 // unit: with fuel enough, with half of it, and after one another.
 func TestEnginesAgree(t *testing.T) {
-	modules := 120
-	if testing.Short() {
-		modules = 20
-	}
+	const modules = 120
 	traps, cut := 0, 0
 	for seed := range uint64(modules) {
 		engines := both(t)

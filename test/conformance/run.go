@@ -7,6 +7,7 @@ import (
 	"context"
 	"os"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,83 +28,58 @@ type Engine struct {
 	cache string // of compiled modules, shared by the run's hosts
 }
 
-// cases are all tests of a run.
-var cases = []struct {
+type testCase struct {
 	name string
 	run  func(*testing.T, Engine)
-}{
+}
+
+// cases are quick, or depend on the engine.
+var cases = []testCase{
 	{"Idle", testIdle},
 	{"Arguments", testArgs},
 	{"Equal", testEqual},
 	{"Gang", testGang},
-	{"Placement", testPlacement},
-	{"A scheduler that stops", testStopping},
-	{"Group preemption", testGroupPreemption},
-	{"A preemptor that others disturb", testDisturbedPreemptor},
-	{"A filter that changes its answer", testUnsteadyFilter},
 	{"A group that reserves during its search", testReservedInSearch},
 	{"A member on a node that does not exist", testStrays},
 	{"A budget that is too long", testLongBudget},
 	{"Members with long terms", testMemberTerms},
 	{"A group evicts no bystanders", testBystanders},
-	{"Counts of pods in a group's search", testGroupCounts},
 	{"Sums during a group's simulation", testSimulatedSums},
 	{"A rejection by the host", testUnsettled},
 	{"Large pod groups", testLargeGroups},
-	{"Large gang", testLargeGang},
-	{"Large gang as a pod group", testLargePodGroup},
 	{"Large gang that preempts", testPreemptingGang},
-	{"Bystander of gangs", testGangsBystander},
 	{"Half gangs", testHalfGangs},
 	{"Deleted pods with nominations", testGhosts},
-	{"Several", testSeveral},
-	{"Mixing", testMixing},
 	{"C1 rejected the first time only", testFirstCall},
 	{"C2 state of a policy that skipped", testSkippedState},
 	{"C3 score out of range", testScoreRange},
 	{"C4 division by zero", testDivision},
-	{"C4 C5 events of faults", testFaultEvents},
 	{"C5 panic at each point", testPanic},
 	{"C6 parallel", testParallel},
 	{"C7 requeue", testRequeue},
 	{"Labels of namespaces", testNamespaceLabels},
 	{"C8 waits without end", testWaits},
-	{"C9 an ignorable bind", testBinder},
 	{"Queueing", testQueueing},
 	{"Faults that hold up the queue", testQueueFaults},
-	{"Queueing events of large objects", testLargeEvents},
-	{"Queueing events without end", testManyEvents},
 	{"Permit", testPermit},
 	{"Changes while a pod waits", testPremises},
 	{"A wait from before a restart", testOldWait},
 	{"A failure before the wait", testAbandonedWait},
-	{"Volumes and devices", testClaims},
-	{"Volumes of others", testVolumes},
-	{"Devices of others", testDevices},
-	{"Memory of waiting pods", testWaitingMemory},
-	{"Binding", testBinding},
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},
 	{"GPUs of waiting pods", testPromisedGPUs},
 	{"GPUs that all differ", testUnevenGPUs},
 	{"Disputed patch", testDisputedPatch},
-	{"Counts of pods", testCounts},
 	{"Counts of pods in a gang", testCountedGang},
 	{"C10 endless calls", testEndless},
 	{"C10 Go guests", testGoGuest},
 	{"Fuel bounds the host's work", testFuel},
 	{"Earlier versions", testEarlierVersions},
-	{"Slow attempts", testSlowAttempts},
-	{"Slow placements", testSlowPlacements},
-	{"Group after suspension", testGroupAfterSuspension},
 	{"Reasons of others", testReasonsOfOthers},
 	{"Reasons as they were said", testReasons},
 	{"C12 bad policies at start, and the start gate", testStart},
-	{"Start gate", testGate},
 	{"C12 bad update over a restart", testRestart},
 	{"C12 bad update", testBadUpdate},
-	{"C12 bad config, and nothing before", testConfigFailure},
-	{"Rights taken back", testRevoked},
 	{"Rights taken back over a restart", testRevokedRestart},
 	{"C12 a compile bomb", testBomb},
 	{"C13 leak", testLeak},
@@ -115,31 +91,17 @@ var cases = []struct {
 	{"Swap in a running scheduler", testRunningSwap},
 	{"C11 many swaps", testManySwaps},
 	{"Eviction", testEviction},
-	{"PostFilter", testPostFilter},
 	{"PostFilter faults", testPostFilterFaults},
-	{"An error in PostFilter", testPostFilterAgain},
-	{"PostFilter in a running scheduler", testRunningPostFilter},
-	{"Strict budgets", testStrictBudgets},
-	{"Loans that others want", testLoans},
-	{"Loans of pod groups", testGroupLoans},
-	{"Loans of shared GPUs", testGPULoans},
-	{"Crowds of pods", testCrowds},
 	{"Crowds that hide usage", testHiddenUsage},
 	{"Large pods that may tolerate preemption", testLargeTolerating},
-	{"Names and reports", testNames},
 	{"Views", testViews},
-	{"Batching", testBatching},
 	{"Batch", testBatch},
-	{"Quarantine", testQuarantine},
 	{"A storm of faults", testStorm},
 	{"Hostile results", testHostile},
 	{"Memory that grows", testGrowing},
 	{"Hostile modules", testLoad},
 	{"Lower limits", testLowered},
-	{"Objects of a tenant", testTenant},
-	{"A flood of labels, and fair shares", testFairShareFlood},
 	{"Faults of a tenant", testTenantFaults},
-	{"Any tenant", testAnyTenant},
 	{"Reads about several nodes", testReadsInChunks},
 	{"Lists for several nodes", testListsInChunks},
 	{"Errors about all nodes", testErrorsAreAnswers},
@@ -159,7 +121,52 @@ var cases = []struct {
 	{"Failure policies of pod groups", testGroupFailures},
 }
 
-// Run runs every case on an engine.
+// longCases take over four seconds each, and are about the host. go test -short leaves them out.
+var longCases = []testCase{
+	{"Placement", testPlacement},
+	{"A scheduler that stops", testStopping},
+	{"Group preemption", testGroupPreemption},
+	{"A preemptor that others disturb", testDisturbedPreemptor},
+	{"A filter that changes its answer", testUnsteadyFilter},
+	{"Counts of pods in a group's search", testGroupCounts},
+	{"Large gang", testLargeGang},
+	{"Large gang as a pod group", testLargePodGroup},
+	{"Bystander of gangs", testGangsBystander},
+	{"Several", testSeveral},
+	{"Mixing", testMixing},
+	{"C4 C5 events of faults", testFaultEvents},
+	{"C9 an ignorable bind", testBinder},
+	{"Queueing events of large objects", testLargeEvents},
+	{"Queueing events without end", testManyEvents},
+	{"Volumes and devices", testClaims},
+	{"Volumes of others", testVolumes},
+	{"Devices of others", testDevices},
+	{"Memory of waiting pods", testWaitingMemory},
+	{"Binding", testBinding},
+	{"Counts of pods", testCounts},
+	{"Slow attempts", testSlowAttempts},
+	{"Slow placements", testSlowPlacements},
+	{"Group after suspension", testGroupAfterSuspension},
+	{"Start gate", testGate},
+	{"C12 bad config, and nothing before", testConfigFailure},
+	{"Rights taken back", testRevoked},
+	{"PostFilter", testPostFilter},
+	{"An error in PostFilter", testPostFilterAgain},
+	{"PostFilter in a running scheduler", testRunningPostFilter},
+	{"Strict budgets", testStrictBudgets},
+	{"Loans that others want", testLoans},
+	{"Loans of pod groups", testGroupLoans},
+	{"Loans of shared GPUs", testGPULoans},
+	{"Crowds of pods", testCrowds},
+	{"Names and reports", testNames},
+	{"Batching", testBatching},
+	{"Quarantine", testQuarantine},
+	{"Objects of a tenant", testTenant},
+	{"A flood of labels, and fair shares", testFairShareFlood},
+	{"Any tenant", testAnyTenant},
+}
+
+// Run runs the cases on an engine.
 func Run(t *testing.T, e Engine) {
 	// Preemption evicts before it answers, so that a test sees its victims.
 	featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.SchedulerAsyncPreemption, false)
@@ -168,7 +175,11 @@ func Run(t *testing.T, e Engine) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { noneLeft(t, "berth-scheduler/berth/host") })
-	for _, c := range cases {
+	all := cases
+	if !testing.Short() {
+		all = slices.Concat(cases, longCases)
+	}
+	for _, c := range all {
 		t.Run(c.name, func(t *testing.T) { c.run(t, e) })
 	}
 }
