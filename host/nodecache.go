@@ -195,7 +195,8 @@ func hostPortsOf(pod *v1.Pod) (ports []hostPort) {
 func (c *nodeCache) left(node *framework.NodeInfo, pod *v1.Pod) {
 	byAddress := map[string]int{}
 	for _, p := range hostPortsOf(pod) {
-		if byAddress[p.ip]++; c.ports[p] > 0 && c.cycles.HasPolicies() {
+		byAddress[p.ip]++
+		if c.ports[p] > 0 && c.cycles.HasPolicies() {
 			node.UsedPorts.Add(p.ip, p.protocol, p.port)
 		}
 	}

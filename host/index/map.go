@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package index finds what belongs to one namespace or object. Work that a tenant causes must not go through the objects of all.
+// Package index finds what belongs to one namespace or object. Work that a tenant causes must not go through the objects of all,
+// and maps must not keep the room for objects that are gone.
 package index
 
 import (

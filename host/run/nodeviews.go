@@ -67,6 +67,7 @@ type nodeView struct {
 	packed   []byte // nil: none
 	pods     view.Stamps
 	misleads bool
+	stale    bool // the last sweep found it outdated, and nobody has needed it since
 }
 
 // begin starts an epoch: an empty table of strings, no records. Versions of views
@@ -137,12 +138,13 @@ func (x *views) crowded() bool {
 	return r.strings != nil && r.strings.Crowded()
 }
 
-// largeView is more than a node without pods takes, in bytes.
+// largeView is the size above which a view is worth dropping, in bytes.
 const largeView = 2 << 10
 
-// outdated are the slots of large views whose nodes have changed. They may be of pods that were deleted long ago:
-// tenants choose the nodes that their attempts look at, and no other attempt may come there.
-func (x *views) outdated(index *nodes.Index) (slots []uint32) {
+// sweep finds the slots of large views that have been outdated since the last sweep. They may be of pods that were deleted long ago:
+// tenants choose the nodes that their attempts look at, and no other attempt may come there. The views of busy nodes
+// are often outdated, too, but must stay: the next record is made of them.
+func (x *views) sweep(index *nodes.Index) (slots []uint32) {
 	r := x.lock()
 	defer x.mu.Unlock()
 	if r.nodes == nil {
@@ -150,9 +152,13 @@ func (x *views) outdated(index *nodes.Index) (slots []uint32) {
 	}
 	for place := range int32(index.Nodes()) {
 		slot, ni := index.At(place)
-		if int(slot) < len(r.nodes) && cap(r.nodes[slot].packed) > largeView && r.versions.Of(slot, ni.GetGeneration()) == 0 {
+		if int(slot) >= len(r.nodes) || cap(r.nodes[slot].packed) <= largeView || r.versions.Of(slot, ni.GetGeneration()) != 0 {
+			continue
+		}
+		if r.nodes[slot].stale {
 			slots = append(slots, slot)
 		}
+		r.nodes[slot].stale = true
 	}
 	return slots
 }
@@ -205,6 +211,7 @@ func (r *records) node(slot uint32, ni fwk.NodeInfo, group uint64) (*nodeView, u
 		r.nodes = slices.Grow(r.nodes, grow)[:slot+1]
 	}
 	nv, generation := &r.nodes[slot], ni.GetGeneration()
+	nv.stale = false
 	if group != 0 {
 		generation = simulatedGeneration(ni, group)
 	}

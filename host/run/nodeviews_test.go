@@ -98,13 +98,34 @@ func TestViewsShrink(t *testing.T) {
 		if x.start = 0; lookAgain {
 			x.mustSchedule(pod, nodes, 1)
 		} else {
-			now = now.Add(RestAfter)
-			x.mustSchedule(pod, 1, 1)
+			for range 2 {
+				now, x.start = now.Add(RestAfter), 0
+				x.mustSchedule(pod, 1, 1)
+			}
 		}
 		if size(left) > largeView || size(kept) <= largeView {
 			t.Errorf("looked at again: %t: want a small view of the node that pods have left, and a large one of the other, got %d and %d bytes", lookAgain, size(left), size(kept))
 		}
 		x.mustSchedule(pod, nodes, 1)
+	}
+}
+
+// A node that changes between any two attempts keeps its view, of which the next one is made.
+func TestBusyViewStays(t *testing.T) {
+	x := newCluster(t, settings{nodes: 2, wasm: brittle})
+	now, pod, busy := hosttest.Now, hosttest.ClusterPod("a", "a"), x.nodes[1]
+	x.host.world.Clock = func() time.Time { return now }
+	for round := range 3 {
+		x.start = 0
+		x.mustSchedule(pod, 2, 1)
+		for i := range 30 {
+			hosttest.AddPod(t, busy, fmt.Sprintf("%d%0252d", round, i), "1m")
+		}
+		now, x.start = now.Add(RestAfter), 0
+		x.mustSchedule(pod, 1, 1)
+		if slot, _ := x.host.world.Index.SlotOf(busy); x.versions[0].views.records.nodes[slot].packed == nil {
+			t.Fatalf("round %d: want the view kept, got none", round)
+		}
 	}
 }
 

@@ -184,12 +184,13 @@ func (v *Version) hidden(pod *v1.Pod, what string) {
 	v.Log(world.NamespaceOf(pod), abi.LogWarning, "not shown to the policy: "+what)
 }
 
-// dropViews forgets the slots of nodes that are gone, and optionally the outdated views. Any pod's attempt
+// dropViews forgets the views of nodes that are gone, and optionally those that a sweep finds. Any pod's attempt
 // calls it, so it doesn't wait for the instance, which forgets them in its next cycle.
-func (v *Version) dropViews(gone []uint32, outdated bool) {
+func (v *Version) dropViews(gone []uint32, sweep bool) {
 	for _, x := range [...]*views{&v.views, &v.isolatedViews} {
-		if x.drop(gone); outdated {
-			x.drop(x.outdated(&v.World.Index))
+		x.drop(gone)
+		if sweep {
+			x.drop(x.sweep(&v.World.Index))
 		}
 	}
 }

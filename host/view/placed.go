@@ -69,7 +69,7 @@ func longOwner(o *metav1.OwnerReference) bool {
 	return max(shownBytes(o.Kind), shownBytes(o.Name), shownBytes(string(o.UID))) > abi.MaxNameBytes
 }
 
-// shownBytes is the length of a text in a record, where the repair of its UTF-8 can double it. A text that
+// shownBytes is the length of a text in a record, where the repair of its UTF-8 can lengthen it. A text that
 // is too long for every limit of placed pods isn't read.
 func shownBytes(text string) int {
 	if len(text) > abi.MaxPodNoteBytes {
