@@ -24,6 +24,7 @@ type answer struct {
 
 	status, errorType, resultType string
 
+	results int                // fields of this name
 	entries int                // of the result
 	pair    []json.RawMessage  // those that are no samples: a scalar's time and number
 	values  map[string]float64 // of the samples
@@ -33,16 +34,20 @@ type answer struct {
 func readAnswer(body io.Reader, label string) (map[string]float64, error) {
 	a := &answer{stream: newStream(body), label: label, values: map[string]float64{}}
 	err := a.fields(a.field)
+	if err == nil {
+		err = a.end()
+	}
 	switch {
 	case err == nil && a.status != "success":
 		err = fmt.Errorf("query: want success, got %s", quotedWord(a.errorType))
 	case a.resultType != "vector" && a.resultType != "scalar" && (err == nil || a.resultType != ""):
 		err = fmt.Errorf("query: want a vector or a scalar, got %s", quotedWord(a.resultType))
 	case err != nil:
+	case a.resultType == "scalar" && a.entries != 2:
+		err = errNoNumber
 	case a.resultType == "scalar":
-		clear(a.values)
 		a.values[scalarKey], err = number(a.pair)
-	case len(a.pair) > 0:
+	case a.results != 1 || len(a.pair) > 0:
 		err = errors.New("query: want a list of samples, got something else")
 	case a.entries > 0 && len(a.values) == 0:
 		err = fmt.Errorf("query: want samples with the label %s, got %d without it", label, a.entries)
@@ -75,6 +80,7 @@ func (a *answer) dataField(name string) error {
 	case "resultType":
 		return a.next(&a.resultType)
 	case "result":
+		a.results++
 		return a.parts('[', a.entry)
 	}
 	return a.next(new(json.RawMessage))

@@ -38,10 +38,21 @@ func TestSamplesOneByOne(t *testing.T) {
 
 // A value that is no pair isn't taken apart.
 func TestLongValue(t *testing.T) {
-	body := `{"status":"success","data":{"resultType":"vector","result":[{"metric":{"n":"a"},"value":[` + strings.Repeat(`{"":0},`, 10_000) + `0]}]}}`
-	var err error
-	if n := testing.AllocsPerRun(1, func() { _, err = readAnswer(strings.NewReader(body), "n") }); !errors.Is(err, errNoNumber) || n > 200 {
-		t.Errorf("want an error after a few allocations, got %v after %v", err, n)
+	value := "[" + strings.Repeat(`[0],`, 10_000) + "0]"
+	for kind, result := range map[string]string{"scalar": value, "vector": `[{"metric":{"n":"a"},"value":` + value + "}]"} {
+		body := fmt.Sprintf(`{"status":"success","data":{"resultType":%q,"result":%s}}`, kind, result)
+		var err error
+		if n := testing.AllocsPerRun(1, func() { _, err = readAnswer(strings.NewReader(body), "n") }); !errors.Is(err, errNoNumber) || n > 200 {
+			t.Errorf("%s: want an error after a few allocations, got %v after %v", kind, err, n)
+		}
+	}
+}
+
+// A server that sends single bytes doesn't have the decoder scan its spaces again for each.
+func TestSingleBytes(t *testing.T) {
+	s := newStream(iotest.OneByteReader(strings.NewReader("   {}")))
+	if n, err := s.Read(make([]byte, 4)); n != 4 || err != nil {
+		t.Errorf("want 4 bytes, got %d, %v", n, err)
 	}
 }
 
@@ -79,7 +90,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body string, end uint) {
 		body = body[:min(end, uint(len(body)))]
 		values, err := readAnswer(iotest.OneByteReader(strings.NewReader(body)), "n")
-		if err == nil && json.NewDecoder(strings.NewReader(body)).Decode(new(json.RawMessage)) != nil {
+		if err == nil && !json.Valid([]byte(body)) {
 			t.Errorf("want an error for %q, got %v", body, values)
 		}
 	})

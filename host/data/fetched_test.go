@@ -135,6 +135,10 @@ func TestPrometheus(t *testing.T) {
 		{name: "bad sample", label: "a", body: `{"status":"success","data":{"resultType":"vector","result":[{"metric":{"a":"1"},"value":["1"]}]}}`, err: "want a time and a number"},
 		{name: "sorted fields", body: `{"data":{"result":[1,"7"],"resultType":"scalar"},"status":"success","warnings":["w"]}`, want: map[string]float64{"scalar": 7}},
 		{name: "null", label: "node", body: `{"status":"success","data":{"resultType":"vector","result":null}}`, want: map[string]float64{}},
+		{name: "no result", label: "node", body: `{"status":"success","data":{"resultType":"vector"}}`, err: "want a list of samples"},
+		{name: "two answers", label: "node", body: good + good, err: "want an answer of Prometheus' HTTP API"},
+		{name: "last line", label: "x", body: good + "\r\n", want: map[string]float64{"y": 0.5}},
+		{name: "scalar with a sample", body: `{"status":"success","data":{"resultType":"scalar","result":[{},1,"7"]}}`, err: "want a time and a number"},
 		{name: "huge", body: "{" + strings.Repeat(`"`+strings.Repeat("a", 1<<16)+`":0,`, maxAnswer>>16), err: "want at most 16777216 bytes"},
 		{name: "many fields", body: "{" + strings.Repeat(`"a":0,`, maxNames) + good[1:], label: "node", err: "want an answer of Prometheus' HTTP API"},
 	} {

@@ -3,6 +3,7 @@
 package data
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -37,16 +38,20 @@ func newStream(body io.Reader) *stream {
 	return s
 }
 
-// Read is for the decoder, which keeps a whole part in memory.
+// Read is for the decoder, which keeps a whole part in memory. It fills p, because the decoder scans leading spaces again after each call.
 func (s *stream) Read(p []byte) (n int, err error) {
-	switch room := min(s.part+maxSample, maxAnswer) - s.read; {
-	case s.read == maxAnswer:
-		err = fmt.Errorf("want at most %d bytes, got more", maxAnswer)
-	case room == 0:
-		err = fmt.Errorf("query: want at most %d bytes per sample, got more: aggregate by one label", maxSample)
-	default:
-		n, err = s.body.Read(p[:min(int64(len(p)), room)])
-		s.read += int64(n)
+	p = p[:min(int64(len(p)), s.part+maxSample-s.read)]
+	for n < len(p) && err == nil {
+		var more int
+		more, err = s.body.Read(p[n:])
+		n += more
+	}
+	s.read += int64(n)
+	switch {
+	case s.read > maxAnswer:
+		n, err = 0, fmt.Errorf("want at most %d bytes, got more", maxAnswer)
+	case len(p) == 0:
+		err = fmt.Errorf("query: want at most %d bytes per sample or field, got more: aggregate by one label", maxSample)
 	}
 	if !errors.Is(err, io.EOF) {
 		s.err = err
@@ -68,6 +73,14 @@ func (s *stream) next(into any) error { return s.endPart(s.decoder.Decode(into))
 func (s *stream) token() (json.Token, error) {
 	t, err := s.decoder.Token()
 	return t, s.endPart(err)
+}
+
+// end checks that only spaces are left.
+func (s *stream) end() error {
+	if rest, err := io.ReadAll(io.MultiReader(s.decoder.Buffered(), s)); err != nil || len(bytes.Trim(rest, " \t\r\n")) > 0 {
+		return cmp.Or(err, errNoAnswer)
+	}
+	return nil
 }
 
 // parts calls read for each part of a list or an object. Null has none.
