@@ -232,7 +232,7 @@ func slim(obj runtime.Object) (runtime.Object, []string) {
 		left = append(left, "metadata.annotations")
 	}
 	m.SetManagedFields(nil) // never shown
-	if s, ok := m.(interface{ Size() int }); ok && (unprintable.In(m) || s.Size() > MaxEventBytes) {
+	if tooLarge(m.(runtime.Object)) {
 		for field, part := range map[string]string{"Spec": "spec", "Status": "status"} {
 			if f := to.Elem().FieldByName(field); f.IsValid() {
 				f.SetZero()
@@ -241,6 +241,11 @@ func slim(obj runtime.Object) (runtime.Object, []string) {
 		}
 	}
 	return m.(runtime.Object), left
+}
+
+func tooLarge(obj runtime.Object) bool {
+	s, ok := obj.DeepCopyObject().(interface{ Size() int }) // Size writes to quantities, and others read the informer's
+	return ok && (unprintable.In(obj) || s.Size() > MaxEventBytes)
 }
 
 // slimTree is slim for an object of a declared resource. That has any shape, and only its declared fields count.

@@ -64,6 +64,9 @@ var (
 // would else take the place of everybody's past.
 const maxPod = 32 << 10
 
+// maxLargePods is the most bytes that a file has of a namespace's pods above maxPod. Some hundred pods would else make it too large to read.
+const maxLargePods = 8 << 20
+
 // Follow has the record keep what is needed to replay the attempts. It is called before the
 // informers start.
 func (r *Recorder) Follow(objects informers.SharedInformerFactory) error {
@@ -89,7 +92,7 @@ func (h *history) deleted(object any) {
 	case *v1.Pod:
 		x := podObject(o)
 		if x.Pod.Size() > maxPod {
-			x.Pod, x.Cut = outline(x.Pod), true
+			x.cut()
 		}
 		h.add(x)
 	case *v1.Node:
@@ -150,8 +153,16 @@ func (h *history) write(w *writer) error {
 	for _, n := range nodes {
 		w.write(line{Object: new(nodeObject(n))})
 	}
+	large := map[string]int{}
 	for _, p := range pods {
-		w.write(line{Object: new(podObject(p))})
+		o := podObject(p)
+		if size := o.Pod.Size(); size > maxPod {
+			large[p.Namespace] += size
+			if large[p.Namespace] > maxLargePods {
+				o.cut()
+			}
+		}
+		w.write(line{Object: &o})
 	}
 	return nil
 }
@@ -170,8 +181,10 @@ func podObject(pod *v1.Pod) Object {
 	if unprintable.In(&p) {
 		return Object{Pod: outline(&p), Cut: true}
 	}
-	return Object{Pod: &p}
+	return Object{Pod: p.DeepCopy()} // Size and Marshal write to quantities, and others read the informer's
 }
+
+func (o *Object) cut() { o.Pod, o.Cut = outline(o.Pod), true }
 
 // outline is a pod that takes as much of its node, from the same time on.
 func outline(pod *v1.Pod) *v1.Pod {

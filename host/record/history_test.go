@@ -6,14 +6,19 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"runtime"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
 )
 
 // Deleted pods stay within the record's memory, whatever their size.
@@ -67,5 +72,38 @@ func TestHistoryAncientTime(t *testing.T) {
 	var read Object
 	if err = errors.Join(err, json.Unmarshal(text, &read)); err != nil || !read.Cut {
 		t.Errorf("want a pod that is cut, got %s, %v", text, err)
+	}
+}
+
+// Other goroutines read the informer's pod meanwhile.
+func TestHistoryLeavesPodAlone(t *testing.T) {
+	limit, p := resource.MustParse("8Gi"), pod("p", "1").Obj()
+	p.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(limit)}}}}
+	(&history{bytes: 1 << 20}).deleted(p)
+	if got := *p.Spec.Volumes[0].EmptyDir.SizeLimit; got != limit {
+		t.Errorf("want %#v, got %#v", limit, got)
+	}
+}
+
+// The large pods of one namespace can't make a file too large, and cut no pods of others.
+func TestHistoryLargePods(t *testing.T) {
+	r, objects := New(t.Context(), 1<<20), informers.NewSharedInformerFactory(fake.NewClientset(), 0)
+	if err := r.Follow(objects); err != nil {
+		t.Fatal(err)
+	}
+	for namespace, pods := range map[string]int{"tenant": 20, "other": 1} {
+		for i := range pods {
+			p := pod(strconv.Itoa(i), "1").Namespace(namespace).Annotation("text", strings.Repeat("x", 1_000_000)).Obj()
+			if err := objects.Core().V1().Pods().Informer().GetStore().Add(p); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	got := map[string]int{}
+	for _, o := range read(t, r, "").Objects {
+		got[fmt.Sprint(o.Pod.Namespace, ", cut: ", o.Cut)]++
+	}
+	if diff := cmp.Diff(map[string]int{"other, cut: false": 1, "tenant, cut: false": 8, "tenant, cut: true": 12}, got); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
 	}
 }
