@@ -258,11 +258,13 @@ func (s *Store) statusData(ctx context.Context, cm *v1.ConfigMap, before map[str
 		if old, ok := before[name]; ok && old.same(st) && !old.Since.IsZero() {
 			st.Since = old.Since
 		}
-		text, err := json.Marshal(st)
-		if err != nil {
+		var text strings.Builder
+		encoder := json.NewEncoder(&text)
+		encoder.SetEscapeHTML(false) // with six bytes for each <, the messages of 200 policies wouldn't fit the document
+		if err := encoder.Encode(st); err != nil {
 			return nil, fmt.Errorf("status of policy %s: %w", name, err)
 		}
-		data[name] = string(text)
+		data[name] = strings.TrimSpace(text.String())
 	}
 	for name, old := range before {
 		_, live := s.live[old.Source]

@@ -277,6 +277,23 @@ func TestStatusKeys(t *testing.T) {
 	}
 }
 
+// The document has room for 200 policies, whatever their messages are.
+func TestStatusFits(t *testing.T) {
+	for _, char := range []string{"<", `"`, "\x01", "\xff", "\u2028"} {
+		s := New(Options{Client: fake.NewClientset()})
+		for i := range 200 {
+			st := active(fmt.Sprint("p", i), "1")
+			st.Message = strings.Repeat(char+char+char+"a", maxMessage)
+			st.Shadow = &policy.ShadowReport{Example: st.Message}
+			s.SetStatus(st)
+		}
+		data, err := s.statusData(t.Context(), &v1.ConfigMap{}, nil)
+		if size := (&v1.ConfigMap{Data: data}).Size(); err != nil || size > maxConfigMapBytes {
+			t.Errorf("%q: want at most %d bytes, got %d, %v", char, maxConfigMapBytes, size, err)
+		}
+	}
+}
+
 // The examples of policies in mode Shadow can't make the document too large to be written.
 func TestShadowExampleCut(t *testing.T) {
 	s, st := New(Options{Client: fake.NewClientset()}), active("p", "1")
