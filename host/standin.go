@@ -67,6 +67,9 @@ type prepared struct {
 	signature     fwk.PodSignature
 }
 
+// maxSignature is the most bytes that the queue keeps of one. A volume's text can take seven times its size there.
+const maxSignature = 64 << 10
+
 // prepare signs a pod. That can take half a second, so it needs no lock.
 func (q *boundedQueue) prepare(ctx context.Context, pod *v1.Pod) prepared {
 	switch {
@@ -75,7 +78,11 @@ func (q *boundedQueue) prepare(ctx context.Context, pod *v1.Pod) prepared {
 	case IsLarge(pod): // the queue would keep a megabyte for its signature
 		return prepared{signed: true, large: true}
 	}
-	return prepared{signed: true, signature: q.standIns.sign(ctx, pod)}
+	signature := q.standIns.sign(ctx, pod)
+	if len(signature) > maxSignature {
+		signature = nil
+	}
+	return prepared{signed: true, signature: signature}
 }
 
 // handOver calls the queue with two versions of a pod, or with their stand-ins. A new pod is its own last version.

@@ -200,6 +200,19 @@ func TestStandInOfNominated(t *testing.T) {
 	}
 }
 
+// A pod that isn't large can have a long signature all the same, of its volumes.
+func TestLongSignatureNotKept(t *testing.T) {
+	for size, want := range map[int]int{maxSignature: maxSignature, maxSignature + 1: 0} {
+		pod := hosttest.Pod("p")
+		w := newWitness(t, true, pod)
+		w.SchedulingQueue.(*boundedQueue).standIns.signers[""] = func(context.Context, *v1.Pod) fwk.PodSignature { return make([]byte, size) }
+		w.Add(t.Context(), pod)
+		if p, _ := w.GetPod(pod.Name, pod.Namespace, nil); len(p.PodSignature) != want {
+			t.Errorf("want %d of %d bytes, got %d", want, size, len(p.PodSignature))
+		}
+	}
+}
+
 // Other pods are signed without the lock, too, and nothing of them is kept. Without a policy, the queue gets all pods as they are.
 func TestWithoutStandIns(t *testing.T) {
 	small := longPod()
