@@ -95,12 +95,12 @@ func TestViewsShrink(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if x.start = 0; lookAgain {
+		if lookAgain {
 			x.mustSchedule(pod, nodes, 1)
 		} else {
 			for range 2 {
-				now, x.start = now.Add(RestAfter), 0
-				x.mustSchedule(pod, 1, 1)
+				now = now.Add(RestAfter)
+				x.host.cycles.Begin(framework.NewCycleState(), "berth", pod, x.nodes)
 			}
 		}
 		if size(left) > largeView || size(kept) <= largeView {
@@ -116,13 +116,12 @@ func TestBusyViewStays(t *testing.T) {
 	now, pod, busy := hosttest.Now, hosttest.ClusterPod("a", "a"), x.nodes[1]
 	x.host.world.Clock = func() time.Time { return now }
 	for round := range 3 {
-		x.start = 0
 		x.mustSchedule(pod, 2, 1)
 		for i := range 30 {
 			hosttest.AddPod(t, busy, fmt.Sprintf("%d%0252d", round, i), "1m")
 		}
-		now, x.start = now.Add(RestAfter), 0
-		x.mustSchedule(pod, 1, 1)
+		now = now.Add(RestAfter)
+		x.host.cycles.Begin(framework.NewCycleState(), "berth", pod, x.nodes)
 		if slot, _ := x.host.world.Index.SlotOf(busy); x.versions[0].views.records.nodes[slot].packed == nil {
 			t.Fatalf("round %d: want the view kept, got none", round)
 		}
