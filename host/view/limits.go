@@ -33,12 +33,21 @@ func (e *Encoder) fewLimits(pod *v1.Pod) v1.ResourceList {
 
 // podLimits is the limits of a whole pod.
 func podLimits(pod *v1.Pod) v1.ResourceList {
-	return resourcehelper.PodLimits(Tamed(pod), asScheduler())
+	return resourcehelper.PodLimits(unshared(Tamed(pod)), asScheduler())
 }
 
 // PodRequests is the requests of a whole pod, as the scheduler counts them.
 func PodRequests(pod *v1.Pod) v1.ResourceList {
-	return resourcehelper.PodRequests(Tamed(pod), asScheduler())
+	return resourcehelper.PodRequests(unshared(Tamed(pod)), asScheduler())
+}
+
+// unshared is a pod that Kubernetes may add up. It adds the overhead to the pod's own digits, if it has an amount like 100Ti.
+func unshared(pod *v1.Pod) *v1.Pod {
+	if pod.Spec.Resources != nil && len(pod.Spec.Overhead) > 0 {
+		pod = new(*pod)
+		pod.Spec.Resources = pod.Spec.Resources.DeepCopy()
+	}
+	return pod
 }
 
 // asScheduler has the feature gates that PodInfo.CalculateResource looks at.

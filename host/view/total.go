@@ -19,7 +19,7 @@ func totalOf(pod *v1.Pod, ifWild int64) fwk.PodResource {
 		return total
 	}
 	tamed := Tamed(pod)
-	total := (&framework.PodInfo{Pod: tamed}).CalculateResource()
+	total := (&framework.PodInfo{Pod: unshared(tamed)}).CalculateResource()
 	if tamed != pod {
 		showWild(&total, PodRequests(tamed), ifWild)
 	}

@@ -58,3 +58,16 @@ func TestWildRequestIsLarge(t *testing.T) {
 		t.Errorf("-want +got\n%s", diff)
 	}
 }
+
+// The pod is the informer's, which others read.
+func TestSumsLeavePodAlone(t *testing.T) {
+	memory := func(amount string) v1.ResourceList { return v1.ResourceList{"memory": resource.MustParse(amount)} }
+	pod := &v1.Pod{Spec: v1.PodSpec{Overhead: memory("1Ti"), Resources: &v1.ResourceRequirements{Requests: memory("100Ti"), Limits: memory("200Ti")}}}
+	want := pod.DeepCopy()
+	totalOf(pod, 0)
+	PodRequests(pod)
+	podLimits(pod)
+	if diff := cmp.Diff(want, pod); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
+	}
+}
