@@ -71,7 +71,7 @@ func fromRecord(o explainOptions, namespace string) (*why.Explanation, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", o.file, err)
 	case len(r.Attempts) == 0:
-		return nil, exitError{exitNotFound, fmt.Errorf("%s: want an attempt for pod %s, got none; give the pod's namespace by -n", o.file, name)}
+		return nil, exitError{exitNotFound, fmt.Errorf("%s: want an attempt for pod %s, got none; give the pod's namespace by -n, and hashes if the file has hashed names", o.file, name)}
 	}
 	e := why.OfRecord(r.Time, r.Attempts)
 	e.About = o.node

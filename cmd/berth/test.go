@@ -79,7 +79,8 @@ values. For the policy it is always ` + fixturesTime + `.
 
 --record makes fixtures from a file that berth record wrote: the last pod that the policy had a say
 about, or --pod, and the nodes that show why the scheduler decided as it did. It writes them to
-` + fixturesDir + `/` + recordedFile + `, and the decisions to ` + expectedFile + `.
+` + fixturesDir + `/` + recordedFile + `. The new nodes can change the decisions about other pods, so it then writes
+all of ` + expectedFile + ` as --update does. If the test fails before, it changes nothing, unless you add --update.
 
 Exit codes: 0 all decisions are as expected; 1 some aren't, or the policy can't run.`,
 		Example: `  berth test
@@ -139,25 +140,41 @@ func testPolicy(ctx context.Context, dir string, o testOptions, io streams) erro
 	if err != nil {
 		return err
 	}
-	if o.record != "" {
-		p, err := policy.ParseNamed(text, folderName(dir))
+	file := filepath.Join(dir, fixturesDir, expectedFile)
+	run := func(update bool) error {
+		t, err := newPolicyTest(ctx, dir, text, wasm)
 		if err != nil {
 			return err
 		}
-		if err := fixturesFrom(o.record, o.pod, p.Name, dir, io); err != nil {
+		defer t.close()
+		if update {
+			return t.record(ctx, file, io)
+		}
+		return t.check(ctx, file, io)
+	}
+	if o.record == "" {
+		return run(o.update)
+	}
+	if _, err := os.Stat(file); err == nil && !o.update { // else a wrong decision would become the expected one
+		if err := run(false); errors.Is(err, errReported) {
+			return errors.New("--record: want a test that passes, got differences; correct them, or accept them with --update")
+		} else if err != nil {
 			return err
 		}
 	}
-	t, err := newPolicyTest(ctx, dir, text, wasm)
+	p, err := policy.ParseNamed(text, folderName(dir))
 	if err != nil {
 		return err
 	}
-	defer t.close()
-	file := filepath.Join(dir, fixturesDir, expectedFile)
-	if o.update || o.record != "" {
-		return t.record(ctx, file, io)
+	if err := fixturesFrom(o.record, o.pod, p.Name, dir, io); err != nil {
+		return err
 	}
-	text, err = os.ReadFile(file)
+	return run(true)
+}
+
+// check compares the decisions with those in a file.
+func (t *policyTest) check(ctx context.Context, file string, io streams) error {
+	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w; --update writes it", err)
 	} else if err != nil {

@@ -54,6 +54,9 @@ func TestTestFails(t *testing.T) {
 	if r.code != exitProblem || !strings.Contains(r.out, "pool is mine") || !strings.Contains(r.out, "FAIL team-pools: 1 differences") {
 		t.Errorf("want exit code 1 and the difference, got %d: %s%s", r.code, r.out, r.err)
 	}
+	// The record isn't even read, unless the differences are accepted.
+	berth(t, "", "test", dir, "--module", module, "--record", "absent.gz").want(t, exitProblem).wantErr(t, "want a test that passes")
+	berth(t, "", "test", dir, "--module", module, "--record", "absent.gz", "--update").wantErr(t, "absent.gz")
 }
 
 // A crash isn't written down as an expectation.
