@@ -74,11 +74,17 @@ func pullManifest(ctx context.Context, repo *remote.Repository, name string) (to
 	}
 	is := top
 	if slices.Contains(indexTypes, is.MediaType) {
-		var index ocispec.Index
+		var index struct {
+			ocispec.Index
+			Layers []json.RawMessage `json:"layers"`
+		}
 		if err := json.Unmarshal(text, &index); err != nil {
 			return top, m, ContentError("want an index in JSON, got something else")
 		}
-		one, err := chooseManifest(index)
+		if len(index.Layers) > 0 { // the type is from a header, so the registry could choose between two modules for one digest
+			return top, m, ContentError("want an index or an image, got a manifest that is both")
+		}
+		one, err := chooseManifest(index.Index)
 		if err != nil {
 			return top, m, err
 		}

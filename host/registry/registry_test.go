@@ -192,6 +192,20 @@ func TestIndexNamesTag(t *testing.T) {
 	}
 }
 
+// Nor can a registry choose whether a manifest is an index or an image.
+func TestIndexWithLayers(t *testing.T) {
+	host := serve(t, &fake.Registry{})
+	inner := image(t, host, ocispec.MediaTypeImageManifest, layers([]string{"application/wasm"}, [][]byte{module}), []byte("{}"), module)
+	both := image(t, host, ocispec.MediaTypeImageIndex, map[string]any{
+		"schemaVersion": 2, "manifests": []ocispec.Descriptor{inner},
+		"layers": layers([]string{"application/wasm"}, [][]byte{[]byte("another module")}).Layers,
+	})
+	_, _, err := (&Client{}).Pull(t.Context(), host+"/other@"+both.Digest.String(), most)
+	if want := ContentError("want an index or an image, got a manifest that is both"); !errors.Is(err, want) {
+		t.Errorf("want %q, got %v", want, err)
+	}
+}
+
 func TestPullLayouts(t *testing.T) {
 	const gz, docker = ocispec.MediaTypeImageLayerGzip, "application/vnd.docker.image.rootfs.diff.tar.gzip"
 	one := archive(t, module, "etc/motd", "plugin.wasm")
