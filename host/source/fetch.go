@@ -25,9 +25,10 @@ func (d *Document) Away() bool {
 
 // Fetch is the document with its module, or with the reason why there is none.
 func (d Document) Fetch(ctx context.Context, from Fetcher) Document {
-	d.Err, d.Module, d.ModuleDigest = nil, nil, ""
+	d.Err, d.Module, d.ModuleDigest, d.Again = nil, nil, "", nil
+	bare := d // d gets the module, which Again must not keep in memory
 	d.Again = func(ctx context.Context) (Document, error) {
-		again := d.Fetch(ctx, from)
+		again := bare.Fetch(ctx, from)
 		return again, again.Err
 	}
 	wasm, err := from.Fetch(ctx, d.Policy)
