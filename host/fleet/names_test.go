@@ -152,3 +152,11 @@ func (c *contest) rest() {
 		}
 	}
 }
+
+// A policy that is refused a name gets another one, also if the name is as long as it can be.
+func TestLongestNameRefused(t *testing.T) {
+	name := strings.Repeat("a", 253)
+	if got := refusedName(&source.Document{Key: "configmap/ns/rival", Name: name}); !strings.HasSuffix(got, "_rival") {
+		t.Errorf("want a name with that of the object, got %s", got)
+	}
+}

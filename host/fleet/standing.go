@@ -62,7 +62,8 @@ func (s *standing) take(d *source.Document, namesake string) {
 // refusedName is what a policy is called while another one has its name. No
 // policy can have given itself this name.
 func refusedName(d *source.Document) string {
-	return source.KeyName(d.Name + "_" + path.Base(d.Key))
+	const most = 200 // so that the _ stays when the whole is cut
+	return source.KeyName(d.Name[:min(len(d.Name), most)] + "_" + path.Base(d.Key))
 }
 
 // entry is the policy's part of the active set.

@@ -128,6 +128,9 @@ func (s *Store) List(ctx context.Context) ([]Copy, error) {
 	var copies []Copy
 	err := s.eachCopy(ctx, func(cm *v1.ConfigMap) error {
 		c, err := s.read(ctx, cm)
+		if errors.Is(err, errRest) && !apierrors.IsNotFound(err) { // the API server may answer when the copy is needed
+			c, err = outline(cm)
+		}
 		if err != nil {
 			klog.FromContext(ctx).Error(err, "Last working copy can't be used", "configMap", klog.KObj(cm))
 			return nil

@@ -21,9 +21,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
@@ -371,6 +373,21 @@ func TestQuarantine(t *testing.T) {
 
 // A module that is too large for one ConfigMap is kept like others, in several. They go
 // when no copy needs them any more.
+// An error of the API server doesn't make a large copy count as damaged.
+func TestRestUnavailable(t *testing.T) {
+	noise := make([]byte, 3<<19)
+	_, _ = rand.NewChaCha8([32]byte{1}).Read(noise)
+	large := version(keyP, "u", string(noise))
+	cm, _ := large.encode(DefaultNamespace, DefaultOwner, time.Now())
+	for err, want := range map[error]int{apierrors.NewServiceUnavailable("busy"): 1, apierrors.NewNotFound(v1.Resource("configmaps"), "rest"): 0} {
+		client := fake.NewClientset(cm)
+		client.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, err })
+		if got, failed := New(Options{Client: client}).List(t.Context()); failed != nil || len(got) != want {
+			t.Errorf("%v: want %d copies, got %d, %v", err, want, len(got), failed)
+		}
+	}
+}
+
 func TestLargeCopy(t *testing.T) { synctest.Test(t, largeCopy) }
 
 func largeCopy(t *testing.T) {

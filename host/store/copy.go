@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -196,6 +197,8 @@ func restOf(cm *v1.ConfigMap) []string {
 	return strings.FieldsFunc(cm.Annotations[annotationRest], func(r rune) bool { return r == ',' })
 }
 
+var errRest = errors.New("rest of the module")
+
 // read is decode for a copy of any size.
 func (s *Store) read(ctx context.Context, cm *v1.ConfigMap) (*Copy, error) {
 	if names := restOf(cm); len(names) > 0 {
@@ -208,7 +211,7 @@ func (s *Store) read(ctx context.Context, cm *v1.ConfigMap) (*Copy, error) {
 		for _, name := range names {
 			part, err := s.client.Get(ctx, name, metav1.GetOptions{})
 			if err != nil {
-				return nil, fmt.Errorf("rest of the module: %w", err)
+				return nil, fmt.Errorf("%w: %w", errRest, err)
 			}
 			cm.BinaryData[source.ModuleFileGz] = append(cm.BinaryData[source.ModuleFileGz], part.BinaryData[source.ModuleFileGz]...)
 		}
