@@ -68,7 +68,7 @@ var callLimits = []limit{
 	{"labels, containers and other entries of a pod, for such a call", run.HeavyEntries, "", noFault + `{limit="queue"}`, "heavyEntries", "host/run/aside_test.go TestNotAtOnce"},
 	{"text in these entries, except in the values of annotations, bytes", run.HeavyText, "", noFault + `{limit="queue"}`, "heavyText", "host/run/aside_test.go TestHeavyText"},
 	{"size of a pod at `sign_pod`, bytes", maxSigned, "", "", "maxSigned", "host/sign_test.go TestSignLarge"},
-	{"signature of a pod, bytes. A pod with a longer one is scheduled on its own.", maxSignature, "", "", "maxSignature", "host/standin_test.go TestLongSignatureNotKept"},
+	{"signature of a pod while a policy is installed, bytes. A pod with a longer one is scheduled on its own.", maxSignature, "", "", "maxSignature", "host/standin_test.go TestLongSignatureNotKept"},
 	{"labels or annotations of an object in an event. More are left out.", queue.MaxEventEntries, "", "", "maxEventEntries", "host/queue/hearing_test.go TestHappeningEncode"},
 	{"size of an object in an event, bytes. Of larger objects only `apiVersion`, `kind` and `metadata` are shown.", queue.MaxEventBytes, "", "", "a large spec", "host/queue/hearing_test.go TestHappeningEncode"},
 	{"memory for the events of one namespace that wait for `queueing_hint`, bytes. With more, rejected pods are tried again one by one.", queue.MaxHeardBytes, "", "", "MaxHeardBytes", "host/queue/weight_test.go TestLargeEventsKept"},

@@ -66,7 +66,7 @@ func fixturesFrom(file, pod, policy, dir string, io streams) error {
 func asFixtures(r *record.Record, pod, policy string) (objects []runtime.Object, _ error) {
 	of := map[string]*v1.Pod{}
 	for _, o := range r.Objects {
-		if o.Pod != nil {
+		if o.Pod != nil && !o.Cut {
 			of[string(o.Pod.UID)] = o.Pod
 		}
 	}
@@ -79,7 +79,7 @@ func asFixtures(r *record.Record, pod, policy string) (objects []runtime.Object,
 	}
 	switch {
 	case last == nil && pod != "":
-		return nil, fmt.Errorf("want an attempt for pod %s, as NAMESPACE/NAME, got none", pod)
+		return nil, fmt.Errorf("want an attempt for pod %s, as NAMESPACE/NAME, got none, or the pod was too large to be kept", pod)
 	case last == nil:
 		return nil, fmt.Errorf("want a pod that policy %s had a say about, got none; name one by --pod", policy)
 	}

@@ -78,7 +78,7 @@ room for 110 pods if its status.allocatable says nothing else. Data sets from Pr
 values. For the policy it is always ` + fixturesTime + `.
 
 --record makes fixtures from a file that berth record wrote: the last pod that the policy had a say
-about, or --pod, and the nodes that show why the scheduler decided as it did. It writes them to
+about, or --pod, and the nodes that show why the scheduler decided as it did. They replace
 ` + fixturesDir + `/` + recordedFile + `. The new nodes can change the decisions about other pods, so it then writes
 all of ` + expectedFile + ` as --update does. If the test fails before, it changes nothing, unless you add --update.
 

@@ -46,6 +46,7 @@ func TestTestFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	berth(t, "", "test", dir, "--module", module).want(t, exitOK)
+	berth(t, "", "test", dir, "--module", module, "--record", "absent.gz").wantErr(t, "absent.gz")
 	wrong := strings.Replace(string(text), "belongs to another team", "is mine", 1)
 	if err := os.WriteFile(file, []byte(wrong), 0o600); err != nil {
 		t.Fatal(err)

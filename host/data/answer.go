@@ -43,7 +43,7 @@ func readAnswer(body io.Reader, label string) (map[string]float64, error) {
 	case a.resultType != "vector" && a.resultType != "scalar" && (err == nil || a.resultType != ""):
 		err = fmt.Errorf("query: want a vector or a scalar, got %s", quotedWord(a.resultType))
 	case err != nil:
-	case a.resultType == "scalar" && a.entries != 2:
+	case a.resultType == "scalar" && (a.results != 1 || a.entries != 2):
 		err = errNoNumber
 	case a.resultType == "scalar":
 		a.values[scalarKey], err = number(a.pair)

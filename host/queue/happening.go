@@ -232,7 +232,7 @@ func slim(obj runtime.Object) (runtime.Object, []string) {
 		left = append(left, "metadata.annotations")
 	}
 	m.SetManagedFields(nil) // never shown
-	if tooLarge(m.(runtime.Object)) {
+	if overEventBytes(m.(runtime.Object)) {
 		for field, part := range map[string]string{"Spec": "spec", "Status": "status"} {
 			if f := to.Elem().FieldByName(field); f.IsValid() {
 				f.SetZero()
@@ -243,9 +243,11 @@ func slim(obj runtime.Object) (runtime.Object, []string) {
 	return m.(runtime.Object), left
 }
 
-func tooLarge(obj runtime.Object) bool {
-	s, ok := obj.DeepCopyObject().(interface{ Size() int }) // Size writes to quantities, and others read the informer's
-	return ok && (unprintable.In(obj) || s.Size() > MaxEventBytes)
+// overEventBytes measures a copy: Size writes to quantities, and others read the informer's object.
+func overEventBytes(obj runtime.Object) bool {
+	type sized interface{ Size() int }
+	_, ok := obj.(sized)
+	return ok && (unprintable.In(obj) || obj.DeepCopyObject().(sized).Size() > MaxEventBytes)
 }
 
 // slimTree is slim for an object of a declared resource. That has any shape, and only its declared fields count.

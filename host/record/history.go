@@ -3,6 +3,7 @@
 package record
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -153,6 +154,9 @@ func (h *history) write(w *writer) error {
 	for _, n := range nodes {
 		w.write(line{Object: new(nodeObject(n))})
 	}
+	slices.SortFunc(pods, func(a, b *v1.Pod) int { // the newest stay whole: most attempts are about them
+		return cmp.Or(b.CreationTimestamp.Compare(a.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID))
+	})
 	large := map[string]int{}
 	for _, p := range pods {
 		o := podObject(p)

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"runtime"
 	"strconv"
 	"strings"
@@ -94,16 +93,19 @@ func TestHistoryLargePods(t *testing.T) {
 	for namespace, pods := range map[string]int{"tenant": 20, "other": 1} {
 		for i := range pods {
 			p := pod(strconv.Itoa(i), "1").Namespace(namespace).Annotation("text", strings.Repeat("x", 1_000_000)).Obj()
+			p.CreationTimestamp = metav1.Unix(int64(i), 0)
 			if err := objects.Core().V1().Pods().Informer().GetStore().Add(p); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	got := map[string]int{}
+	whole := map[string]string{}
 	for _, o := range read(t, r, "").Objects {
-		got[fmt.Sprint(o.Pod.Namespace, ", cut: ", o.Cut)]++
+		if !o.Cut {
+			whole[o.Pod.Namespace] += o.Pod.Name + " "
+		}
 	}
-	if diff := cmp.Diff(map[string]int{"other, cut: false": 1, "tenant, cut: false": 8, "tenant, cut: true": 12}, got); diff != "" {
+	if diff := cmp.Diff(map[string]string{"other": "0 ", "tenant": "19 18 17 16 15 14 13 12 "}, whole); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
 }

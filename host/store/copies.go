@@ -87,7 +87,11 @@ func (s *Store) Versions(ctx context.Context, key string) (versions []Copy, err 
 		if err != nil {
 			return nil, err
 		}
-		if c, err := s.read(ctx, cm); err == nil && c.Key == key {
+		c, err := s.read(ctx, cm)
+		if errors.Is(err, errRest) {
+			return nil, err
+		}
+		if err == nil && c.Key == key {
 			versions = append(versions, *c)
 		}
 	}
@@ -128,7 +132,7 @@ func (s *Store) List(ctx context.Context) ([]Copy, error) {
 	var copies []Copy
 	err := s.eachCopy(ctx, func(cm *v1.ConfigMap) error {
 		c, err := s.read(ctx, cm)
-		if errors.Is(err, errRest) && !apierrors.IsNotFound(err) { // the API server may answer when the copy is needed
+		if errors.Is(err, errRest) { // the API server may answer when the copy is needed
 			c, err = outline(cm)
 		}
 		if err != nil {
@@ -332,6 +336,9 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 	}
 	if found {
 		is, err := s.read(ctx, old)
+		if errors.Is(err, errRest) {
+			return err
+		}
 		sound := err == nil && is.Key == c.Key && is.UID == c.UID
 		same := sound && is.ModuleDigest == c.ModuleDigest && (bytes.Equal(is.PolicyYAML, c.PolicyYAML) || c.Policy != nil && is.Policy.Equal(c.Policy))
 		if same && is.Name == c.Name {

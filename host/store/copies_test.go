@@ -371,23 +371,32 @@ func TestQuarantine(t *testing.T) {
 	}
 }
 
-// A module that is too large for one ConfigMap is kept like others, in several. They go
-// when no copy needs them any more.
 // An error of the API server doesn't make a large copy count as damaged.
 func TestRestUnavailable(t *testing.T) {
 	noise := make([]byte, 3<<19)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(noise)
 	large := version(keyP, "u", string(noise))
 	cm, _ := large.encode(DefaultNamespace, DefaultOwner, time.Now())
-	for err, want := range map[error]int{apierrors.NewServiceUnavailable("busy"): 1, apierrors.NewNotFound(v1.Resource("configmaps"), "rest"): 0} {
+	for _, busy := range []bool{true, false} { // else the rest is gone
 		client := fake.NewClientset(cm)
-		client.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, err })
-		if got, failed := New(Options{Client: client}).List(t.Context()); failed != nil || len(got) != want {
-			t.Errorf("%v: want %d copies, got %d, %v", err, want, len(got), failed)
+		client.PrependReactor("get", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {
+			return busy && slices.Contains(restOf(cm), a.(clienttesting.GetAction).GetName()), nil, apierrors.NewServiceUnavailable("busy")
+		})
+		s := New(Options{Client: client})
+		if got, err := s.List(t.Context()); err != nil || (len(got) == 1) != busy {
+			t.Errorf("busy: %t: want it listed only then, got %d copies, %v", busy, len(got), err)
+		}
+		if _, err := s.Versions(t.Context(), keyP); (err != nil) != busy {
+			t.Errorf("busy: %t: want an error for the versions only then, got %v", busy, err)
+		}
+		if err := s.writeVersion(t.Context(), cm.Name, &pendingCopy{copy: new(version(keyP, "u", "next"))}); (err != nil) != busy {
+			t.Errorf("busy: %t: want it replaced unless the server is, got %v", busy, err)
 		}
 	}
 }
 
+// A module that is too large for one ConfigMap is kept like others, in several. They go
+// when no copy needs them any more.
 func TestLargeCopy(t *testing.T) { synctest.Test(t, largeCopy) }
 
 func largeCopy(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -197,7 +198,8 @@ func restOf(cm *v1.ConfigMap) []string {
 	return strings.FieldsFunc(cm.Annotations[annotationRest], func(r rune) bool { return r == ',' })
 }
 
-var errRest = errors.New("rest of the module")
+// errRest says that a copy may be sound, but the API server hasn't given all of it.
+var errRest = errors.New("read the rest of the module")
 
 // read is decode for a copy of any size.
 func (s *Store) read(ctx context.Context, cm *v1.ConfigMap) (*Copy, error) {
@@ -210,7 +212,9 @@ func (s *Store) read(ctx context.Context, cm *v1.ConfigMap) (*Copy, error) {
 		}
 		for _, name := range names {
 			part, err := s.client.Get(ctx, name, metav1.GetOptions{})
-			if err != nil {
+			if apierrors.IsNotFound(err) {
+				return nil, fmt.Errorf("rest of the module: %w", err)
+			} else if err != nil {
 				return nil, fmt.Errorf("%w: %w", errRest, err)
 			}
 			cm.BinaryData[source.ModuleFileGz] = append(cm.BinaryData[source.ModuleFileGz], part.BinaryData[source.ModuleFileGz]...)

@@ -277,7 +277,7 @@ func TestStatusKeys(t *testing.T) {
 	}
 }
 
-// The document has room for 200 policies, whatever their messages are.
+// The document has room for 200 policies whose messages are mostly characters that JSON escapes.
 func TestStatusFits(t *testing.T) {
 	for _, char := range []string{"<", `"`, "\x01", "\xff", "\u2028"} {
 		s := New(Options{Client: fake.NewClientset()})
