@@ -61,8 +61,8 @@ is in a ConfigMap of its own. That needs the CustomResourceDefinition, config/ch
 DIR holds policy.yaml and policy.wasm, or the file that policy.yaml names.
 
 The name of the policy's object is the first of these: --name, the name in policy.yaml,
-the name of DIR or of MODULE's file. If the file is called policy.wasm or is standard
-input, it is the name in the module's description.
+the name of DIR or of MODULE's file. A file that is called policy.wasm gives no name. The
+module's own name isn't used: its author could have it replace another policy.
 
 Apply the manifest with kubectl apply --server-side. A plain kubectl apply also stores
 a copy of the object in an annotation, and the API server allows only 256 KiB there. If
@@ -178,12 +178,9 @@ func packed(args []string, opts packOptions, io streams) (doc source.Document, m
 			return doc, meta, err
 		}
 	}
-	meta = manifestMeta{Name: doc.Name, Namespace: cmp.Or(opts.namespace, doc.Policy.Namespace, policyNamespace)}
-	switch {
-	case opts.name != "":
-		meta.Name = opts.name
-	case doc.Policy.Name == "" && name == "" && info.Description != nil:
-		meta.Name = info.Description.Name
+	meta = manifestMeta{Name: cmp.Or(opts.name, doc.Name), Namespace: cmp.Or(opts.namespace, doc.Policy.Namespace, policyNamespace)}
+	if meta.Name == "" {
+		return doc, meta, errors.New("policy.yaml: metadata.name: want the policy's name, got none; add it, or call the module's file NAME.wasm")
 	}
 	if own := doc.Policy.Namespace; own != "" && own != meta.Namespace {
 		return doc, meta, fmt.Errorf("--namespace: want %s, as in policy.yaml's metadata, got %s", own, opts.namespace)

@@ -120,8 +120,6 @@ func TestPackName(t *testing.T) {
 		{"policy.yaml", named, "policy.wasm", nil, "by-file"},
 		{"file", labelsYAML, "pools.wasm", nil, "pools"},
 		{"gzipped", labelsYAML, "pools.wasm.gz", nil, "pools"},
-		{"file that says nothing", labelsYAML, "policy.wasm", nil, "labels"},
-		{"file that says nothing, gzipped", labelsYAML, "policy.wasm.gz", nil, "labels"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			data := wasm
@@ -134,9 +132,9 @@ func TestPackName(t *testing.T) {
 			}
 		})
 	}
-	r := berth(t, string(wasm), "pack", writeTemp(t, "policy.yaml", []byte(labelsYAML)), "-").want(t, exitOK)
-	if got := configMapName(t, r); got != "labels" {
-		t.Errorf("want labels from standard input, got %s", got)
+	// The module doesn't choose which policy it replaces.
+	for _, module := range []string{"-", writeTemp(t, "policy.wasm", wasm), writeTemp(t, "policy.wasm.gz", source.Gzip(wasm))} {
+		berth(t, string(wasm), "pack", writeTemp(t, "policy.yaml", []byte(labelsYAML)), module).want(t, exitProblem).wantErr(t, "metadata.name: want the policy's name")
 	}
 }
 
