@@ -160,6 +160,9 @@ func regained(back, now *policy.Policy) (rights []string) {
 			rights = append(rights, "data set "+d.Name)
 		}
 	}
+	if now.Module.Digest != "" && back.Module.Digest == "" {
+		rights = append(rights, "a module without a pinned digest")
+	}
 	return rights
 }
 
@@ -217,8 +220,8 @@ func newKept(c store.Copy) kept {
 	return k
 }
 
-// choose is the version that is called to, by itself or by its digest; without a name
-// the first one.
+// choose is the version that is called to, by its digest or else by itself; without a name
+// the first one. A module can call itself like another one, or like its digest.
 func choose(versions []kept, to string) (*kept, error) {
 	if len(versions) == 0 {
 		return nil, errors.New("no other version is kept: the scheduler keeps the last one that worked, and the one before it")
@@ -227,12 +230,22 @@ func choose(versions []kept, to string) (*kept, error) {
 		return &versions[0], nil
 	}
 	var there []string
+	var called []*kept
 	for i := range versions {
 		v := &versions[i]
-		if to == v.version || len(to) >= 6 && strings.HasPrefix(strings.TrimPrefix(v.ModuleDigest, "sha256:"), strings.TrimPrefix(to, "sha256:")) {
+		if len(to) >= 6 && strings.HasPrefix(strings.TrimPrefix(v.ModuleDigest, "sha256:"), strings.TrimPrefix(to, "sha256:")) {
 			return v, nil
 		}
+		if to == v.version {
+			called = append(called, v)
+		}
 		there = append(there, v.String())
+	}
+	if len(called) > 0 {
+		if slices.ContainsFunc(called, func(v *kept) bool { return v.ModuleDigest != called[0].ModuleDigest }) {
+			return nil, fmt.Errorf("--to: want the digest of %s, got %q, which both call themselves", strings.Join(there, " or "), to)
+		}
+		return called[0], nil
 	}
 	return nil, fmt.Errorf("--to: want %s, got %q", strings.Join(there, " or "), to)
 }

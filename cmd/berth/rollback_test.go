@@ -192,3 +192,26 @@ func TestRegainedAfterTypo(t *testing.T) {
 		t.Errorf("want evict named, got %q", got)
 	}
 }
+
+func TestRegainedWithoutPin(t *testing.T) {
+	pinned := new(policy.Policy)
+	pinned.Module.Digest = source.Digest(nil)
+	if lost, kept := regained(new(policy.Policy), pinned), regained(pinned, pinned); len(lost) != 1 || len(kept) != 0 {
+		t.Errorf("want only a lost pin named, got %q and %q", lost, kept)
+	}
+}
+
+// A newer module isn't chosen because it calls itself like the one that is asked for.
+func TestChooseImpostor(t *testing.T) {
+	good := kept{store.Copy{ModuleDigest: source.Digest([]byte("good"))}, "v1"}
+	impostor := func(version string) kept {
+		return kept{store.Copy{ModuleDigest: source.Digest([]byte("other"))}, version}
+	}
+	digest := shortDigest(good.ModuleDigest)
+	if got, err := choose([]kept{impostor(digest), good}, digest); err != nil || got.ModuleDigest != good.ModuleDigest {
+		t.Errorf("want the module with this digest, got %v, %v", got, err)
+	}
+	if got, err := choose([]kept{impostor("v1"), good}, "v1"); err == nil || !strings.Contains(err.Error(), "want the digest") {
+		t.Errorf("want a digest asked for, got %v, %v", got, err)
+	}
+}
