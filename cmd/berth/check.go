@@ -205,7 +205,11 @@ func (c *checker) policyYAML(ctx context.Context, arg string, text []byte) error
 		if err != nil {
 			return err
 		}
-		c.document(ctx, arg, assemble(ctx, "", text, wasm))
+		doc := assemble(ctx, "", text, wasm)
+		if doc.Policy != nil && doc.Policy.Module.Image != "" && doc.Policy.Module.Digest == "" {
+			c.warn(arg, "the image may have another module than --module. Get it with berth pull, or set spec.module.digest")
+		}
+		c.document(ctx, arg, doc)
 		return nil
 	}
 	f, err := readFolder(dir)

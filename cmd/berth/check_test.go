@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/base64"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -202,6 +203,21 @@ func TestCheckFiles(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("lines (-want +got):\n%s", diff)
+	}
+}
+
+func TestCheckJSONStream(t *testing.T) {
+	const broken = `{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": %q, "labels": {"berth.dev/policy": ""}}}` + "\n"
+	got := berth(t, fmt.Sprintf(broken+broken, "first", "second"), "check", "-").want(t, exitProblem)
+	if !strings.Contains(got.out, "configmap/first") || !strings.Contains(got.out, "configmap/second") {
+		t.Errorf("want both checked, got %s", got.out)
+	}
+}
+
+func TestCheckModuleOfImage(t *testing.T) {
+	policy := writeTemp(t, "policy.yaml", []byte(policyOf("p", "config: {key: pool}\n  module: {image: 'example.com/p@"+source.Digest(nil)+"'}")))
+	if got := berth(t, "", "check", policy, "--module", labelsModule(t)).want(t, exitOK); !strings.Contains(got.out, "warning: the image may have another module") {
+		t.Errorf("want a warning, got %s", got.out)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -124,9 +125,22 @@ func splitYAML(text []byte) ([][]byte, error) {
 		case err != nil:
 			return nil, err
 		case len(bytes.TrimSpace(doc)) > 0:
-			docs = append(docs, doc)
+			docs = append(docs, splitJSON(doc)...)
 		}
 	}
+}
+
+// splitJSON splits objects that follow each other, as jq prints them. A reader of YAML would see only the first.
+func splitJSON(doc []byte) (docs [][]byte) {
+	for utilyaml.IsJSONBuffer(doc) {
+		var first json.RawMessage
+		decoder := json.NewDecoder(bytes.NewReader(doc))
+		if decoder.Decode(&first) != nil || !utilyaml.IsJSONBuffer(doc[decoder.InputOffset():]) {
+			break
+		}
+		docs, doc = append(docs, first), doc[decoder.InputOffset():]
+	}
+	return append(docs, doc)
 }
 
 // objectsOf is a document that is a ConfigMap, or the ConfigMaps and custom resources in a list.
