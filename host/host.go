@@ -389,6 +389,16 @@ func (h *Host) Observing(pod *v1.Pod) []string {
 	return h.shadow.Watching(pod.Spec.SchedulerName, pod)
 }
 
+// Blocking are the policies of which no version runs, and whose pods stay pending for that.
+func (h *Host) Blocking() (names []string) {
+	for _, e := range h.cycles.Active.Load().Entries {
+		if e.Version == nil && e.Fail && !e.Suspend {
+			names = append(names, e.Name)
+		}
+	}
+	return names
+}
+
 // Decided waits until the policies of the sources' first lists are decided on, also in mode Shadow,
 // or the start deadline is over, and returns why those that failed did, by name.
 // The error is ctx's. It is called after the first plugin is made.

@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/berth-scheduler/berth/host"
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/simulator"
 	"github.com/berth-scheduler/berth/host/source"
 	"github.com/berth-scheduler/berth/host/why"
@@ -60,6 +61,8 @@ With -f, you need no cluster. FILE is the output of
 With --fail-if, the command ends with exit code 3 if there is such a pod: ` + becomesPending + ` if one that
 fits a node now wouldn't fit any, ` + becomesMoved + ` if one would go to another node or wouldn't fit any,
 any for every difference. Large pods that take too long aren't compared, and don't count.
+If one of the cluster's policies can't run here and keeps its pods pending, that can hide
+differences. --fail-if then ends with exit code 1.
 
 ` + moreFlags,
 		Example: `  berth diff policy.yaml team-pools.wasm
@@ -137,6 +140,8 @@ type diffReport struct {
 	// Unfinished are large pods that took too long, as namespace/name.
 	Unfinished []string  `json:"unfinished,omitempty"`
 	Changes    []podDiff `json:"changes"`
+	// Blocking are the cluster's policies that can't run here, and keep their pods pending.
+	Blocking []string `json:"blocking,omitempty"`
 	// Uses are how the cluster would be left, of a replay.
 	Uses []useDiff `json:"uses,omitempty"`
 }
@@ -177,11 +182,16 @@ func diff(ctx context.Context, in snapshot, namespace string, doc source.Documen
 	if _, err := runs(ctx, then, doc.Name); err != nil {
 		return nil, err
 	}
+	failed, err := now.Policies(ctx)
+	if err != nil {
+		return nil, err
+	}
+	sayFailed(failed, io)
 	pods, err := now.Pods(namespace)
 	if err != nil {
 		return nil, err
 	}
-	r := &diffReport{Policy: doc.Name, LeftOut: max(len(pods)-o.pods, 0), Changes: []podDiff{}}
+	r := &diffReport{Policy: doc.Name, LeftOut: max(len(pods)-o.pods, 0), Changes: []podDiff{}, Blocking: now.Blocking()}
 	for _, p := range sample(pods, o.pods) {
 		a, err := now.Decide(ctx, p)
 		if err != nil {
@@ -210,6 +220,12 @@ func runs(ctx context.Context, s *simulator.Simulator, policy string) (failed ma
 		err = fmt.Errorf("policy %s can't run: %s", policy, why)
 	}
 	return failed, err
+}
+
+func sayFailed(failed map[string]string, io streams) {
+	for _, name := range sortedKeys(failed) {
+		fmt.Fprintf(io.err, "policy %s can't run here: %s\n", clip.Printable(name), clip.Printable(failed[name]))
+	}
 }
 
 // change says what becomes of a pod: "" if one of the nodes that are best now is still one.
@@ -308,6 +324,9 @@ func (r *diffReport) fail(failIf string) error {
 		if failIf == "any" || c.What == becomesPending && failIf != "" || c.What == failIf {
 			return exitError{exitNotActive, fmt.Errorf("--fail-if %s: pod %s", failIf, c.Pod)}
 		}
+	}
+	if failIf != "" && len(r.Blocking) > 0 {
+		return fmt.Errorf("--fail-if: want policies that can run here, got %s, whose pods stay pending and show no differences", clip.Printable(r.Blocking[0]))
 	}
 	return nil
 }

@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/berth-scheduler/berth/host"
-	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/record"
 	"github.com/berth-scheduler/berth/host/simulator"
 	"github.com/berth-scheduler/berth/host/source"
@@ -40,7 +39,7 @@ for example how many nodes would have all GPUs free. An unchanged policy has no 
 
 Preemption, and what a policy does after a node is chosen, are left out.
 
-With --fail-if, the command ends with exit code 3 as berth diff does.`,
+With --fail-if, the command ends with the exit codes of berth diff.`,
 		Example: `  berth replay berth-record.gz policy.yaml team-pools.wasm
   berth replay berth-record.gz policy.yaml team-pools.wasm --fail-if pending`,
 		Args: argCount(3, 3, "RECORD, POLICY.YAML and MODULE"),
@@ -108,11 +107,7 @@ func replayFile(ctx context.Context, file string, doc source.Document, io stream
 	if both.Wait(); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	for _, name := range sortedKeys(now.failed) {
-		if name != doc.Name {
-			fmt.Fprintf(io.err, "policy %s can't run here: %s\n", clip.Printable(name), clip.Printable(now.failed[name]))
-		}
-	}
+	sayFailed(now.failed, io)
 	return compareWorlds(doc.Name, now, then), nil
 }
 
@@ -144,6 +139,7 @@ type replayed struct {
 	outcomes []simulator.Outcome
 	uses     []simulator.Use
 	failed   map[string]string // policies that can't run, and why
+	blocking []string          // those whose pods stay pending
 	watch    func(*simulator.Outcome, *simulator.Verdict)
 }
 
@@ -174,6 +170,7 @@ func (w *replayed) replay(ctx context.Context, r *record.Record) error {
 	if w.failed, err = runs(ctx, s, w.policy); err != nil { // a comparison with a broken version says nothing
 		return err
 	}
+	w.blocking = s.Blocking()
 	if w.outcomes, err = s.Replay(ctx, r, w.watch); err != nil {
 		return err
 	}
@@ -183,7 +180,7 @@ func (w *replayed) replay(ctx context.Context, r *record.Record) error {
 
 // compareWorlds says what is different. Both have the same pods in the same order.
 func compareWorlds(policy string, now, then *replayed) *diffReport {
-	r := &diffReport{Policy: policy, Pods: len(now.outcomes), Changes: []podDiff{}}
+	r := &diffReport{Policy: policy, Pods: len(now.outcomes), Changes: []podDiff{}, Blocking: now.blocking}
 	for i, a := range now.outcomes {
 		b := then.outcomes[i]
 		if a.Unfinished || b.Unfinished {

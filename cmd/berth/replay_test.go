@@ -153,6 +153,23 @@ func TestUnfinishedNotCompared(t *testing.T) {
 	}
 }
 
+// A policy that can't run here can keep the pods pending with both versions, which is no proof that they are equal.
+func TestBlindComparisonFails(t *testing.T) {
+	const cluster = "apiVersion: v1\nkind: Node\nmetadata: {name: a}\nstatus: {allocatable: {pods: '9'}}\n---\n" +
+		"apiVersion: v1\nkind: Pod\nmetadata: {namespace: default, name: p, uid: p}\nspec: {schedulerName: berth, containers: [{name: a}]}\n---\n" +
+		"apiVersion: v1\nkind: ConfigMap\nmetadata: {namespace: berth-system, name: image, labels: {berth.dev/policy: ''}}\ndata: {policy.yaml: %q}\n"
+	image := policyOf("image", "module: {image: 'example.com/p@"+source.Digest(nil)+"'}")
+	policy := writeTemp(t, "policy.yaml", []byte(policyOf("new", "config: {key: absent}")))
+	for onFailure, want := range map[string]int{"Fail": exitProblem, "Ignore": exitNotActive} {
+		dump := writeTemp(t, "dump.yaml", fmt.Appendf(nil, cluster, strings.Replace(image, "Ignore", onFailure, 1)))
+		for _, args := range [][]string{{"diff", "-f", dump}, {"replay", dump}} {
+			if got := berth(t, "", append(args, policy, labelsModule(t), "--fail-if", "pending")...).want(t, want); !strings.Contains(got.err, "policy image can't run here") {
+				t.Errorf("%s, %s: want the policy named, got %s", args[0], onFailure, got.err)
+			}
+		}
+	}
+}
+
 func policyOf(name, spec string) string {
 	return fmt.Sprintf("apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\nmetadata: {name: %s}\nspec:\n  failurePolicy: Ignore\n  %s\n", name, spec)
 }

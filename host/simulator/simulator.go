@@ -179,6 +179,9 @@ func (s *Simulator) Policies(ctx context.Context) (failed map[string]string, err
 	return s.host.Decided(ctx)
 }
 
+// Blocking are those of them whose pods stay pending for that.
+func (s *Simulator) Blocking() []string { return s.host.Blocking() }
+
 // Observing are the policies in mode Shadow that match a pod. They decide nothing here, either.
 func (s *Simulator) Observing(pod *v1.Pod) []string { return s.host.Observing(pod) }
 
