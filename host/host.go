@@ -389,14 +389,14 @@ func (h *Host) Observing(pod *v1.Pod) []string {
 	return h.shadow.Watching(pod.Spec.SchedulerName, pod)
 }
 
-// Blocking are the policies of which no version runs, and whose pods stay pending for that.
-func (h *Host) Blocking() (names []string) {
-	for _, e := range h.cycles.Active.Load().Entries {
-		if e.Version == nil && e.Fail && !e.Suspend {
-			names = append(names, e.Name)
+// Blocker is a policy that keeps a pod pending because none of its versions runs; "" if there is none.
+func (h *Host) Blocker(pod *v1.Pod) string {
+	for _, e := range h.cycles.Active.Load().Matching(nil, pod.Spec.SchedulerName, pod) {
+		if e.Version == nil && e.Fail {
+			return e.Name
 		}
 	}
-	return names
+	return ""
 }
 
 // Decided waits until the policies of the sources' first lists are decided on, also in mode Shadow,

@@ -207,7 +207,7 @@ func (c *checker) policyYAML(ctx context.Context, arg string, text []byte) error
 		}
 		doc := assemble(ctx, "", text, wasm)
 		if doc.Policy != nil && doc.Policy.Module.Image != "" && doc.Policy.Module.Digest == "" {
-			c.warn(arg, "the image may have another module than --module. Get it with berth pull, or set spec.module.digest")
+			c.warn(arg, "the image may have another module than --module; set spec.module.digest")
 		}
 		c.document(ctx, arg, doc)
 		return nil

@@ -61,8 +61,8 @@ With -f, you need no cluster. FILE is the output of
 With --fail-if, the command ends with exit code 3 if there is such a pod: ` + becomesPending + ` if one that
 fits a node now wouldn't fit any, ` + becomesMoved + ` if one would go to another node or wouldn't fit any,
 any for every difference. Large pods that take too long aren't compared, and don't count.
-If one of the cluster's policies can't run here and keeps its pods pending, that can hide
-differences. --fail-if then ends with exit code 1.
+A policy of the cluster that can't run here may keep pods pending, and so hide a difference.
+If it does and no other one is found, --fail-if ends with exit code 1.
 
 ` + moreFlags,
 		Example: `  berth diff policy.yaml team-pools.wasm
@@ -140,10 +140,19 @@ type diffReport struct {
 	// Unfinished are large pods that took too long, as namespace/name.
 	Unfinished []string  `json:"unfinished,omitempty"`
 	Changes    []podDiff `json:"changes"`
-	// Blocking are the cluster's policies that can't run here, and keep their pods pending.
-	Blocking []string `json:"blocking,omitempty"`
 	// Uses are how the cluster would be left, of a replay.
 	Uses []useDiff `json:"uses,omitempty"`
+
+	// Policies of the cluster that can't run here, so that nobody knows whether a pod would move, or become pending.
+	hidesMoved, hidesPending string
+}
+
+// noteBlocker is for each compared pod, with its node under the new version.
+func (r *diffReport) noteBlocker(policy, then string) {
+	r.hidesMoved = cmp.Or(r.hidesMoved, policy)
+	if then == "" {
+		r.hidesPending = cmp.Or(r.hidesPending, policy)
+	}
 }
 
 // useDiff is a number about the cluster, with either version.
@@ -191,7 +200,7 @@ func diff(ctx context.Context, in snapshot, namespace string, doc source.Documen
 	if err != nil {
 		return nil, err
 	}
-	r := &diffReport{Policy: doc.Name, LeftOut: max(len(pods)-o.pods, 0), Changes: []podDiff{}, Blocking: now.Blocking()}
+	r := &diffReport{Policy: doc.Name, LeftOut: max(len(pods)-o.pods, 0), Changes: []podDiff{}}
 	for _, p := range sample(pods, o.pods) {
 		a, err := now.Decide(ctx, p)
 		if err != nil {
@@ -206,6 +215,7 @@ func diff(ctx context.Context, in snapshot, namespace string, doc source.Documen
 			continue
 		}
 		r.Pods++
+		r.noteBlocker(now.Blocker(p), b.Node)
 		if what := change(a, b); what != "" {
 			r.Changes = append(r.Changes, podDiff{Pod: a.Pod, What: what, Now: a.Node, Then: b.Node, Why: because(a, b)})
 		}
@@ -325,8 +335,12 @@ func (r *diffReport) fail(failIf string) error {
 			return exitError{exitNotActive, fmt.Errorf("--fail-if %s: pod %s", failIf, c.Pod)}
 		}
 	}
-	if failIf != "" && len(r.Blocking) > 0 {
-		return fmt.Errorf("--fail-if: want policies that can run here, got %s, whose pods stay pending and show no differences", clip.Printable(r.Blocking[0]))
+	hides := r.hidesMoved
+	if failIf == becomesPending {
+		hides = r.hidesPending
+	}
+	if failIf != "" && hides != "" {
+		return fmt.Errorf("--fail-if: want policies that can run here, got %s, whose pods stay pending and show no differences", clip.Printable(hides))
 	}
 	return nil
 }

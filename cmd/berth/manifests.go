@@ -132,7 +132,7 @@ func splitYAML(text []byte) ([][]byte, error) {
 
 // splitJSON splits objects that follow each other, as jq prints them. A reader of YAML would see only the first.
 func splitJSON(doc []byte) (docs [][]byte) {
-	for utilyaml.IsJSONBuffer(doc) {
+	for utilyaml.IsJSONBuffer(doc) && !json.Valid(doc) {
 		var first json.RawMessage
 		decoder := json.NewDecoder(bytes.NewReader(doc))
 		if decoder.Decode(&first) != nil || !utilyaml.IsJSONBuffer(doc[decoder.InputOffset():]) {

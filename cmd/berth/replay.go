@@ -139,7 +139,6 @@ type replayed struct {
 	outcomes []simulator.Outcome
 	uses     []simulator.Use
 	failed   map[string]string // policies that can't run, and why
-	blocking []string          // those whose pods stay pending
 	watch    func(*simulator.Outcome, *simulator.Verdict)
 }
 
@@ -170,7 +169,6 @@ func (w *replayed) replay(ctx context.Context, r *record.Record) error {
 	if w.failed, err = runs(ctx, s, w.policy); err != nil { // a comparison with a broken version says nothing
 		return err
 	}
-	w.blocking = s.Blocking()
 	if w.outcomes, err = s.Replay(ctx, r, w.watch); err != nil {
 		return err
 	}
@@ -180,13 +178,14 @@ func (w *replayed) replay(ctx context.Context, r *record.Record) error {
 
 // compareWorlds says what is different. Both have the same pods in the same order.
 func compareWorlds(policy string, now, then *replayed) *diffReport {
-	r := &diffReport{Policy: policy, Pods: len(now.outcomes), Changes: []podDiff{}, Blocking: now.blocking}
+	r := &diffReport{Policy: policy, Pods: len(now.outcomes), Changes: []podDiff{}}
 	for i, a := range now.outcomes {
 		b := then.outcomes[i]
 		if a.Unfinished || b.Unfinished {
 			r.Pods, r.Unfinished = r.Pods-1, append(r.Unfinished, a.Pod)
 			continue
 		}
+		r.noteBlocker(a.Blocker, b.Node)
 		if a.Node == b.Node {
 			continue
 		}

@@ -155,16 +155,31 @@ func TestUnfinishedNotCompared(t *testing.T) {
 
 // A policy that can't run here can keep the pods pending with both versions, which is no proof that they are equal.
 func TestBlindComparisonFails(t *testing.T) {
-	const cluster = "apiVersion: v1\nkind: Node\nmetadata: {name: a}\nstatus: {allocatable: {pods: '9'}}\n---\n" +
+	const cluster = "apiVersion: v1\nkind: Node\nmetadata: {name: a, labels: {pool: a}}\nstatus: {allocatable: {pods: '9'}}\n---\n" +
 		"apiVersion: v1\nkind: Pod\nmetadata: {namespace: default, name: p, uid: p}\nspec: {schedulerName: berth, containers: [{name: a}]}\n---\n" +
 		"apiVersion: v1\nkind: ConfigMap\nmetadata: {namespace: berth-system, name: image, labels: {berth.dev/policy: ''}}\ndata: {policy.yaml: %q}\n"
 	image := policyOf("image", "module: {image: 'example.com/p@"+source.Digest(nil)+"'}")
-	policy := writeTemp(t, "policy.yaml", []byte(policyOf("new", "config: {key: absent}")))
-	for onFailure, want := range map[string]int{"Fail": exitProblem, "Ignore": exitNotActive} {
-		dump := writeTemp(t, "dump.yaml", fmt.Appendf(nil, cluster, strings.Replace(image, "Ignore", onFailure, 1)))
+	strict := strings.Replace(image, "Ignore", "Fail", 1)
+	rejects, repairs := policyOf("new", "config: {key: absent}"), policyOf("image", "config: {key: pool}")
+	for _, c := range []struct {
+		name, now, then, failIf string
+		want                    int
+	}{
+		{"blind", strict, rejects, "pending", exitProblem},
+		{"ignored", image, rejects, "pending", exitNotActive},
+		{"for other pods", strict + "  match: {namespaces: [other]}\n", policyOf("new", "config: {key: pool}"), "any", exitOK},
+		{"replaced", strict, repairs, "pending", exitOK},
+		{"replaced, but where was the pod", strict, repairs, "moved", exitProblem},
+	} {
+		dump, policy := writeTemp(t, "dump.yaml", fmt.Appendf(nil, cluster, c.now)), writeTemp(t, "policy.yaml", []byte(c.then))
 		for _, args := range [][]string{{"diff", "-f", dump}, {"replay", dump}} {
-			if got := berth(t, "", append(args, policy, labelsModule(t), "--fail-if", "pending")...).want(t, want); !strings.Contains(got.err, "policy image can't run here") {
-				t.Errorf("%s, %s: want the policy named, got %s", args[0], onFailure, got.err)
+			if args[0] == "replay" && c.then == repairs { // it compares nothing with a version that can't run
+				continue
+			}
+			got := berth(t, "", append(args, policy, labelsModule(t), "--fail-if", c.failIf)...)
+			blind := strings.Contains(got.err, "want policies that can run here")
+			if got.code != c.want || blind != (c.want == exitProblem) || !strings.Contains(got.err, "policy image can't run here") {
+				t.Errorf("%s, %s: want exit code %d and the policy named, got %d, %s", args[0], c.name, c.want, got.code, got.err)
 			}
 		}
 	}

@@ -160,8 +160,8 @@ func regained(back, now *policy.Policy) (rights []string) {
 			rights = append(rights, "data set "+d.Name)
 		}
 	}
-	if now.Module.Digest != "" && back.Module.Digest == "" {
-		rights = append(rights, "a module without a pinned digest")
+	if now.Module.Digest != "" && back.Module.Digest == "" && back.Module.Image == "" {
+		rights = append(rights, "run any module (it pins no digest)")
 	}
 	return rights
 }
@@ -236,7 +236,7 @@ func choose(versions []kept, to string) (*kept, error) {
 		if len(to) >= 6 && strings.HasPrefix(strings.TrimPrefix(v.ModuleDigest, "sha256:"), strings.TrimPrefix(to, "sha256:")) {
 			return v, nil
 		}
-		if to == v.version {
+		if to == v.version && !strings.HasPrefix(to, "sha256:") {
 			called = append(called, v)
 		}
 		there = append(there, v.String())

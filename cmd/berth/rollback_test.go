@@ -211,6 +211,9 @@ func TestChooseImpostor(t *testing.T) {
 	if got, err := choose([]kept{impostor(digest), good}, digest); err != nil || got.ModuleDigest != good.ModuleDigest {
 		t.Errorf("want the module with this digest, got %v, %v", got, err)
 	}
+	if got, err := choose([]kept{impostor(good.ModuleDigest)}, good.ModuleDigest); err == nil {
+		t.Errorf("want an error for a digest that isn't kept, got %v", got)
+	}
 	if got, err := choose([]kept{impostor("v1"), good}, "v1"); err == nil || !strings.Contains(err.Error(), "want the digest") {
 		t.Errorf("want a digest asked for, got %v, %v", got, err)
 	}

@@ -139,6 +139,7 @@ func TestPrometheus(t *testing.T) {
 		{name: "two answers", label: "node", body: good + good, err: "want an answer of Prometheus' HTTP API"},
 		{name: "last line", label: "x", body: good + "\r\n", want: map[string]float64{"y": 0.5}},
 		{name: "scalar with a sample", body: `{"status":"success","data":{"resultType":"scalar","result":[{},1,"7"]}}`, err: "want a time and a number"},
+		{name: "two results", body: `{"status":"success","data":{"resultType":"scalar","result":[1],"result":["7"]}}`, err: "want a time and a number"},
 		{name: "huge", body: "{" + strings.Repeat(`"`+strings.Repeat("a", 1<<16)+`":0,`, maxAnswer>>16), err: "want at most 16777216 bytes"},
 		{name: "many fields", body: "{" + strings.Repeat(`"a":0,`, maxNames) + good[1:], label: "node", err: "want an answer of Prometheus' HTTP API"},
 	} {

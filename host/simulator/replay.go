@@ -28,6 +28,8 @@ type Outcome struct {
 	Message string
 	// Unfinished is that of the last decision.
 	Unfinished bool
+	// Blocker is that of the simulator for the pod.
+	Blocker string
 	// Why is for who watches the replay.
 	Why string
 }
@@ -202,7 +204,7 @@ func (p *replay) try(ctx context.Context, pod *v1.Pod) error {
 	o := p.outcomes[pod.UID]
 	switch {
 	case o == nil:
-		o = &Outcome{Pod: pod.Namespace + "/" + pod.Name}
+		o = &Outcome{Pod: pod.Namespace + "/" + pod.Name, Blocker: p.Blocker(pod)}
 		p.outcomes[pod.UID] = o
 		p.tried = append(p.tried, pod)
 	case o.Node != "":

@@ -179,8 +179,8 @@ func (s *Simulator) Policies(ctx context.Context) (failed map[string]string, err
 	return s.host.Decided(ctx)
 }
 
-// Blocking are those of them whose pods stay pending for that.
-func (s *Simulator) Blocking() []string { return s.host.Blocking() }
+// Blocker is a policy that can't run here, and keeps a pod pending for that; "" if there is none.
+func (s *Simulator) Blocker(pod *v1.Pod) string { return s.host.Blocker(pod) }
 
 // Observing are the policies in mode Shadow that match a pod. They decide nothing here, either.
 func (s *Simulator) Observing(pod *v1.Pod) []string { return s.host.Observing(pod) }

@@ -212,7 +212,7 @@ func (s *Store) read(ctx context.Context, cm *v1.ConfigMap) (*Copy, error) {
 		}
 		for _, name := range names {
 			part, err := s.client.Get(ctx, name, metav1.GetOptions{})
-			if apierrors.IsNotFound(err) {
+			if err != nil && (apierrors.IsNotFound(err) || len(validation.IsDNS1123Subdomain(name)) > 0) {
 				return nil, fmt.Errorf("rest of the module: %w", err)
 			} else if err != nil {
 				return nil, fmt.Errorf("%w: %w", errRest, err)
