@@ -38,8 +38,10 @@ func TestSamplesOneByOne(t *testing.T) {
 
 // A value that is no pair isn't taken apart.
 func TestLongValue(t *testing.T) {
-	value := "[" + strings.Repeat(`[0],`, 10_000) + "0]"
-	for kind, result := range map[string]string{"scalar": value, "vector": `[{"metric":{"n":"a"},"value":` + value + "}]"} {
+	for kind, result := range map[string]string{
+		"scalar": "[" + strings.Repeat(`[0],`, 10_000) + "0]",
+		"vector": `[{"metric":{"n":"a"},"value":[` + strings.Repeat(`{"":0},`, 10_000) + "0]}]",
+	} {
 		body := fmt.Sprintf(`{"status":"success","data":{"resultType":%q,"result":%s}}`, kind, result)
 		var err error
 		if n := testing.AllocsPerRun(1, func() { _, err = readAnswer(strings.NewReader(body), "n") }); !errors.Is(err, errNoNumber) || n > 200 {

@@ -19,7 +19,7 @@ func (emptyModules) Fetch(context.Context, *policy.Policy) ([]byte, error) {
 
 // A document is kept as long as its policy, but its module only until that is loaded.
 func TestFetchedModuleFreed(t *testing.T) {
-	p, err := policy.ParseNamed([]byte("apiVersion: "+policy.APIVersion+"\nkind: "+policy.Kind+"\nspec: {module: {configMap: {name: m}}}"), "p")
+	p, err := policy.ParseNamed([]byte(policyHead+"spec: {module: {configMap: {name: m}}}"), "p")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -212,9 +212,11 @@ func (s *Store) read(ctx context.Context, cm *v1.ConfigMap) (*Copy, error) {
 		}
 		for _, name := range names {
 			part, err := s.client.Get(ctx, name, metav1.GetOptions{})
-			if err != nil && (apierrors.IsNotFound(err) || len(validation.IsDNS1123Subdomain(name)) > 0) {
+			switch {
+			case err == nil:
+			case apierrors.IsNotFound(err), len(validation.IsDNS1123Subdomain(name)) > 0: // the copy is damaged
 				return nil, fmt.Errorf("rest of the module: %w", err)
-			} else if err != nil {
+			default:
 				return nil, fmt.Errorf("%w: %w", errRest, err)
 			}
 			cm.BinaryData[source.ModuleFileGz] = append(cm.BinaryData[source.ModuleFileGz], part.BinaryData[source.ModuleFileGz]...)
