@@ -16,7 +16,7 @@ const (
 	Agrees      Judgement = iota
 	RejectsPod            // on all nodes: the attempt would have ended
 	RejectsNode           // that the pod got; others may do
-	Blind                 // the policy wants to see more than the pod and this node
+	Blind                 // the policy wants to see more than the pod and this node, or the pod would be tried again
 )
 
 // Judge asks policy i about the cycle's pod and the only node of the cycle, as PreFilter and
@@ -44,12 +44,21 @@ func (cs *CycleState) Judge(i int, ni fwk.NodeInfo) (_ Judgement, reason string)
 		}
 	}
 	switch {
-	case cs.World.Unseen.Load():
+	case cs.World.Unseen.Load(), Foreign(status):
 		return Blind, ""
 	case status == nil:
 		return Agrees, ""
 	}
 	return said, status.Message()
+}
+
+// Clear ends the attempt, and forgets its nodes. They would keep their pods in memory until the next cycle.
+func (x *Cycles) Clear() {
+	defer x.mu.Unlock()
+	s := x.lock()
+	s.turn(nil, "", nil, nil)
+	s.noteNodes(x.Active.Load(), nil, x.world.Clock())
+	x.last.forget()
 }
 
 // finish frees the policy's states before the cycle ends, so that this counts as its own time.

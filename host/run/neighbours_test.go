@@ -43,6 +43,16 @@ func (x *cluster) place(node int, namespace, fails string) *v1.Pod {
 	return pod
 }
 
+// In mode Shadow, such a failure isn't reported as a pod without a node: the pod would be tried again.
+func TestJudgeNeighbour(t *testing.T) {
+	x := neighbourhood(t, "Ignore")
+	x.place(1, "evil", "filter")
+	cs := x.host.cycles.Begin(framework.NewCycleState(), x.plugin.profile, hosttest.PodOn("", "victim", "p", nil), x.nodes)
+	if said, why := cs.Judge(0, x.nodes[1]); said != Blind {
+		t.Errorf("want the pod not compared, got judgement %d: %s", said, why)
+	}
+}
+
 // Placed pods on which a policy fails cost other namespaces one attempt and these nodes, however many they are.
 func TestNeighbours(t *testing.T) {
 	const rejected = "Unschedulable: pools-0: " + avoidedReason

@@ -52,6 +52,7 @@ type placement struct {
 	profile string
 	pod     *v1.Pod
 	node    *world.Given
+	nodes   int // in the cluster
 }
 
 const stateKey fwk.StateKey = "berth-shadow"
@@ -102,9 +103,10 @@ func (o *Observer) Reserved(state fwk.CycleState, profile string, pod *v1.Pod, n
 	if err != nil {
 		return // the pod's own plugins say so
 	}
+	all, _ := o.World.Handle.SnapshotSharedLister().NodeInfos().List() // the snapshot never fails
 	before := *pod
 	before.Spec.NodeName = "" // the framework assumes it already
-	state.Write(stateKey, &placement{profile, &before, o.World.Give(ni)})
+	state.Write(stateKey, &placement{profile, &before, o.World.Give(ni), len(all)})
 }
 
 // Bound has the policies asked about a pod that is bound. It doesn't wait for them.
@@ -133,7 +135,9 @@ func (o *Observer) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case p := <-o.bound:
-			o.ask(p)
+			if o.ask(p); len(o.bound) == 0 {
+				o.cycles.Clear()
+			}
 		}
 	}
 }
@@ -146,6 +150,7 @@ func (o *Observer) ask(p *placement) {
 		return
 	}
 	defer cs.End()
+	cs.Nodes = p.nodes
 	for i, cp := range cs.Policies {
 		t, begun := o.tallyOf(cp.Entry.Version), time.Now()
 		if t.time.Wait(p.pod.Namespace, begun) > 0 {

@@ -143,7 +143,7 @@ func TestScheduler(t *testing.T) {
 	with, statuses := schedule(t, wasm, map[string]string{
 		"agrees": "{mode: Shadow, config: {all: true}}",
 		"only-a": "{mode: Shadow, config: {nodes: [a]}}",
-		"no-pod": "{mode: Shadow, config: {answer: unschedulable}}",
+		"no-pod": "{mode: Shadow, config: {answer: count}}",
 		"fails":  "{mode: Shadow, config: {answer: panic}}",
 	})
 	if diff := cmp.Diff(without, with); diff != "" {
@@ -155,7 +155,7 @@ func TestScheduler(t *testing.T) {
 	}{
 		"agrees": {0, 0, ""},
 		"only-a": {0, pods * 2 / 3, ": only-a: wants other nodes"},
-		"no-pod": {pods, 0, ": no-pod: told to reject"},
+		"no-pod": {pods, 0, ": no-pod: 3 nodes"},
 		"fails":  {pods, 0, ": fails: "},
 	} {
 		st := statuses[name]

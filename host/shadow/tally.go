@@ -3,35 +3,36 @@
 package shadow
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 )
 
-// window is how many pods a report is about.
-const window = 1000
+const (
+	window     = 1000 // pods that a report is about
+	maxExample = 1024 // bytes; the status shows no more
+)
 
 // tally is what a version said of the last pods.
 type tally struct {
 	time pace.Shares // that it took
 
-	last     []judged             // the oldest first
-	seen     int                  // pods in all
-	counts   [run.Blind + 1]int64 // of last
-	by       map[string]int       // pods of last, by namespace
-	example  string
-	exampled int  // seen at the example
-	due      bool // the status is about to report it
+	last   []judged             // the oldest first
+	counts [run.Blind + 1]int64 // of last
+	by     map[string]int       // pods of last, by namespace
+	due    bool                 // the status is about to report it
 }
 
 // judged is a pod in a tally.
 type judged struct {
 	namespace string
 	said      run.Judgement
-	seen      int
+	example   string
 }
 
 func newTally() *tally {
@@ -39,13 +40,9 @@ func newTally() *tally {
 }
 
 func (t *tally) add(namespace string, said run.Judgement, example string) {
-	t.seen++
-	t.last = append(t.last, judged{namespace, said, t.seen})
+	t.last = append(t.last, judged{namespace, said, clip.Dotted(example, maxExample)})
 	t.counts[said]++
 	t.by[namespace]++
-	if example != "" {
-		t.example, t.exampled = example, t.seen
-	}
 	if len(t.last) > window {
 		t.drop()
 	}
@@ -60,13 +57,13 @@ func (t *tally) drop() {
 	if t.by[p.namespace]--; t.by[p.namespace] == 0 {
 		delete(t.by, p.namespace)
 	}
-	if p.seen == t.exampled {
-		t.example = ""
-	}
 }
 
 func (t *tally) report() *policy.ShadowReport {
-	r := &policy.ShadowReport{WithoutNode: t.counts[run.RejectsPod], LostNode: t.counts[run.RejectsNode], NotCompared: t.counts[run.Blind], Example: t.example}
+	r := &policy.ShadowReport{WithoutNode: t.counts[run.RejectsPod], LostNode: t.counts[run.RejectsNode], NotCompared: t.counts[run.Blind]}
+	for _, p := range t.last {
+		r.Example = cmp.Or(p.example, r.Example)
+	}
 	r.Pods = t.counts[run.Agrees] + r.WithoutNode + r.LostNode
 	return r
 }

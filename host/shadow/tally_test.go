@@ -3,11 +3,17 @@
 package shadow
 
 import (
+	"context"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -43,6 +49,7 @@ func TestTallyOfOthers(t *testing.T) {
 	x := newTally()
 	for range 3 {
 		x.add("quiet", run.RejectsPod, "quiet")
+		x.add("busy", run.RejectsPod, "busy")
 		for range window {
 			x.add("busy", run.Agrees, "")
 		}
@@ -59,7 +66,7 @@ func TestTimeOfOthers(t *testing.T) {
 		v.World = &o.World
 		o.Swap(run.NewActiveSet(1, []*run.Entry{runtest.Entry(v)}))
 		ask := func(namespace string) {
-			o.ask(&placement{"berth", hosttest.PodOn("", namespace, "p", nil), o.World.Give(hosttest.Nodes("n")[0])})
+			o.ask(&placement{"berth", hosttest.PodOn("", namespace, "p", nil), o.World.Give(hosttest.Nodes("n")[0]), 1})
 		}
 		ask("busy")
 		o.tallyOf(v).time.Took("busy", time.Now(), 2*burst)
@@ -69,4 +76,25 @@ func TestTimeOfOthers(t *testing.T) {
 			t.Errorf("-want +got\n%s", diff)
 		}
 	})
+}
+
+// The pods of the node that was asked about last don't stay in memory.
+func TestLastNodeNotKept(t *testing.T) {
+	o, v := New(), runtest.Version(t, "p", "", abi.Reserve)
+	v.World = &o.World
+	o.Swap(run.NewActiveSet(1, []*run.Entry{runtest.Entry(v)}))
+	node, placed, bound := hosttest.Nodes("n")[0], hosttest.PodOn("n", "a", "placed", nil), hosttest.PodOn("", "a", "bound", nil)
+	node.(*framework.NodeInfo).AddPod(placed)
+	given := o.World.Give(node)
+	info, pods := given.Info(), []weak.Pointer[v1.Pod]{weak.Make(placed), weak.Make(bound)}
+	o.bound <- &placement{"berth", bound, given, 1}
+	go o.Run(t.Context())
+	await := func(what string, done func() bool) {
+		if wait.PollUntilContextTimeout(t.Context(), time.Millisecond, wait.ForeverTestTimeout, true, func(context.Context) (bool, error) { return done(), nil }) != nil {
+			t.Fatalf("want %s", what)
+		}
+	}
+	await("the pod compared", func() bool { return o.Of(v).Pods == 1 })
+	runtime.KeepAlive(info)
+	await("the pods freed", func() bool { runtime.GC(); return pods[0].Value() == nil && pods[1].Value() == nil })
 }

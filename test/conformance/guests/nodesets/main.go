@@ -4,7 +4,11 @@
 // those that its config names.
 package main
 
-import "github.com/berth-scheduler/berth/guest-sdk/berth"
+import (
+	"strconv"
+
+	"github.com/berth-scheduler/berth/guest-sdk/berth"
+)
 
 func main() {}
 
@@ -28,7 +32,7 @@ func (p *nodesets) Config() berth.Properties {
 }
 
 // PreFilter implements berth.PreFilterPlugin.
-func (p *nodesets) PreFilter(*berth.Cycle, berth.Pod) (*berth.NodeSet, *berth.Status) {
+func (p *nodesets) PreFilter(c *berth.Cycle, _ berth.Pod) (*berth.NodeSet, *berth.Status) {
 	switch p.reply {
 	case "skip":
 		return nil, berth.Skip()
@@ -36,6 +40,8 @@ func (p *nodesets) PreFilter(*berth.Cycle, berth.Pod) (*berth.NodeSet, *berth.St
 		return nil, berth.Unschedulable("told to reject")
 	case "unresolvable":
 		return nil, berth.UnschedulableAndUnresolvable("told to reject for good")
+	case "count":
+		return nil, berth.Unschedulable(strconv.Itoa(c.NodeCount()) + " nodes")
 	case "panic":
 		panic("told to panic")
 	}
