@@ -156,7 +156,12 @@ func (c *contest) rest() {
 // A policy that is refused a name gets another one, also if the name is as long as it can be.
 func TestLongestNameRefused(t *testing.T) {
 	name := strings.Repeat("a", 253)
-	if got := refusedName(&source.Document{Key: "configmap/ns/rival", Name: name}); !strings.HasSuffix(got, "_rival") {
-		t.Errorf("want a name with that of the object, got %s", got)
+	taken := map[string]bool{name: true}
+	for _, object := range []string{"rival", name[1:] + "b", name[1:] + "c"} {
+		got := refusedName(&source.Document{Key: "configmap/ns/" + object, Name: name})
+		if taken[got] || len(got) > len(name) || !strings.Contains(got, "_") {
+			t.Errorf("want a key of its own that no policy can choose, got %s", got)
+		}
+		taken[got] = true
 	}
 }

@@ -4,10 +4,14 @@ package fleet
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"path"
 	"time"
 	"weak"
+
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
@@ -62,8 +66,11 @@ func (s *standing) take(d *source.Document, namesake string) {
 // refusedName is what a policy is called while another one has its name. No
 // policy can have given itself this name.
 func refusedName(d *source.Document) string {
-	const most = 200 // so that the _ stays when the whole is cut
-	return source.KeyName(d.Name[:min(len(d.Name), most)] + "_" + path.Base(d.Key))
+	name := d.Name + "_" + path.Base(d.Key)
+	if len(name) > validation.DNS1123SubdomainMaxLength { // KeyName would cut off what tells it from others
+		name = fmt.Sprintf("%.200s_%.16x", name, sha256.Sum256([]byte(d.Key)))
+	}
+	return source.KeyName(name)
 }
 
 // entry is the policy's part of the active set.

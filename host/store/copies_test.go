@@ -395,6 +395,19 @@ func TestRestUnavailable(t *testing.T) {
 	}
 }
 
+// The real client refuses some names itself, with an error that isn't NotFound. No later try would help.
+func TestRestMisnamed(t *testing.T) {
+	cm, _ := new(version(keyP, "u", "a")).encode(DefaultNamespace, DefaultOwner, time.Now())
+	cm.Annotations[annotationRest] = "a/b"
+	client := fake.NewClientset(cm)
+	client.PrependReactor("get", "configmaps", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		return a.(clienttesting.GetAction).GetName() == "a/b", nil, errors.New("invalid resource name")
+	})
+	if err := New(Options{Client: client}).writeVersion(t.Context(), cm.Name, &pendingCopy{copy: new(version(keyP, "u", "next"))}); err != nil {
+		t.Errorf("want the damaged copy replaced, got %v", err)
+	}
+}
+
 // A module that is too large for one ConfigMap is kept like others, in several. They go
 // when no copy needs them any more.
 func TestLargeCopy(t *testing.T) { synctest.Test(t, largeCopy) }
