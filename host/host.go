@@ -399,6 +399,14 @@ func (h *Host) Blocker(pod *v1.Pod) string {
 	return ""
 }
 
+// Has reports whether there is a policy of the name, in whatever state. It is called after [Host.Decided].
+func (h *Host) Has(policy string) bool {
+	h.mu.Lock()
+	m := h.manager
+	h.mu.Unlock()
+	return m.Has(policy)
+}
+
 // Decided waits until the policies of the sources' first lists are decided on, also in mode Shadow,
 // or the start deadline is over, and returns why those that failed did, by name.
 // The error is ctx's. It is called after the first plugin is made.

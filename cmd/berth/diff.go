@@ -133,6 +133,8 @@ func newerPolicy(args []string, io streams) (doc source.Document, _ error) {
 // diffReport is what berth diff and berth replay print.
 type diffReport struct {
 	Policy string `json:"policy"`
+	// New says that the cluster has no policy of this name, so that none was replaced.
+	New bool `json:"new,omitempty"`
 	// Pods is how many were decided about.
 	Pods int `json:"pods"`
 	// LeftOut is how many pods were beyond --pods.
@@ -200,7 +202,7 @@ func diff(ctx context.Context, in snapshot, namespace string, doc source.Documen
 	if err != nil {
 		return nil, err
 	}
-	r := &diffReport{Policy: doc.Name, LeftOut: max(len(pods)-o.pods, 0), Changes: []podDiff{}}
+	r := &diffReport{Policy: doc.Name, New: !now.Has(doc.Name), LeftOut: max(len(pods)-o.pods, 0), Changes: []podDiff{}}
 	for _, p := range sample(pods, o.pods) {
 		a, err := now.Decide(ctx, p)
 		if err != nil {
@@ -356,6 +358,9 @@ func (r *diffReport) write(io streams, format string) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "With this version of %s, %d of %d pods would be decided on differently: %d would go to another node, %d would fit no node any more, %d that fit none now would fit one.\n",
 		r.Policy, len(r.Changes), r.Pods, count[becomesMoved], count[becomesPending], count[becomesFitting])
+	if r.New {
+		fmt.Fprintf(&b, "The cluster has no policy %s, so this one is added and replaces none.\n", r.Policy)
+	}
 	if r.LeftOut > 0 {
 		fmt.Fprintf(&b, "%d more pods weren't compared. Raise --pods to include them.\n", r.LeftOut)
 	}

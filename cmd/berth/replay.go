@@ -135,6 +135,7 @@ func readRecord(file string, io streams) (*record.Record, error) {
 // replayed is a replay with some policies.
 type replayed struct {
 	policy   string // the one that is compared
+	has      bool   // whether there is one of its name
 	instead  []source.Document
 	outcomes []simulator.Outcome
 	uses     []simulator.Use
@@ -169,6 +170,7 @@ func (w *replayed) replay(ctx context.Context, r *record.Record) error {
 	if w.failed, err = runs(ctx, s, w.policy); err != nil { // a comparison with a broken version says nothing
 		return err
 	}
+	w.has = s.Has(w.policy)
 	if w.outcomes, err = s.Replay(ctx, r, w.watch); err != nil {
 		return err
 	}
@@ -178,7 +180,7 @@ func (w *replayed) replay(ctx context.Context, r *record.Record) error {
 
 // compareWorlds says what is different. Both have the same pods in the same order.
 func compareWorlds(policy string, now, then *replayed) *diffReport {
-	r := &diffReport{Policy: policy, Pods: len(now.outcomes), Changes: []podDiff{}}
+	r := &diffReport{Policy: policy, New: !now.has, Pods: len(now.outcomes), Changes: []podDiff{}}
 	for i, a := range now.outcomes {
 		b := then.outcomes[i]
 		if a.Unfinished || b.Unfinished {

@@ -231,6 +231,17 @@ func decides(p *policies, d *source.Document) bool {
 	return false
 }
 
+// Has reports whether a source has a policy of the name, in whatever state.
+func (m *Manager) Has(name string) bool {
+	defer m.policies.RUnlock()
+	for _, s := range m.policies.RLock().known {
+		if s.name == name {
+			return true
+		}
+	}
+	return false
+}
+
 // Failed are the policies that couldn't be loaded, by name, and why.
 func (m *Manager) Failed() map[string]string {
 	defer m.policies.RUnlock()

@@ -179,6 +179,9 @@ func (s *Simulator) Policies(ctx context.Context) (failed map[string]string, err
 	return s.host.Decided(ctx)
 }
 
+// Has reports whether there is a policy of the name, even one that can't run.
+func (s *Simulator) Has(policy string) bool { return s.uses(host.Name) && s.host.Has(policy) }
+
 // Blocker is a policy that can't run here, and keeps a pod pending for that; "" if there is none.
 func (s *Simulator) Blocker(pod *v1.Pod) string { return s.host.Blocker(pod) }
 
