@@ -19,6 +19,7 @@ const (
 	MaxReadKeyBytes  = 4096      // bytes of a key of the import read
 	MaxIntents       = 256       // intents of one call
 	MaxVictims       = 4096      // pods that one call evicts: a gang goes as a whole
+	MaxBudgets       = 16        // disruption budgets that select a victim: with more it counts as protected
 	MaxNominated     = 100       // pods that one read nominated lists
 	MaxSteps         = 4096      // steps of one post_filter
 	MaxAskedNodes    = 64        // names of one question nodes

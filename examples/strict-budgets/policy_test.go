@@ -3,6 +3,7 @@
 package main
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -114,5 +115,19 @@ func TestNotReady(t *testing.T) {
 	defer c.End()
 	if got := c.PostFilter(berthtest.Fits(pod), node("a", 1, running("db", "d", 1))); got.Code != berthtest.Error || len(got.Victims) > 0 {
 		t.Errorf("want an error and no victims, got %+v", got)
+	}
+}
+
+// The scheduler refuses a victim with too many budgets. Choosing it would keep the pod from getting any node.
+func TestDecoyWithManyBudgets(t *testing.T) {
+	nodes := []*berthtest.NodeBuilder{node("a", 1, running("decoy", "decoy", 1).Priority(0)), node("b", 1, running("job", "job", 1))}
+	for count, want := range map[int]berthtest.PostFilterResult{16: evicts("a", "decoy"), 17: evicts("b", "job")} {
+		budgets := map[string]budget{}
+		for i := range count {
+			budgets[strconv.Itoa(i)] = budget{app: "decoy", allowed: 1}
+		}
+		if diff := cmp.Diff(want, preempt(t, 1, budgets, nodes...)); diff != "" {
+			t.Errorf("%d budgets: -want +got\n%s", count, diff)
+		}
 	}
 }

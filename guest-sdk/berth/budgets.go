@@ -2,7 +2,11 @@
 
 package berth
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/berth-scheduler/berth/abi"
+)
 
 // BudgetResource is what PostFilterCycle.Budgets reads: put it into Policy.Resources.
 var BudgetResource = Resource{
@@ -14,6 +18,7 @@ var BudgetResource = Resource{
 //
 // Tenants write them, so the work for one pod is bounded. A pod counts as protected if budgets of
 // its namespace aren't shown, have more than 256 keys and values in a selector, or take too long to match.
+// So does a pod that over 16 budgets select.
 type Budgets struct {
 	namespaces map[string]*namespaceBudgets
 	unknown    []*budget // one that allows nothing
@@ -190,7 +195,7 @@ func (b *Budgets) of(n *namespaceBudgets, pod NodePod) (list []*budget) {
 	if n.spent += fuel - max(m.fuel, 0); n.spent > searchFuel/8 { // no tenant's budgets end the search
 		n.hidden = true
 	}
-	if m.fuel < 0 {
+	if m.fuel < 0 || len(list) > abi.MaxBudgets { // the scheduler would refuse it as a victim
 		return b.unknown
 	}
 	return list

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/informers"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -27,7 +28,7 @@ const MaxComparisons = 1 << 20
 
 // MaxTakes is how many of a victim's budgets are remembered until its eviction. A victim with more is Unchecked.
 // Thousands of victims can wait in line, each with thousands of budgets. Kubernetes' own evictions allow only one.
-const MaxTakes = 16
+const MaxTakes = abi.MaxBudgets
 
 const (
 	// uncountedTime is how long the budgets' controller gets to count evictions that weren't checked.
