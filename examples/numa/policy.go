@@ -40,9 +40,9 @@ const (
 	refuse = "Refuse"
 )
 
-// Reasons.
+// Reasons. Preemption can't help: the report stays the same while victims are taken away.
 var (
-	noZone   = berth.Unschedulable("no NUMA zone of the node has room for the pod")
+	noZone   = berth.UnschedulableAndUnresolvable("no NUMA zone of the node has room for the pod")
 	noReport = berth.UnschedulableAndUnresolvable("nothing is known of the node's NUMA zones")
 )
 
@@ -102,8 +102,9 @@ type need struct {
 
 func needsOf(pod berth.Pod) (needs []need) {
 	for r := range pod.Resources().All() {
-		if name := r.Name().String(); r.Request() > 0 && fromZone(name, r.Request(), pod.QoS() == berth.Guaranteed) {
-			needs = append(needs, need{r.Name(), name, r.Request()})
+		name, request := r.Name().String(), r.Request()-r.Overhead() // the runtime takes its part from no zone
+		if request > 0 && fromZone(name, request, pod.QoS() == berth.Guaranteed) {
+			needs = append(needs, need{r.Name(), name, request})
 		}
 	}
 	return needs

@@ -29,7 +29,7 @@ func exclusive(name string, cpu, memory int64) *berthtest.PodBuilder {
 
 func TestFilter(t *testing.T) {
 	const (
-		noZone   = "unschedulable: no NUMA zone of the node has room for the pod"
+		noZone   = "unschedulable_and_unresolvable: no NUMA zone of the node has room for the pod"
 		noReport = "unschedulable_and_unresolvable: nothing is known of the node's NUMA zones"
 		gpu      = "example.com/gpu"
 	)
