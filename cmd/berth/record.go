@@ -54,8 +54,9 @@ The command finds the scheduler that holds the lease and connects to it through 
 as kubectl port-forward does. For a scheduler that doesn't run in a pod, give --scheduler.
 
 You need permission to list pods and nodes in all namespaces, and to create pods/portforward in
-the scheduler's namespace. Be careful to whom you give the file. With --hash-names it has no names
-of pods, nodes and namespaces, and no objects. It is then for berth explain -f only.
+the scheduler's namespace. Be careful to whom you give the file. With --hash-names it has no objects,
+and hashes for the names of the pods, nodes and namespaces of its attempts. Reasons can still contain
+other names. Such a file is for berth explain -f only.
 
 ` + moreFlags,
 		Example: `  berth record

@@ -57,13 +57,23 @@ var word = regexp.MustCompile(`[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?`)
 
 func (h *hasher) text(s string) string {
 	return word.ReplaceAllStringFunc(s, func(name string) string {
-		if !h.names[name] {
+		if !h.tells(name) {
 			return name
 		}
 		m := hmac.New(sha256.New, h.key)
 		m.Write([]byte(name))
 		return "x" + hex.EncodeToString(m.Sum(nil)[:8])
 	})
+}
+
+// tells reports whether a word is a name, or begins or ends with one, as the volume claims of a pod do.
+func (h *hasher) tells(word string) bool {
+	for i := range len(word) {
+		if word[i] == '-' && (h.names[word[:i]] || h.names[word[i+1:]]) {
+			return true
+		}
+	}
+	return h.names[word]
 }
 
 func (h *hasher) attempt(a Attempt) *Attempt {
