@@ -7,6 +7,7 @@ resources:
 - namespaces.yaml
 - chart/crds/schedulerpolicies.yaml
 - rbac.yaml
+- flow-schemas.yaml
 - deployment.yaml
 configMapGenerator:
 # The name gets a hash of the content, so that an edit starts new pods.

@@ -135,6 +135,7 @@ func newCommand(fail func(error)) *cobra.Command {
 		cmd.Flags().AddFlagSet(sections.FlagSets[name])
 	}
 	setDefaultLease(opts)
+	setDefaultProtocol(opts)
 
 	// Only the scheduler itself has the flags that upstream's help prints.
 	subcommandHelp, subcommandUsage := cmd.HelpFunc(), cmd.UsageFunc()

@@ -83,6 +83,9 @@ func TestFlagsAreUpstreamsPlusOurs(t *testing.T) {
 	lease := want[leaseFlag]
 	lease.Default = defaultLease
 	want[leaseFlag] = lease
+	http2 := want[http2Flag]
+	http2.Default, http2.Usage = "true", flagsOf(newCommand(nil))[http2Flag].Usage
+	want[http2Flag] = http2
 	help := want["help"]
 	help.Usage = "help for " + commandName
 	want["help"] = help

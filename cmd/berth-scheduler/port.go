@@ -17,11 +17,12 @@ import (
 // servePath adds a path, with all below it, to the port that has the scheduler's metrics. Upstream makes the server
 // for it inside app.Run, with a handler that nothing can be added to. A request knows its server,
 // though: the first connection is one of ours, and the listener accepts no other before the
-// server has a handler that knows the path. The rest stays upstream's.
+// server has a handler that knows the path. The rest stays upstream's, except for the limits on connections and headers.
 func servePath(cc *config.CompletedConfig, path string, handler http.Handler) {
 	first := &firstRequest{Request: cc.Authentication.Authenticator, server: make(chan *http.Server, 1)}
 	cc.Authentication.Authenticator = first
-	cc.SecureServing.Listener = &portListener{Listener: cc.SecureServing.Listener, first: first, add: func(s *http.Server) {
+	cc.SecureServing.Listener = &portListener{Listener: &fairListener{Listener: cc.SecureServing.Listener}, first: first, add: func(s *http.Server) {
+		s.MaxHeaderBytes = maxHeaderBytes
 		upstreams := s.Handler
 		s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if strings.HasPrefix(r.URL.Path, path) {

@@ -3,11 +3,16 @@
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
 	"k8s.io/apiserver/pkg/authentication/authenticator"
 	"k8s.io/apiserver/pkg/authentication/user"
@@ -18,7 +23,7 @@ import (
 )
 
 // The added path is there from the first request on, over HTTP/1.1 and HTTP/2, and all others
-// are upstream's as before.
+// are upstream's as before. Headers and connections are limited.
 func TestServePath(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -62,5 +67,28 @@ func TestServePath(t *testing.T) {
 			}
 		}
 		client.CloseIdleConnections()
+	}
+
+	secure, err := tls.Dial("tcp", listener.Addr().String(), &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer secure.Close()
+	_, _ = io.WriteString(secure, "GET / HTTP/1.1\r\nHost: a\r\nLong: "+strings.Repeat("a", 2*maxHeaderBytes)+"\r\n\r\n")
+	if line, err := bufio.NewReader(secure).ReadString('\n'); !strings.Contains(line, " 431 ") {
+		t.Errorf("want long headers refused, got %q, %v", line, err)
+	}
+	var oldest net.Conn
+	for range maxConnections + 1 {
+		conn, err := net.Dial("tcp", listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		oldest = cmp.Or(oldest, conn)
+	}
+	_ = oldest.SetDeadline(time.Now().Add(20 * time.Second)) // before upstream's own
+	if _, err := oldest.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("want the oldest of too many connections closed, got %v", err)
 	}
 }

@@ -66,8 +66,12 @@ rbac:
   pullSecret: ""
   # More rules of the scheduler's ClusterRole, for what policies read: `[{apiGroups, resources, verbs}]`.
   extraRules: []
-  # Who may read the scheduler's record of its recent attempts, as `subjects` of a RoleBinding. They can list all pods and nodes.
+  # Who may read the scheduler's record of its recent attempts, as `subjects` of a RoleBinding. They can list all pods and nodes, and the ConfigMaps of the release's namespace.
   recordReaders: []
+
+flowSchemas:
+  # Give the scheduler's requests to the API server the priority of kube-scheduler's. Without this, any pod can make the scheduler lose its lease.
+  enabled: true
 
 assignPods:
   # Give pods to Berth without a change of their manifests: those in namespaces with the label `berth.dev/scheduler-name`. Needs Kubernetes 1.36.

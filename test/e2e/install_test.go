@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,12 +12,15 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
 	"github.com/berth-scheduler/berth/config/render"
@@ -140,6 +144,36 @@ func TestInstall(t *testing.T) {
 		if strings.Contains(strings.ToLower(line), "forbidden") {
 			t.Errorf("log: %s", line)
 		}
+	}
+}
+
+// The scheduler's requests don't wait behind those of other service accounts, unless strangers can cause them.
+func TestRequestPriorities(t *testing.T) {
+	w := newWorld(t)
+	kubeconfig, err := cluster.ServiceAccountKubeconfig(w.ctx, w.policies(), w.install(nil).account())
+	w.check(err)
+	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
+	w.check(err)
+	client, err := rest.HTTPClientFor(config)
+	w.check(err)
+	for _, c := range []struct{ method, path, level string }{
+		{http.MethodPut, "/apis/coordination.k8s.io/v1/namespaces/" + w.policies() + "/leases/a", "leader-election"},
+		{http.MethodPost, "/api/v1/namespaces/a/pods/a/binding", "workload-high"},
+		{http.MethodGet, "/api/v1/nodes", "workload-high"},
+		{http.MethodGet, "/version", "workload-high"},
+		{http.MethodPost, "/apis/authentication.k8s.io/v1/tokenreviews", "workload-low"},
+		{http.MethodPost, "/apis/authorization.k8s.io/v1/subjectaccessreviews", "workload-low"},
+	} {
+		level, err := cluster.Client.FlowcontrolV1().PriorityLevelConfigurations().Get(w.ctx, c.level, metav1.GetOptions{})
+		w.check(err)
+		w.until(c.path+" to have the priority "+c.level, func() bool {
+			q, err := http.NewRequestWithContext(w.ctx, c.method, config.Host+c.path, nil)
+			w.check(err)
+			answer, err := client.Do(q) // even a refusal names the level
+			w.check(err)
+			defer answer.Body.Close()
+			return answer.Header.Get(flowcontrolv1.ResponseHeaderMatchedPriorityLevelConfigurationUID) == string(level.UID)
+		})
 	}
 }
 
