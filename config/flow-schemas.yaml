@@ -28,7 +28,7 @@ spec:
     resourceRules:
     - apiGroups: [coordination.k8s.io]
       resources: [leases]
-      verbs: ["*"]
+      verbs: [get, create, update]
       namespaces: ["*"]
       clusterScope: true
 ---
@@ -55,7 +55,7 @@ spec:
     resourceRules:
     - apiGroups: [authentication.k8s.io, authorization.k8s.io]
       resources: [tokenreviews, subjectaccessreviews]
-      verbs: ["*"]
+      verbs: [create]
       namespaces: ["*"]
       clusterScope: true
 ---

@@ -91,6 +91,9 @@ func TestFlagsAreUpstreamsPlusOurs(t *testing.T) {
 	want["help"] = help
 
 	command := newCommand(nil)
+	if command.Flag(http2Flag).Value.String() != "true" {
+		t.Error("want HTTP/2 off by default")
+	}
 	got := flagsOf(command)
 	ours := []string{"berth-allow-kube-scheduler-lease", "berth-cache-dir", "berth-cache-size", "berth-compile-in-process", "berth-compile-memory", "berth-compile-time", "berth-engine", "berth-suspend-all"}
 	for _, name := range ours {

@@ -12,7 +12,7 @@ import (
 )
 
 // Limits of the scheduler's port. kube-scheduler has none, but usually listens on localhost only.
-// Any pod can reach that of a Deployment, and needs no credentials to have requests kept in memory.
+// Any pod can reach the port of a Deployment, and needs no credentials to have requests kept in memory.
 const (
 	maxConnections = 512
 	maxHeaderBytes = 32 << 10

@@ -359,7 +359,7 @@ func (r *diffReport) write(io streams, format string) error {
 	fmt.Fprintf(&b, "With this version of %s, %d of %d pods would be decided on differently: %d would go to another node, %d would fit no node any more, %d that fit none now would fit one.\n",
 		r.Policy, len(r.Changes), r.Pods, count[becomesMoved], count[becomesPending], count[becomesFitting])
 	if r.New {
-		fmt.Fprintf(&b, "The cluster has no policy %s, so this one is added and replaces none.\n", r.Policy)
+		fmt.Fprintf(&b, "The cluster has no policy %s. The comparison adds it, and replaces no policy.\n", r.Policy)
 	}
 	if r.LeftOut > 0 {
 		fmt.Fprintf(&b, "%d more pods weren't compared. Raise --pods to include them.\n", r.LeftOut)

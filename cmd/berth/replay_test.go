@@ -111,7 +111,7 @@ func TestReplayPolicy(t *testing.T) {
 			t.Fatal(err)
 		}
 		name := writeTemp(t, "record.gz", file.Bytes())
-		if got := berth(t, "", "replay", name, same, module, "--fail-if", "any").want(t, exitOK); !strings.Contains(got.out, "0 of 20 pods") || strings.Contains(got.out, "replaces none") || got.err != "" {
+		if got := berth(t, "", "replay", name, same, module, "--fail-if", "any").want(t, exitOK); !strings.Contains(got.out, "0 of 20 pods") || strings.Contains(got.out, "replaces no policy") || got.err != "" {
 			t.Errorf("the same policy: want no difference, got %s%s", got.out, got.err)
 		}
 		moved += strings.Count(berth(t, "", "replay", name, other, module).want(t, exitOK).out, " is rejected: node lacks the label (policy labels)")
@@ -177,7 +177,7 @@ func TestBlindComparisonFails(t *testing.T) {
 				continue
 			}
 			got := berth(t, "", append(args, policy, labelsModule(t), "--fail-if", c.failIf)...)
-			if added := strings.Contains(got.out, "replaces none"); added == (c.then == repairs) {
+			if added := strings.Contains(got.out, "replaces no policy"); added == (c.then == repairs) {
 				t.Errorf("%s, %s: want it said only of a new name that the policy is added, got %s", args[0], c.name, got.out)
 			}
 			blind := strings.Contains(got.err, "want policies that can run here")

@@ -40,7 +40,7 @@ const (
 	refuse = "Refuse"
 )
 
-// Reasons. Preemption can't help: the report stays the same while victims are taken away.
+// Reasons. Neither is one to evict for: the report stays the same while victims are taken away.
 var (
 	noZone   = berth.UnschedulableAndUnresolvable("no NUMA zone of the node has room for the pod")
 	noReport = berth.UnschedulableAndUnresolvable("nothing is known of the node's NUMA zones")

@@ -18,7 +18,7 @@ var BudgetResource = Resource{
 //
 // Tenants write them, so the work for one pod is bounded. A pod counts as protected if budgets of
 // its namespace aren't shown, have more than 256 keys and values in a selector, or take too long to match.
-// So does a pod that over 16 budgets select.
+// So does a pod that is selected by more than 16 budgets.
 type Budgets struct {
 	namespaces map[string]*namespaceBudgets
 	unknown    []*budget // one that allows nothing

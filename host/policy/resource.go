@@ -41,7 +41,7 @@ type ShadowReport struct {
 	// LostNode is the number of pods that would have lost the node that they got.
 	LostNode int64 `json:"lostNode"`
 	// NotCompared is the number of pods that couldn't be compared, because the policy reads
-	// more than the pod and its node, or was too slow.
+	// more than the pod and its node, was too slow, or failed on a pod of another namespace.
 	NotCompared int64 `json:"notCompared"`
 	// Example is the last pod that would have been affected, with its node and the reason.
 	Example string `json:"example,omitempty"`

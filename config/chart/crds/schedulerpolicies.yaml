@@ -431,7 +431,7 @@ spec:
                   notCompared:
                     description: NotCompared is the number of pods that couldn't be
                       compared, because the policy reads more than the pod and its
-                      node, or was too slow.
+                      node, was too slow, or failed on a pod of another namespace.
                     format: int64
                     type: integer
                   pods:

@@ -6,9 +6,9 @@
 {{- if and .Values.flowSchemas.enabled (not .Values.replaceKubeScheduler) }}
 {{- $name := include "berth.name" . }}
 {{- $schemas := list
-  (dict "suffix" "-lease" "level" "leader-election" "precedence" 100 "by" "ByUser" "groups" "[coordination.k8s.io]" "resources" "[leases]")
-  (dict "suffix" "-reviews" "level" "workload-low" "precedence" 799 "by" "ByUser" "groups" "[authentication.k8s.io, authorization.k8s.io]" "resources" "[tokenreviews, subjectaccessreviews]")
-  (dict "suffix" "" "level" "workload-high" "precedence" 800 "by" "ByNamespace" "groups" `["*"]` "resources" `["*"]`)
+  (dict "suffix" "-lease" "level" "leader-election" "precedence" 100 "by" "ByUser" "groups" "[coordination.k8s.io]" "resources" "[leases]" "verbs" "[get, create, update]")
+  (dict "suffix" "-reviews" "level" "workload-low" "precedence" 799 "by" "ByUser" "groups" "[authentication.k8s.io, authorization.k8s.io]" "resources" "[tokenreviews, subjectaccessreviews]" "verbs" "[create]")
+  (dict "suffix" "" "level" "workload-high" "precedence" 800 "by" "ByNamespace" "groups" `["*"]` "resources" `["*"]` "verbs" `["*"]`)
 }}
 {{- range $i, $s := $schemas }}
 {{- if $i }}
@@ -35,7 +35,7 @@ spec:
     resourceRules:
     - apiGroups: {{ $s.groups }}
       resources: {{ $s.resources }}
-      verbs: ["*"]
+      verbs: {{ $s.verbs }}
       namespaces: ["*"]
       clusterScope: true
     {{- if not $s.suffix }}
