@@ -183,6 +183,7 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 	if err := chooseLease(opts, gate, own.allowKubeSchedulerLease); err != nil {
 		return err
 	}
+	limitHeap(os.DirFS("/"))
 	ctx := server.SetupSignalContext()
 	if opts.WriteConfigTo == "" { // which needs no API server
 		client, err := serverClient(opts)

@@ -166,6 +166,8 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 		return took, memory, &LimitError{Limit: "time", Want: wall.String(), result: TooLong}
 	case cmd.ProcessState == nil:
 		return took, memory, fmt.Errorf("compile: start a child process: %w", err)
+	case cmd.ProcessState.ExitCode() == exitShortage:
+		return took, memory, fmt.Errorf("%w: %s", engine.ErrShortage, strings.TrimSpace(stdout.String()))
 	case cmd.ProcessState.ExitCode() == exitError && strings.Contains(stdout.String(), "file too large"):
 		return took, memory, c.codeError()
 	case noMemory(stdout.String()) || noMemory(said):

@@ -11,8 +11,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -138,16 +140,25 @@ func (c *Cache) Close() error {
 }
 
 // Compile implements engine.Engine. The error is a *LimitError if the module
-// takes the compiler too long or too much memory. The end of ctx ends the child. The
-// module is an engine.Rester.
+// takes the compiler too long or too much memory, and can be an engine.ErrShortage. The end of ctx ends
+// the child. The module is an engine.Rester.
 func (c *Cache) Compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, error) {
 	code, size, err := c.compile(ctx, wasm, opts)
+	if shortage(err) {
+		return nil, fmt.Errorf("%w: %w", engine.ErrShortage, err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	entry := c.entry(wasm, opts)
 	c.count(c.open, entry, 1)
 	return &module{cache: c, entry: entry, opts: opts, code: code, bytes: size}, nil
+}
+
+// shortage reports whether the machine has run out of something that other programs may give back.
+func shortage(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return slices.Contains([]syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN}, errno)
 }
 
 var _ engine.Discarder = (*Cache)(nil)
@@ -176,7 +187,7 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 	case err == nil:
 		c.observe(Event{Result: Hit})
 		return m, size, nil
-	case errors.Is(err, errBroken):
+	case errors.Is(err, errBroken) && !shortage(err):
 		e.Result = Rebuilt
 		if err := c.remove(entry); err != nil {
 			return nil, 0, fmt.Errorf("compile cache: %w", err)

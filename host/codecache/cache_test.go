@@ -4,12 +4,14 @@ package codecache
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -282,5 +284,43 @@ func TestRefused(t *testing.T) {
 	}
 	if got := l.take(); got != Refused {
 		t.Errorf("got %s", got)
+	}
+}
+
+// full is an engine on a disk that can be full.
+type full struct {
+	engine.Storer
+	err error
+}
+
+func (f *full) Store(ctx context.Context, wasm []byte, opts engine.CompileOptions, dir string) error {
+	if f.err != nil {
+		return f.err
+	}
+	return f.Storer.Store(ctx, wasm, opts, dir)
+}
+
+func (f *full) Load(ctx context.Context, wasm []byte, opts engine.CompileOptions, dir string) (engine.Module, error) {
+	if f.err != nil {
+		return nil, errors.Join(engine.ErrCode, f.err)
+	}
+	return f.Storer.Load(ctx, wasm, opts, dir)
+}
+
+// A full disk is no error of a module, and doesn't make its entry count as broken.
+func TestFullDisk(t *testing.T) {
+	c, l := open(t, Options{InProcess: true})
+	number(t, c, 1)
+	disk := &full{c.Storer, &os.PathError{Op: "write", Path: "code", Err: syscall.ENOSPC}}
+	c.Storer = disk
+	for n := range byte(2) {
+		if _, err := c.Compile(t.Context(), answering(n), engine.CompileOptions{}); !errors.Is(err, engine.ErrShortage) {
+			t.Errorf("module %d: want a shortage, got %v", n, err)
+		}
+	}
+	disk.err = nil
+	number(t, c, 1)
+	if got := l.take(); got != "compiled refused refused hit" {
+		t.Errorf("want the entry kept, got %s", got)
 	}
 }

@@ -20,8 +20,11 @@ import (
 // childName is the name under which a program starts itself.
 const childName = "berth-compile"
 
-// exitError is a child's exit code when its standard output says what was wrong.
-const exitError = 3
+// Exit codes of a child whose standard output says what was wrong.
+const (
+	exitError    = 3
+	exitShortage = 4 // the text could be a module's
+)
 
 // children says that this program calls Child.
 var children atomic.Bool
@@ -37,7 +40,9 @@ func Child() {
 	code := 0
 	if err := compileOrder(os.Stdin); err != nil {
 		fmt.Println(err)
-		code = exitError
+		if code = exitError; shortage(err) {
+			code = exitShortage
+		}
 	} else {
 		fmt.Println(ownResident())
 	}

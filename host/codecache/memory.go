@@ -3,15 +3,12 @@
 package codecache
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
-	"math"
-	"path"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/berth-scheduler/berth/host/container"
 )
 
 // containerShare is the part of the container's memory that working on modules may take. The
@@ -21,7 +18,7 @@ const containerShare = 2
 // memoryBytes is what all of it may take together, where nobody says it: the
 // default, or half of a smaller container.
 func memoryBytes(system fs.FS) int64 {
-	return min(DefaultMemoryBytes, containerBytes(system)/containerShare)
+	return min(DefaultMemoryBytes, container.MemoryBytes(system)/containerShare)
 }
 
 // Share waits until work on a module in this process, such as weaving, can have so much of
@@ -59,40 +56,4 @@ func (c *Cache) giveWay(ctx context.Context) {
 			return
 		}
 	}
-}
-
-// containerBytes is the memory limit of this process's control groups, of either
-// version; math.MaxInt64 where there is none. A group can't have more than those
-// above it.
-func containerBytes(system fs.FS) int64 {
-	least := int64(math.MaxInt64)
-	groups, err := fs.ReadFile(system, "proc/self/cgroup")
-	if err != nil {
-		return least
-	}
-	for line := range strings.Lines(string(groups)) {
-		parts := strings.SplitN(strings.TrimSpace(line), ":", 3) // number:controllers:path
-		if len(parts) != 3 {
-			continue
-		}
-		mount, file := "sys/fs/cgroup", "memory.max"
-		switch {
-		case parts[1] == "":
-		case strings.Contains(","+parts[1]+",", ",memory,"):
-			mount, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
-		default:
-			continue
-		}
-		// In a container the path may be the host's, of which only the root is mounted.
-		for group := path.Clean("/" + parts[2]); ; group = path.Dir(group) {
-			text, err := fs.ReadFile(system, path.Join(mount, group, file))
-			if n, bad := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64); err == nil && bad == nil && n > 0 { // not "max"
-				least = min(least, n)
-			}
-			if group == "/" {
-				break
-			}
-		}
-	}
-	return least
 }

@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
@@ -81,6 +82,8 @@ func (m *Manager) lastGood(d *source.Document, fresh bool, err error) (*run.Vers
 		m.Logger.Error(problem, "Use last-good copy", "policy", d.Name, "source", d.Key)
 		if good == nil && d.Policy == nil { // the next try costs no compiling
 			err = fmt.Errorf("%w; %w: %w", err, source.ErrUnread, problem)
+		} else if errors.Is(problem, engine.ErrShortage) && !errors.Is(err, engine.ErrShortage) {
+			err = fmt.Errorf("%w; last working version: %w", err, engine.ErrShortage)
 		}
 	}
 	return v, err

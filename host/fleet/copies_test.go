@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/policy"
@@ -101,6 +102,24 @@ func TestLostCodeFindsNewerCopy(t *testing.T) {
 			m.Mods.Check = func(*policy.Policy, string) error { loaded = true; return broken }
 			if m.apply(&d); loaded != c.want {
 				t.Errorf("%s: want the copy loaded: %t, got %t", name, c.want, loaded)
+			}
+		})
+	}
+}
+
+// A policy whose newest or last working version finds the disk full is tried again by itself.
+func TestShortagePasses(t *testing.T) {
+	module := []byte("module")
+	stored := store.Copy{Key: "p", UID: "1", Name: "p", PolicyYAML: []byte(head + "spec: {}"), Module: module, ModuleDigest: source.Digest(module)}
+	broken := errors.New("broken")
+	for _, c := range []struct{ newest, last error }{{engine.ErrShortage, broken}, {broken, engine.ErrShortage}, {broken, broken}} {
+		synctest.Test(t, func(t *testing.T) {
+			m, _ := standby(t, 0, func(s *store.Store) { s.Save(stored) })
+			d := source.Document{Key: "p", UID: "1", Name: "p", Ref: &v1.ObjectReference{}}
+			s := m.peek().add(&d)
+			m.Mods.Check = func(*policy.Policy, string) error { return c.last }
+			if _, err := m.lastGood(&d, true, c.newest); (s.retryIn(err) > 0) != (c.newest != c.last) {
+				t.Errorf("%v, and %v: want another try only after a shortage, got %v", c.newest, c.last, err)
 			}
 		})
 	}

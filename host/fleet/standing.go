@@ -15,6 +15,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/data"
+	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/policy"
@@ -95,8 +96,8 @@ func (s *standing) entry(suspendAll bool) *run.Entry {
 	return e
 }
 
-// A policy whose resources or module can't be read is tried again by itself, ever more
-// rarely: someone may grant the right, or apply the CustomResourceDefinition.
+// A policy whose resources or module can't be read or stored is tried again by itself, ever more
+// rarely: someone may grant the right, apply the CustomResourceDefinition, or make room on the disk.
 const (
 	firstReload = time.Second
 	lastReload  = 30 * time.Second
@@ -104,7 +105,7 @@ const (
 
 // retryIn is how long to wait before the next try, 0 if what is wrong won't pass.
 func (s *standing) retryIn(err error) time.Duration {
-	if !errors.As(err, new(*data.Unready)) && !errors.Is(err, source.ErrUnread) {
+	if !errors.As(err, new(*data.Unready)) && !errors.Is(err, source.ErrUnread) && !errors.Is(err, engine.ErrShortage) {
 		s.tries = 0
 		return 0
 	}

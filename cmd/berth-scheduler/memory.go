@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"io/fs"
+	"math"
+	"os"
+	"runtime/debug"
+
+	"github.com/berth-scheduler/berth/host/container"
+)
+
+// limitHeap has Go collect garbage before the kernel ends the container. By default, the heap grows to twice
+// what is in use. The last quarter is left for compiled code, and for the processes that compile.
+func limitHeap(system fs.FS) {
+	if most := container.MemoryBytes(system); most < math.MaxInt64 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(most / 4 * 3)
+	}
+}
