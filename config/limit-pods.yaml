@@ -163,6 +163,27 @@ spec:
     messageExpression: >-
       "want device selectors that call only " + variables.functions.join(", ") + ", got " + string(variables.otherCalls[0]) + "; simplify them, or ask an administrator for a DeviceClass"
 ---
+# An external IP can be the address of the scheduler's pod. The kubelet's probes and Prometheus then reach the Service instead.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: berth-scheduler-limit-services
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, UPDATE]
+      resources: [services]
+  validations:
+  - expression: size(object.spec.?externalIPs.orValue([])) == 0 || oldObject != null && object.spec == oldObject.spec
+    message: want a Service without spec.externalIPs, got one with them; use the type LoadBalancer or NodePort
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -189,6 +210,22 @@ metadata:
     app.kubernetes.io/managed-by: kustomize
 spec:
   policyName: berth-scheduler-limit-claims
+  validationActions: [Deny]
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        berth.dev/limit-pods: "true"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: berth-scheduler-limit-services
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  policyName: berth-scheduler-limit-services
   validationActions: [Deny]
   matchResources:
     namespaceSelector:

@@ -3,10 +3,15 @@
 package main
 
 import (
+	"context"
+	"crypto/tls"
+	"fmt"
 	"maps"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"k8s.io/kubernetes/cmd/kube-scheduler/app/options"
 )
@@ -14,8 +19,10 @@ import (
 // Limits of the scheduler's port. kube-scheduler has none, but usually listens on localhost only.
 // Any pod can reach the port of a Deployment, and needs no credentials to have requests kept in memory.
 const (
-	maxConnections = 512
-	maxHeaderBytes = 32 << 10
+	maxConnections = 128
+	maxHeaderBytes = 16 << 10
+	// maxFirstBytes is for the handshake and the first headers. A client's certificate can take 80 times its size in memory.
+	maxFirstBytes = 28 << 10
 )
 
 const http2Flag = "disable-http2-serving"
@@ -37,8 +44,30 @@ type fairListener struct {
 
 type fairConn struct {
 	net.Conn
-	of   *fairListener
-	from string
+	of      *fairListener
+	from    string
+	end     context.CancelFunc // its requests
+	first   int                // bytes that were read
+	greeted atomic.Bool        // the first request has reached the handler
+}
+
+type connKey struct{}
+
+// limitRequests has a server with a fairListener bound what each connection takes. No request may have begun.
+func limitRequests(s *http.Server) {
+	s.MaxHeaderBytes = maxHeaderBytes
+	s.ConnContext = func(ctx context.Context, secure net.Conn) context.Context {
+		c := secure.(*tls.Conn).NetConn().(*fairConn)
+		ctx, c.end = context.WithCancel(ctx) // by itself, the server notices a close only after a request's body
+		return context.WithValue(ctx, connKey{}, c)
+	}
+	next := s.Handler
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if c, ok := r.Context().Value(connKey{}).(*fairConn); ok {
+			c.greeted.Store(true)
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (l *fairListener) Accept() (net.Conn, error) {
@@ -47,7 +76,7 @@ func (l *fairListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // it is TCP
-	c := &fairConn{conn, l, from}
+	c := &fairConn{Conn: conn, of: l, from: from, end: func() {}}
 	if surplus := l.add(c); surplus != nil {
 		_ = surplus.Close() // the server finds out when it next uses it
 	}
@@ -69,7 +98,20 @@ func (l *fairListener) add(c *fairConn) *fairConn {
 	return l.open[slices.IndexFunc(l.open, func(c *fairConn) bool { return count[c.from] == most })]
 }
 
+func (c *fairConn) Read(p []byte) (int, error) {
+	if c.greeted.Load() {
+		return c.Conn.Read(p)
+	}
+	if c.first == maxFirstBytes {
+		return 0, fmt.Errorf("want a request within %d bytes, got none", maxFirstBytes)
+	}
+	n, err := c.Conn.Read(p[:min(len(p), maxFirstBytes-c.first)])
+	c.first += n
+	return n, err
+}
+
 func (c *fairConn) Close() error {
+	c.end()
 	c.of.mu.Lock()
 	c.of.open = slices.DeleteFunc(c.of.open, func(x *fairConn) bool { return x == c })
 	c.of.mu.Unlock()

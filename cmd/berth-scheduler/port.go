@@ -22,7 +22,6 @@ func servePath(cc *config.CompletedConfig, path string, handler http.Handler) {
 	first := &firstRequest{Request: cc.Authentication.Authenticator, server: make(chan *http.Server, 1)}
 	cc.Authentication.Authenticator = first
 	cc.SecureServing.Listener = &portListener{Listener: &fairListener{Listener: cc.SecureServing.Listener}, first: first, add: func(s *http.Server) {
-		s.MaxHeaderBytes = maxHeaderBytes
 		upstreams := s.Handler
 		s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if strings.HasPrefix(r.URL.Path, path) {
@@ -31,6 +30,7 @@ func servePath(cc *config.CompletedConfig, path string, handler http.Handler) {
 			}
 			upstreams.ServeHTTP(w, r)
 		})
+		limitRequests(s)
 	}}
 }
 

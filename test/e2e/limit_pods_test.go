@@ -117,7 +117,9 @@ func TestLimitPods(t *testing.T) {
 	w.check(create("nodes", nodeEntries, 1))
 	w.check(w.requesting("small", "memory", "1"))
 	w.check(w.requesting("huge", "memory", "2P"))
+	w.check(w.serving("old", "192.0.2.1"))
 	limited(true)
+	w.wantServicesLimited()
 	w.wantAmountsLimited()
 	w.wantSelectorsLimited()
 	w.wantVolumesLimited()
@@ -249,6 +251,35 @@ func (w *world) wantVolumesLimited() {
 		_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			w.t.Errorf("%v: want the error %q, got %v", c.source, c.want, err)
+		}
+	}
+}
+
+// serving creates a Service with some external IPs.
+func (w *world) serving(name string, ips ...string) error {
+	s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{ExternalIPs: ips, Ports: []corev1.ServicePort{{Port: 80}}}}
+	options := metav1.CreateOptions{}
+	if name == "new" {
+		options.DryRun = []string{metav1.DryRunAll}
+	}
+	_, err := cluster.Client.CoreV1().Services(w.name).Create(w.ctx, s, options)
+	return err
+}
+
+// The Service "old" may keep its external IP, but can't take another address or port.
+func (w *world) wantServicesLimited() {
+	refused := func(err error) bool { return err != nil && strings.Contains(err.Error(), "without spec.externalIPs") }
+	w.until("the policy for Services", func() bool { return refused(w.serving("new", "192.0.2.2")) })
+	w.check(w.serving("new"))
+	for patch, want := range map[string]bool{
+		`{"metadata":{"labels":{"a":""}}}`:       false,
+		`{"spec":{"externalIPs":null}}`:          false,
+		`{"spec":{"externalIPs":["192.0.2.2"]}}`: true,
+		`{"spec":{"ports":[{"port":10259}]}}`:    true,
+	} {
+		_, err := cluster.Client.CoreV1().Services(w.name).Patch(w.ctx, "old", types.MergePatchType, []byte(patch), metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}})
+		if refused(err) != want || !want && err != nil {
+			w.t.Errorf("%s: want it refused: %t, got %v", patch, want, err)
 		}
 	}
 }

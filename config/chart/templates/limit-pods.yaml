@@ -146,7 +146,26 @@ spec:
   - expression: size(variables.otherCalls) == 0
     messageExpression: >-
       "want device selectors that call only " + variables.functions.join(", ") + ", got " + string(variables.otherCalls[0]) + "; simplify them, or ask an administrator for a DeviceClass"
-{{- range list "pods" "claims" }}
+---
+# An external IP can be the address of the scheduler's pod. The kubelet's probes and Prometheus then reach the Service instead.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "berth.name" . }}-limit-services
+  labels:
+    {{- include "berth.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, UPDATE]
+      resources: [services]
+  validations:
+  - expression: size(object.spec.?externalIPs.orValue([])) == 0 || oldObject != null && object.spec == oldObject.spec
+    message: want a Service without spec.externalIPs, got one with them; use the type LoadBalancer or NodePort
+{{- range list "pods" "claims" "services" }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
