@@ -79,7 +79,7 @@ func seal(entry string) error {
 }
 
 // load makes a module of an entry; wasm is its module, or nil for the one that is there. size is that of both, unpacked.
-// The error is errBroken, or os.ErrNotExist if there is no entry.
+// The error is errBroken, a shortage, or os.ErrNotExist if there is no entry.
 func (c *Cache) load(ctx context.Context, wasm []byte, opts engine.CompileOptions, entry string) (_ engine.Module, size int64, _ error) {
 	if _, err := os.Lstat(entry); err != nil {
 		return nil, 0, err
@@ -96,6 +96,9 @@ func (c *Cache) load(ctx context.Context, wasm []byte, opts engine.CompileOption
 		return nil, 0, fmt.Errorf("%w: its files aren't what its sums say", errBroken)
 	}
 	at, done, err := c.unpacked(entry)
+	if shortage(err) {
+		return nil, 0, fmt.Errorf("unpack: %w", err)
+	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", errBroken, err)
 	}
