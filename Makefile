@@ -158,7 +158,7 @@ swaps:
 .PHONY: vuln
 ## vuln: what Go's vulnerability database knows of the code that is called
 vuln:
-	go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -format json $(if $(DB),-db $(DB)) ./... | go run ./test/vuln
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -format json $(if $(DB),-db $(DB)) ./... | go run ./test/vuln
 
 .PHONY: fuzz
 ## fuzz: every fuzz test, each for FUZZTIME (20s)
@@ -168,7 +168,7 @@ fuzz:
 .PHONY: site
 ## site: the documentation as a site with search, into bin/site (SITE=serve: look at it on port 1313)
 site:
-	go run github.com/gohugoio/hugo@v0.165.0 $(filter serve,$(SITE)) --config docs/site/hugo.toml --destination bin/site --cleanDestinationDir --noBuildLock
+	go run github.com/gohugoio/hugo@v0.174.0 $(filter serve,$(SITE)) --config docs/site/hugo.toml --destination bin/site --cleanDestinationDir --noBuildLock
 
 .PHONY: image
 ## image: IMAGE:VERSION (dev) for this machine's processor, with an install.yaml, into bin/image/

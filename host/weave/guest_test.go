@@ -95,7 +95,7 @@ var builtGuest struct {
 func makeGuest(tb testing.TB) []byte {
 	tb.Helper()
 	dir := tb.TempDir()
-	for name, text := range map[string]string{"main.go": goGuest, "go.mod": "module guest\n\ngo 1.26\n"} {
+	for name, text := range map[string]string{"main.go": goGuest, "go.mod": "module guest\n\ngo 1.27\n"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			tb.Fatal(err)
 		}

@@ -77,7 +77,7 @@ func main() {}
 func buildGuest(t *testing.T) []byte {
 	t.Helper()
 	dir := t.TempDir()
-	for name, text := range map[string]string{"main.go": goGuest, "go.mod": "module guest\n\ngo 1.26\n"} {
+	for name, text := range map[string]string{"main.go": goGuest, "go.mod": "module guest\n\ngo 1.27\n"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
