@@ -16,11 +16,12 @@ import (
 const labelModule = "berth.dev/module"
 
 // moduleMaps are the ConfigMaps that hold nothing but a module, and what policy.yaml says
-// of them. Their names have its digest: whichever policy.yaml the scheduler reads, it finds
-// the module that belongs to it, or none.
+// of them. Their names have a digest: whichever policy.yaml the scheduler reads, it finds
+// the module that belongs to it, or none. The digest is that of the compressed bytes, because
+// those differ between versions of Go, and the ConfigMaps are immutable.
 func moduleMaps(namespace, name string, wasm []byte) (maps []*v1.ConfigMap, where *policy.ModuleConfigMap) {
 	rest := source.Gzip(wasm)
-	where = &policy.ModuleConfigMap{Name: name + "-" + shortDigest(source.Digest(wasm))}
+	where = &policy.ModuleConfigMap{Name: name + "-" + shortDigest(source.Digest(rest))}
 	if parts := (len(rest) + maxConfigMap - 1) / maxConfigMap; parts > 1 {
 		where.Parts = int64(parts)
 	}

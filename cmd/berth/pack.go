@@ -51,8 +51,9 @@ func newPack(io streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pack DIR | POLICY.YAML MODULE",
 		Short: "Make the Kubernetes manifest of a policy",
-		Long: `Make the Kubernetes manifest of a policy, as YAML. The same input gives the same bytes.
-The command rejects what berth check rejects, unless you give --check=false.
+		Long: `Make the Kubernetes manifest of a policy, as YAML. With one version of berth, the same
+input gives the same bytes. The command rejects what berth check rejects, unless you give
+--check=false.
 
 The manifest is a ConfigMap with policy.yaml, the gzipped module, and the label by which
 the scheduler finds it. With --kind SchedulerPolicy it is a custom resource, whose module

@@ -25,7 +25,7 @@ func Gunzip(data []byte, limit int) ([]byte, error) {
 	return raw, nil
 }
 
-// Gzip compresses data as far as gzip can; the same data gives the same bytes.
+// Gzip compresses data as far as gzip can; with one version of Go, the same data gives the same bytes.
 func Gzip(data []byte) []byte { return compress(data, gzip.BestCompression) }
 
 // QuickGzip is Gzip for the scheduler. The best compression takes 4 s per MiB of data that is made for it.
