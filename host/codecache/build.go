@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"time"
@@ -168,6 +169,8 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 		return took, memory, fmt.Errorf("compile: start a child process: %w", err)
 	case cmd.ProcessState.ExitCode() == exitShortage:
 		return took, memory, fmt.Errorf("%w: %s", engine.ErrShortage, strings.TrimSpace(stdout.String()))
+	case noThreads.MatchString(said):
+		return took, memory, fmt.Errorf("%w: the compiler's process couldn't start a thread", engine.ErrShortage)
 	case cmd.ProcessState.ExitCode() == exitError && strings.Contains(stdout.String(), "file too large"):
 		return took, memory, c.codeError()
 	case noMemory(stdout.String()) || noMemory(said):
@@ -183,6 +186,9 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 		return took, memory, fmt.Errorf("compile: child process: %w: %s", err, strings.Join(lines[:min(len(lines), 2)], " "))
 	}
 }
+
+// noThreads is how Go's runtime ends if the machine has no more processes. A panic, which can quote a module, begins otherwise.
+var noThreads = regexp.MustCompile(`^runtime: failed to create new OS thread .*\nruntime: may need to increase max user processes`)
 
 // noMemory finds the words of Go's and Rust's runtimes and of the system.
 func noMemory(said string) bool {

@@ -144,11 +144,8 @@ func (c *Cache) Close() error {
 // the child. The module is an engine.Rester.
 func (c *Cache) Compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, error) {
 	code, size, err := c.compile(ctx, wasm, opts)
-	if shortage(err) {
-		return nil, fmt.Errorf("%w: %w", engine.ErrShortage, err)
-	}
 	if err != nil {
-		return nil, err
+		return nil, marked(err)
 	}
 	entry := c.entry(wasm, opts)
 	c.count(c.open, entry, 1)
@@ -159,6 +156,14 @@ func (c *Cache) Compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 func shortage(err error) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	return slices.Contains([]syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN}, errno)
+}
+
+// marked adds engine.ErrShortage to an error that is one.
+func marked(err error) error {
+	if shortage(err) {
+		return fmt.Errorf("%w: %w", engine.ErrShortage, err)
+	}
+	return err
 }
 
 var _ engine.Discarder = (*Cache)(nil)
@@ -187,7 +192,7 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 	case err == nil:
 		c.observe(Event{Result: Hit})
 		return m, size, nil
-	case errors.Is(err, errBroken) && !shortage(err):
+	case errors.Is(err, errBroken):
 		e.Result = Rebuilt
 		if err := c.remove(entry); err != nil {
 			return nil, 0, fmt.Errorf("compile cache: %w", err)

@@ -310,15 +310,26 @@ func (f *full) Load(ctx context.Context, wasm []byte, opts engine.CompileOptions
 // A full disk is no error of a module, and doesn't make its entry count as broken.
 func TestFullDisk(t *testing.T) {
 	c, l := open(t, Options{InProcess: true})
-	number(t, c, 1)
+	resting, err := c.Compile(t.Context(), answering(1), engine.CompileOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resting.Close()
+	resting.(engine.Rester).Rest()
 	disk := &full{c.Storer, &os.PathError{Op: "write", Path: "code", Err: syscall.ENOSPC}}
 	c.Storer = disk
+	if _, err := asked(t, resting); !errors.Is(err, engine.ErrShortage) {
+		t.Errorf("a module that rests: want a shortage, got %v", err)
+	}
 	for n := range byte(2) {
 		if _, err := c.Compile(t.Context(), answering(n), engine.CompileOptions{}); !errors.Is(err, engine.ErrShortage) {
 			t.Errorf("module %d: want a shortage, got %v", n, err)
 		}
 	}
 	disk.err = nil
+	if got, err := asked(t, resting); got != 1 || err != nil {
+		t.Errorf("want 1, got %d, %v", got, err)
+	}
 	number(t, c, 1)
 	if got := l.take(); got != "compiled refused refused hit" {
 		t.Errorf("want the entry kept, got %s", got)

@@ -28,6 +28,14 @@ const sumsFile = "sums"
 // errBroken says that an entry is there but isn't what was stored.
 var errBroken = errors.New("entry is broken")
 
+// broken is the error of an entry that can't be read, unless that is the machine's fault.
+func broken(err error) error {
+	if shortage(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errBroken, err)
+}
+
 // sum is what an entry says of one of its files.
 type sum struct {
 	Name   string // below code/, with slashes
@@ -86,30 +94,34 @@ func (c *Cache) load(ctx context.Context, wasm []byte, opts engine.CompileOption
 	}
 	list, err := sums(filepath.Join(entry, "code"))
 	if err != nil {
-		return nil, 0, fmt.Errorf("%w: %w", errBroken, err)
+		return nil, 0, broken(err)
 	}
 	now, err := json.Marshal(list)
 	if err != nil {
 		return nil, 0, err
 	}
-	if then, err := os.ReadFile(filepath.Join(entry, sumsFile)); err != nil || !bytes.Equal(now, then) {
+	then, err := os.ReadFile(filepath.Join(entry, sumsFile))
+	if err != nil {
+		return nil, 0, broken(err)
+	}
+	if !bytes.Equal(now, then) {
 		return nil, 0, fmt.Errorf("%w: its files aren't what its sums say", errBroken)
 	}
 	at, done, err := c.unpacked(entry)
-	if shortage(err) {
-		return nil, 0, fmt.Errorf("unpack: %w", err)
-	}
 	if err != nil {
-		return nil, 0, fmt.Errorf("%w: %w", errBroken, err)
+		return nil, 0, broken(err)
 	}
 	defer done()
 	own, err := os.ReadFile(filepath.Join(at, moduleFile))
-	if err != nil || wasm != nil && !bytes.Equal(own, wasm) || wasm == nil && c.entry(own, opts) != entry {
+	if err != nil {
+		return nil, 0, broken(err)
+	}
+	if wasm != nil && !bytes.Equal(own, wasm) || wasm == nil && c.entry(own, opts) != entry {
 		return nil, 0, fmt.Errorf("%w: its module isn't there", errBroken)
 	}
 	m, err := c.Load(ctx, own, opts, filepath.Join(at, "code"))
 	if errors.Is(err, engine.ErrCode) {
-		return nil, 0, fmt.Errorf("%w: %w", errBroken, err)
+		return nil, 0, broken(err)
 	}
 	if err != nil {
 		return nil, 0, err

@@ -56,7 +56,7 @@ func (m *module) enter(ctx context.Context) (engine.Module, error) {
 	if m.code == nil {
 		code, err := m.cache.wake(ctx, m)
 		if err != nil {
-			return nil, fmt.Errorf("instantiate: %w: %w", engine.ErrCode, err)
+			return nil, fmt.Errorf("instantiate: %w: %w", engine.ErrCode, marked(err))
 		}
 		m.code = code
 	}

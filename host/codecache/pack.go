@@ -40,7 +40,10 @@ func (c *Cache) pack(entry string) error {
 	}, func(name string) string { return name + packedExt }); err != nil {
 		return err
 	}
-	if err := errors.Join(seal(made), c.remove(entry)); err != nil {
+	if err := seal(made); err != nil {
+		return err
+	}
+	if err := c.remove(entry); err != nil {
 		return err
 	}
 	return os.Rename(made, entry)

@@ -175,7 +175,7 @@ var (
 	// ErrCode is returned by Storer.Load for code that it can't use, and by
 	// Rester.Instantiate.
 	ErrCode = errors.New("stored code can't be used")
-	// ErrShortage is returned by a Compile that may work later, and says nothing about the module.
+	// ErrShortage is returned by a Compile or Instantiate that may work later, and says nothing about the module.
 	ErrShortage = errors.New("the machine is short of disk space, files or processes")
 	// ErrBusy is returned by calls of an instance that is in a call.
 	ErrBusy = errors.New("instance is in a call")
