@@ -20,7 +20,8 @@ import (
 // Any pod can reach the port of a Deployment, and needs no credentials to have requests kept in memory.
 const (
 	maxConnections = 128
-	maxHeaderBytes = 16 << 10
+	maxHeaderBytes = 16 << 10 // net/http allows 4 KiB more
+	maxHeaders     = 100
 	// maxFirstBytes is for the handshake and the first headers. A client's certificate can take 80 times its size in memory.
 	maxFirstBytes = 28 << 10
 )
@@ -55,7 +56,7 @@ type connKey struct{}
 
 // limitRequests has a server with a fairListener bound what each connection takes. No request may have begun.
 func limitRequests(s *http.Server) {
-	s.MaxHeaderBytes = maxHeaderBytes
+	s.MaxHeaderBytes, s.MaxHeaderValueCount = maxHeaderBytes, maxHeaders
 	s.ConnContext = func(ctx context.Context, secure net.Conn) context.Context {
 		c := secure.(*tls.Conn).NetConn().(*fairConn)
 		ctx, c.end = context.WithCancel(ctx) // by itself, the server notices a close only after a request's body

@@ -135,8 +135,7 @@ func TestWatchedLock(t *testing.T) {
 					case "get":
 						_, _, err = lock.Get(t.Context())
 					case "pass":
-						time.Sleep(s.delay)
-						synctest.Wait()
+						synctest.Sleep(s.delay)
 					}
 					if !errors.Is(err, s.err) {
 						t.Fatalf("step %d, %s: got error %v, want %v", i, s.do, err, s.err)
@@ -185,9 +184,8 @@ func TestWatchedLockBegins(t *testing.T) {
 			}
 		}
 		update(10 * time.Second)
-		update(11 * time.Second) // a renewal begins nothing
-		time.Sleep(time.Minute)  // the hold is over
-		synctest.Wait()
+		update(11 * time.Second)    // a renewal begins nothing
+		synctest.Sleep(time.Minute) // the hold is over
 		update(81 * time.Second)
 		if diff := cmp.Diff([]bool{true, false, true}, seen.told); diff != "" {
 			t.Errorf("setLeading calls (-want +got):\n%s", diff)
@@ -232,14 +230,12 @@ func TestWatchedLockUnderElector(t *testing.T) {
 
 		first, stopFirst := start("first")
 		second, stopSecond := start("second")
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if diff := cmp.Diff([][]bool{{true}, nil}, [][]bool{first.told, second.told}); diff != "" {
 			t.Errorf("while the first holds the lease (-want +got):\n%s", diff)
 		}
 		stopFirst()
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if diff := cmp.Diff([][]bool{{true, false}, {true}}, [][]bool{first.told, second.told}); diff != "" {
 			t.Errorf("after the first was stopped (-want +got):\n%s", diff)
 		}

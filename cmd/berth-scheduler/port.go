@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -68,7 +69,11 @@ type firstRequest struct {
 // AuthenticateRequest is called for each request. Only a pipe has this address.
 func (f *firstRequest) AuthenticateRequest(r *http.Request) (*authenticator.Response, bool, error) {
 	if r.RemoteAddr != "pipe" {
-		return f.Request.AuthenticateRequest(r)
+		// A token's review outlives its request and keeps the context, whose logger can hold the client's certificates.
+		bare, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		defer context.AfterFunc(r.Context(), cancel)()
+		return f.Request.AuthenticateRequest(r.WithContext(bare))
 	}
 	server, _ := r.Context().Value(http.ServerContextKey).(*http.Server)
 	f.found(server)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,7 +36,10 @@ func TestServePath(t *testing.T) {
 		t.Fatal(err)
 	}
 	cc := (&config.Config{SecureServing: info}).Complete()
-	cc.Authentication.Authenticator = authenticator.RequestFunc(func(*http.Request) (*authenticator.Response, bool, error) {
+	cc.Authentication.Authenticator = authenticator.RequestFunc(func(r *http.Request) (*authenticator.Response, bool, error) {
+		if r.Context().Value(http.ServerContextKey) != nil {
+			t.Error("want a token reviewed without the values of the request's context")
+		}
 		return &authenticator.Response{User: &user.DefaultInfo{Name: "somebody"}}, true, nil
 	})
 	says := func(text string) http.Handler {
@@ -64,9 +68,19 @@ func TestServePath(t *testing.T) {
 		}
 		client.CloseIdleConnections()
 	}
-	if answer, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}).Get("https://" + listener.Addr().String() + "/" + strings.Repeat("a", maxFirstBytes)); err == nil {
-		if _ = answer.Body.Close(); answer.StatusCode == http.StatusOK {
-			t.Error("want a long request refused")
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	for _, header := range [][]string{{strings.Repeat("a", maxHeaderBytes+5<<10)}, slices.Repeat([]string{"a"}, maxHeaders)} {
+		r, err := http.NewRequest(http.MethodGet, "https://"+listener.Addr().String(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header["A"] = header
+		answer, err := client.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _ = answer.Body.Close(); answer.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
+			t.Errorf("%d headers of %d bytes: want them refused, got %s", len(header), len(header[0]), answer.Status)
 		}
 	}
 }
