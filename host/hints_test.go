@@ -173,8 +173,7 @@ func TestMoves(t *testing.T) {
 		if got, _ := hint(h.world.Logger, hosttest.Pod("p0"), nil, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "other"}}); got != fwk.Queue {
 			t.Error("want another event to move pods at once")
 		}
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if diff := cmp.Diff([]string{fmt.Sprint("default/p", queue.MaxMoved), fmt.Sprint("default/p", queue.MaxMoved+1)}, handle.Activated()); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}

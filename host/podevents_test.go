@@ -109,8 +109,7 @@ func (x *informed) delete(name string, missed bool) {
 
 // settle waits for all events, and forgets their log.
 func (x *informed) settle() (log []string) {
-	time.Sleep(time.Hour)
-	synctest.Wait()
+	synctest.Sleep(time.Hour)
 	if !maps.Equal(x.pods, x.got.known) {
 		x.got.Errorf("want the handler to know the %d newest pods, got %d others", len(x.pods), len(x.got.known))
 	}

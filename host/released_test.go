@@ -7,7 +7,6 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -76,8 +75,7 @@ func TestReleasedWakes(t *testing.T) {
 				f.RunPermitPlugins(t.Context(), state, pod, "n")
 				f.RunReservePluginsUnreserve(t.Context(), state, placed, "n")
 			}
-			time.Sleep(releaseDelay)
-			synctest.Wait()
+			synctest.Sleep(releaseDelay)
 			if got := *q.events.Lock(); !slices.Equal(got, c.want) || l.way.vacated.Load().recent() != (c.want != nil) {
 				t.Errorf("want events about %v that count as vacated room, got %v and %v", c.want, got, l.way.vacated.Load())
 			}

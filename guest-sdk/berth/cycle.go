@@ -40,10 +40,10 @@ type State interface {
 }
 
 // SetState keeps v for the cycle's later points, in place of what was kept
-// before; StateOf finds it. It may be called in PreFilter, PreScore and from Reserve
+// before; [Cycle.State] finds it. It may be called in PreFilter, PreScore and from Reserve
 // to Bind, and where there is state already, in AddPod and RemovePod. In
 // GeneratePlacements it is the group's state, which the points of the group find by
-// StateOf and those of its pods by GroupStateOf; in ScorePlacement it is that of one
+// State and those of its pods by GroupState; in ScorePlacement it is that of one
 // placement. Anywhere else it panics.
 func (c *Cycle) SetState(v State) {
 	switch c.point {
@@ -59,26 +59,40 @@ func (c *Cycle) SetState(v State) {
 	c.handle = c.guest.states.set(c.handle, c.id, c.point == abi.ScorePlacement, v)
 }
 
-// StateOf returns the cycle's state. ok is false if no point of this cycle set one,
+// State returns the cycle's state. ok is false if no point of this cycle set one,
 // as where PreFilter returned Skip: Score is called all the same, unless PreScore
 // returns Skip, too.
 //
-//	counts, ok := berth.StateOf[*counts](c)
+//	counts, ok := c.State[*counts]()
 //
 // State dies with its instance, after a panic or at a limit. The points that could
 // have read it aren't called then; failurePolicy decides. Unreserve and PostBind are
 // called without it: see StateLost. A state of another type than T is a panic.
-func StateOf[T State](c *Cycle) (state T, ok bool) { return stateAs[T](c.guest.states.get(c.handle)) }
+func (c *Cycle) State[T State]() (state T, ok bool) { return stateAs[T](c.guest.states.get(c.handle)) }
 
 // StateLost says, in Unreserve and PostBind, that the cycle had state and lost it
 // with its instance.
 func (c *Cycle) StateLost() bool { return c.lost }
 
-// GroupStateOf is StateOf for the state that GeneratePlacements set for the
+// GroupState is State for the state that GeneratePlacements set for the
 // group of the cycle's pod. It must not be changed.
-func GroupStateOf[T State](c *Cycle) (state T, ok bool) {
+func (c *Cycle) GroupState[T State]() (state T, ok bool) {
 	return stateAs[T](c.guest.states.get(c.group))
 }
+
+// StateOf is [Cycle.State].
+//
+// Deprecated: Use the method. go fix changes the calls.
+//
+//go:fix inline
+func StateOf[T State](c *Cycle) (T, bool) { return c.State[T]() }
+
+// GroupStateOf is [Cycle.GroupState].
+//
+// Deprecated: Use the method. go fix changes the calls.
+//
+//go:fix inline
+func GroupStateOf[T State](c *Cycle) (T, bool) { return c.GroupState[T]() }
 
 func stateAs[T State](v State) (state T, ok bool) {
 	if v == nil {

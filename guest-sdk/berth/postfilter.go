@@ -18,7 +18,7 @@ type PostFilterPlugin interface {
 	// UnschedulableAndUnresolvable none does. Return Skip for a pod that you never help, or
 	// each change of your stored values has it tried again. There is no state if another plugin
 	// or policy rejected the pod before PreFilter, or if PreFilterNode did, so check
-	// StateOf's ok.
+	// the second result of State.
 	PostFilter(c *PostFilterCycle, pod Pod) (*Nomination, *Status)
 }
 

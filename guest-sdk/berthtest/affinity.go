@@ -94,21 +94,21 @@ func (r *record) selector(at uint32, labels map[string]string) {
 		all = append(all, Match(k, "In", labels[k]))
 	}
 	r.u32(at+abi.SelectorKind, abi.SelectorSet)
-	inline(r, at+abi.SelectorRequirements, abi.RequirementSize, all, r.requirement)
+	r.inline(at+abi.SelectorRequirements, abi.RequirementSize, all, r.requirement)
 }
 
 func (r *record) nodeTerm(at uint32, t nodeTerm) {
 	r.flag(at+abi.NodeTermRequired, t.required)
 	r.u32(at+abi.NodeTermWeight, uint32(t.weight))
-	inline(r, at+abi.NodeTermLabels, abi.RequirementSize, t.labels, r.requirement)
+	r.inline(at+abi.NodeTermLabels, abi.RequirementSize, t.labels, r.requirement)
 	var fields [][]string
 	if t.names != nil {
 		fields = append(fields, t.names)
 	}
-	inline(r, at+abi.NodeTermFields, abi.FieldRequirementSize, fields, func(at uint32, names []string) {
+	r.inline(at+abi.NodeTermFields, abi.FieldRequirementSize, fields, func(at uint32, names []string) {
 		r.id(at+abi.FieldRequirementKey, "metadata.name")
 		r.u32(at+abi.FieldRequirementOp, abi.OpIn)
-		inline(r, at+abi.FieldRequirementValues, abi.TextSize, names, r.str)
+		r.inline(at+abi.FieldRequirementValues, abi.TextSize, names, r.str)
 	})
 }
 
@@ -124,9 +124,9 @@ func (p *PodBuilder) affinity(r *record) {
 		}
 		return 1
 	})
-	list(r, abi.PodNodeAffinity, abi.NodeTermSize, terms, r.nodeTerm)
-	list(r, abi.PodPodAffinity, abi.PodTermSize, p.podTerms, func(at uint32, t podTerm) { r.podTerm(at, p, t, 0) })
-	list(r, abi.PodSpread, abi.SpreadSize, p.spread, func(at uint32, s spread) {
+	r.list(abi.PodNodeAffinity, abi.NodeTermSize, terms, r.nodeTerm)
+	r.list(abi.PodPodAffinity, abi.PodTermSize, p.podTerms, func(at uint32, t podTerm) { r.podTerm(at, p, t, 0) })
+	r.list(abi.PodSpread, abi.SpreadSize, p.spread, func(at uint32, s spread) {
 		r.u32(at+abi.SpreadMaxSkew, uint32(s.skew))
 		r.id(at+abi.SpreadTopologyKey, s.topology)
 		r.u32(at+abi.SpreadWhen, s.when)

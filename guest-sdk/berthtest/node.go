@@ -131,12 +131,12 @@ func (n *NodeBuilder) record(reads *abi.Declared) *record {
 	})
 	r.pairs(abi.NodeLabels, n.labels)
 	r.annotations(abi.NodeAnnotations, n.annotations, reads.NodeAnnotations)
-	list(r, abi.NodeTaints, abi.TaintSize, n.taints, func(at uint32, t taint) {
+	r.list(abi.NodeTaints, abi.TaintSize, n.taints, func(at uint32, t taint) {
 		r.id(at+abi.TaintKey, t.key)
 		r.id(at+abi.TaintValue, t.value)
 		r.u32(at+abi.TaintEffect, known("taint effect", effects, t.effect))
 	})
-	list(r, abi.NodeConditions, abi.ConditionSize, n.conditions, func(at uint32, c condition) {
+	r.list(abi.NodeConditions, abi.ConditionSize, n.conditions, func(at uint32, c condition) {
 		r.id(at+abi.ConditionType, c.kind)
 		r.u32(at+abi.ConditionStatus, c.status)
 		r.id(at+abi.ConditionReason, c.reason)
@@ -157,20 +157,20 @@ func (n *NodeBuilder) record(reads *abi.Declared) *record {
 		}
 	}
 	slices.SortFunc(ports, func(a, b port) int { return int(a.host - b.host) })
-	list(r, abi.NodePorts, abi.PortSize, ports, r.port)
-	list(r, abi.NodeImages, abi.NodeImageSize, byID(n.images), func(at uint32, name string) {
+	r.list(abi.NodePorts, abi.PortSize, ports, r.port)
+	r.list(abi.NodeImages, abi.NodeImageSize, byID(n.images), func(at uint32, name string) {
 		r.id(at+abi.NodeImageName, name)
 		r.u32(at+abi.NodeImageNodes, uint32(n.images[name].nodes))
 		r.i64(at+abi.NodeImageBytes, n.images[name].bytes)
 	})
-	list(r, abi.NodePods, abi.NodePodStructSize, n.pods, func(at uint32, p *PodBuilder) { p.onNode(r, at) })
+	r.list(abi.NodePods, abi.NodePodStructSize, n.pods, func(at uint32, p *PodBuilder) { p.onNode(r, at) })
 	names := byID(claims)
 	slices.Sort(names)
-	list(r, abi.NodePVCs, abi.NodePVCSize, names, func(at uint32, name string) {
+	r.list(abi.NodePVCs, abi.NodePVCSize, names, func(at uint32, name string) {
 		r.str(at+abi.NodePVCName, name)
 		r.u32(at+abi.NodePVCCount, claims[name])
 	})
-	list(r, abi.NodeFeatures, abi.FeatureSize, byID(n.features), r.id)
+	r.list(abi.NodeFeatures, abi.FeatureSize, byID(n.features), r.id)
 	type placed struct {
 		podTerm
 		pod   *PodBuilder
@@ -182,7 +182,7 @@ func (n *NodeBuilder) record(reads *abi.Declared) *record {
 			terms = append(terms, placed{t, p, i})
 		}
 	}
-	list(r, abi.NodePodAffinity, abi.PodTermSize, terms, func(at uint32, t placed) { r.podTerm(at, t.pod, t.podTerm, t.place) })
+	r.list(abi.NodePodAffinity, abi.PodTermSize, terms, func(at uint32, t placed) { r.podTerm(at, t.pod, t.podTerm, t.place) })
 	return r
 }
 
@@ -207,7 +207,7 @@ func (n *NodeBuilder) resources(r *record) {
 	}
 	count := int64(len(n.pods))
 	all["pods"] = amounts{count, count}
-	list(r, abi.NodeResources, abi.NodeResourceSize, byID(all), func(at uint32, name string) {
+	r.list(abi.NodeResources, abi.NodeResourceSize, byID(all), func(at uint32, name string) {
 		r.id(at+abi.NodeResourceName, name)
 		r.i64(at+abi.NodeResourceAllocatable, n.allocatable[name])
 		r.i64(at+abi.NodeResourceCapacity, n.capacity[name])

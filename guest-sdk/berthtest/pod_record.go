@@ -45,7 +45,7 @@ func (p *PodBuilder) record(reads *abi.Declared, around []*NodeBuilder) *record 
 	})
 	r.pairs(abi.PodLabels, p.labels)
 	r.annotations(abi.PodAnnotations, p.annotations, reads.PodAnnotations)
-	list(r, abi.PodOwners, abi.OwnerSize, p.owners, func(at uint32, o owner) {
+	r.list(abi.PodOwners, abi.OwnerSize, p.owners, func(at uint32, o owner) {
 		r.id(at+abi.OwnerAPIVersion, o.apiVersion)
 		r.id(at+abi.OwnerKind, o.kind)
 		r.str(at+abi.OwnerName, o.name)
@@ -58,49 +58,49 @@ func (p *PodBuilder) record(reads *abi.Declared, around []*NodeBuilder) *record 
 			all[name] = true
 		}
 	}
-	list(r, abi.PodResources, abi.PodResourceSize, byID(all), func(at uint32, name string) {
+	r.list(abi.PodResources, abi.PodResourceSize, byID(all), func(at uint32, name string) {
 		r.id(at+abi.PodResourceName, name)
 		r.i64(at+abi.PodResourceRequest, p.requests[name])
 		r.i64(at+abi.PodResourceNonZeroRequest, nonZero(p.requests, name))
 		r.i64(at+abi.PodResourceLimit, p.limits[name])
 	})
-	list(r, abi.PodContainers, abi.ContainerStructSize, []string{"main"}, func(at uint32, name string) {
+	r.list(abi.PodContainers, abi.ContainerStructSize, []string{"main"}, func(at uint32, name string) {
 		r.str(at+abi.ContainerName, name)
 		r.id(at+abi.ContainerImage, p.image)
 		r.quantities(at+abi.ContainerRequests, p.requests)
 		r.quantities(at+abi.ContainerLimits, p.limits)
-		inline(r, at+abi.ContainerPorts, abi.PortSize, p.ports, r.port)
+		r.inline(at+abi.ContainerPorts, abi.PortSize, p.ports, r.port)
 	})
 	r.pairs(abi.PodNodeSelector, p.nodeSelector)
 	p.affinity(r)
-	list(r, abi.PodTolerations, abi.TolerationSize, p.tolerations, func(at uint32, t toleration) {
+	r.list(abi.PodTolerations, abi.TolerationSize, p.tolerations, func(at uint32, t toleration) {
 		r.id(at+abi.TolerationKey, t.key)
 		r.u32(at+abi.TolerationOp, known("toleration operator", operators, t.op))
 		r.id(at+abi.TolerationValue, t.value)
 		r.u32(at+abi.TolerationEffect, known("toleration effect", effects, t.effect))
 		r.i64(at+abi.TolerationSeconds, -1)
 	})
-	list(r, abi.PodPorts, abi.PortSize, p.ports, r.port)
-	list(r, abi.PodImages, abi.ImageSize, []string{p.image}, func(at uint32, name string) {
+	r.list(abi.PodPorts, abi.PortSize, p.ports, r.port)
+	r.list(abi.PodImages, abi.ImageSize, []string{p.image}, func(at uint32, name string) {
 		r.id(at+abi.ImageName, name)
 		r.id(at+abi.ImageFull, fullImageName(name))
 	})
-	list(r, abi.PodVolumes, abi.VolumeSize, p.volumes, func(at uint32, v volume) {
+	r.list(abi.PodVolumes, abi.VolumeSize, p.volumes, func(at uint32, v volume) {
 		r.str(at+abi.VolumeName, v.name)
 		r.str(at+abi.VolumeClaim, v.claim)
 		r.id(at+abi.VolumeKind, v.kind)
 		r.id(at+abi.VolumeImage, v.image)
 	})
-	list(r, abi.PodGates, abi.GateSize, p.gates, r.id)
+	r.list(abi.PodGates, abi.GateSize, p.gates, r.id)
 	var groups []string
 	if p.group != "" {
 		groups = append(groups, p.group)
 	}
-	list(r, abi.PodGroup, abi.GroupSize, groups, r.str)
-	list(r, abi.PodCounts, abi.PodCountSize, reads.Counts, func(at uint32, c abi.PodCount) {
+	r.list(abi.PodGroup, abi.GroupSize, groups, r.str)
+	r.list(abi.PodCounts, abi.PodCountSize, reads.Counts, func(at uint32, c abi.PodCount) {
 		domains, pods := p.count(c, around)
 		r.u32(at+abi.PodCountDomains, uint32(domains))
-		inline(r, at+abi.PodCountPods, abi.DomainCountSize, byID(pods), func(at uint32, value string) {
+		r.inline(at+abi.PodCountPods, abi.DomainCountSize, byID(pods), func(at uint32, value string) {
 			r.id(at+abi.DomainCountValue, value)
 			r.u32(at+abi.DomainCountPods, uint32(pods[value]))
 		})
@@ -152,9 +152,9 @@ func (p *PodBuilder) onNode(r *record, at uint32) {
 		flags, labels = flags|abi.NodePodIncomplete, nil
 	}
 	r.u32(at+abi.NodePodFlags, flags)
-	inline(r, at+abi.NodePodLabels, abi.PairSize, byID(labels), func(at uint32, k string) { r.pair(at, k, p.labels[k]) })
+	r.inline(at+abi.NodePodLabels, abi.PairSize, byID(labels), func(at uint32, k string) { r.pair(at, k, p.labels[k]) })
 	r.quantities(at+abi.NodePodRequests, p.requests)
 	r.quantities(at+abi.NodePodLimits, p.limits)
 	notes := only(p.annotations, r.reads.OnNode)
-	inline(r, at+abi.NodePodAnnotations, abi.AnnotationSize, byID(notes), func(at uint32, k string) { r.annotation(at, k, notes[k]) })
+	r.inline(at+abi.NodePodAnnotations, abi.AnnotationSize, byID(notes), func(at uint32, k string) { r.annotation(at, k, notes[k]) })
 }

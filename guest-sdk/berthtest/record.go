@@ -66,7 +66,7 @@ func (r *record) one(index, size uint32, write func(at uint32)) {
 }
 
 // list writes a section that is a list.
-func list[T any](r *record, index, stride uint32, l []T, write func(at uint32, v T)) {
+func (r *record) list[T any](index, stride uint32, l []T, write func(at uint32, v T)) {
 	if r.mask&(1<<index) == 0 {
 		return
 	}
@@ -80,7 +80,7 @@ func list[T any](r *record, index, stride uint32, l []T, write func(at uint32, v
 }
 
 // inline writes a list that the structure at holds.
-func inline[T any](r *record, at, stride uint32, l []T, write func(at uint32, v T)) {
+func (r *record) inline[T any](at, stride uint32, l []T, write func(at uint32, v T)) {
 	first := r.reserve(uint32(len(l)) * stride)
 	r.u32(at, first)
 	r.u32(at+4, uint32(len(l)))
@@ -90,7 +90,7 @@ func inline[T any](r *record, at, stride uint32, l []T, write func(at uint32, v 
 }
 
 func (r *record) ids(at uint32, l []string) {
-	inline(r, at, 4, l, r.id)
+	r.inline(at, 4, l, r.id)
 }
 
 // alloc puts the record into guest memory.
@@ -116,7 +116,7 @@ func byID[V any](m map[string]V) []string {
 }
 
 func (r *record) pairs(index uint32, m map[string]string) {
-	list(r, index, abi.PairSize, byID(m), func(at uint32, k string) { r.pair(at, k, m[k]) })
+	r.list(index, abi.PairSize, byID(m), func(at uint32, k string) { r.pair(at, k, m[k]) })
 }
 
 func (r *record) pair(at uint32, k, v string) {
@@ -129,7 +129,7 @@ func (r *record) annotations(index uint32, m map[string]string, keys []string) {
 	if keys != nil {
 		m = only(m, keys)
 	}
-	list(r, index, abi.AnnotationSize, byID(m), func(at uint32, k string) { r.annotation(at, k, m[k]) })
+	r.list(index, abi.AnnotationSize, byID(m), func(at uint32, k string) { r.annotation(at, k, m[k]) })
 }
 
 func (r *record) annotation(at uint32, k, v string) {
@@ -148,7 +148,7 @@ func only(m map[string]string, keys []string) map[string]string {
 }
 
 func (r *record) quantities(at uint32, m map[string]int64) {
-	inline(r, at, abi.QuantitySize, byID(m), func(at uint32, k string) {
+	r.inline(at, abi.QuantitySize, byID(m), func(at uint32, k string) {
 		r.id(at+abi.QuantityName, k)
 		r.i64(at+abi.QuantityValue, m[k])
 	})

@@ -305,8 +305,8 @@ func newTrap(err error) *Trap {
 		}
 		return t
 	}
-	if i := strings.LastIndex(msg, wasmErrorMark); i >= 0 {
-		msg = msg[i+len(wasmErrorMark):]
+	if _, after, ok := strings.CutLast(msg, wasmErrorMark); ok {
+		msg = after
 	}
 	var ok bool
 	if t.Reason, ok = reasons[msg]; !ok {

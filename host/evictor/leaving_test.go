@@ -6,7 +6,6 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -50,8 +49,7 @@ func TestLeaving(t *testing.T) {
 			if others, _ := l.Of("another", v.Pod.Namespace, 1); len(others) > 0 {
 				t.Errorf("%s: want none for another policy, got %v", name, others)
 			}
-			time.Sleep(watchLag)
-			synctest.Wait()
+			synctest.Sleep(watchLag)
 			if want := min(test.begun-len(test.ends), 1); len(l.by) != want {
 				t.Errorf("%s: want %d pods known in the end, got %v", name, want, l.by)
 			}

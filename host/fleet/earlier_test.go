@@ -48,8 +48,7 @@ func preBinding(t *testing.T) (m *Manager, v *run.Version, after func(d time.Dur
 	cs.Reserved.Store(true)
 	return m, v, func(d time.Duration, cancelled, stopped bool) {
 		t.Helper()
-		time.Sleep(d)
-		synctest.Wait()
+		synctest.Sleep(d)
 		asks := world.Asking{World: v.World, Client: &v.Client}
 		if err := asks.CarryOut(&guest.Result{Intents: []guest.Intent{{Kind: abi.IntentEvict}}}); (err != nil) != stopped || handle.cancelled.Load() != cancelled {
 			t.Errorf("want cancelled %t and stopped %t, got %t and %v", cancelled, stopped, handle.cancelled.Load(), err)

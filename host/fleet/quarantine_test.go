@@ -74,8 +74,7 @@ func (r *messages) status(v *run.Version) store.Status {
 
 // after is the last message after some time, and how many there were.
 func (r *messages) after(d time.Duration) (last string, count int) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.list[len(r.list)-1], len(r.list)

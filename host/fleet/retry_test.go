@@ -45,8 +45,7 @@ func TestRetry(t *testing.T) {
 		loaded(source.ErrUnread)
 		m.policies.Lock().loading["p"] = &source.Document{Key: "p"}
 		m.policies.Unlock()
-		time.Sleep(lastReload)
-		synctest.Wait()
+		synctest.Sleep(lastReload)
 		if n := m.queue.Len(); n > 0 {
 			t.Errorf("want the older document left alone, got %d to load", n)
 		}

@@ -50,8 +50,7 @@ func TestWaitingSaid(t *testing.T) {
 						c.play(h, pod)
 					}
 				}
-				time.Sleep(c.after)
-				synctest.Wait()
+				synctest.Sleep(c.after)
 				events := h.handle.Events()
 				if c.want != nil {
 					if diff := cmp.Diff(c.want, events); diff != "" {

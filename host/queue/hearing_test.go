@@ -132,8 +132,7 @@ func TestHearing(t *testing.T) {
 				}
 				go h.desk.Waker.Run(t.Context())
 				c.do(h, v)
-				time.Sleep(time.Minute)
-				synctest.Wait()
+				synctest.Sleep(time.Minute)
 				if diff := cmp.Diff(c.want, w.calls); diff != "" {
 					t.Errorf("-want +got\n%s", diff)
 				}
@@ -233,8 +232,7 @@ func TestBackAsItWas(t *testing.T) {
 				}
 				h.desk.Rejections.Add(hosttest.Pod("between"), h.cycles.Active.Load().Entries[0])
 			}
-			time.Sleep(time.Minute)
-			synctest.Wait()
+			synctest.Sleep(time.Minute)
 			if diff := cmp.Diff(c.want, w.calls); diff != "" {
 				t.Errorf("%s: -want +got\n%s", name, diff)
 			}
@@ -263,8 +261,7 @@ func TestTryAgain(t *testing.T) {
 		h.desk.Rejections.Gate(hosttest.Pod("new"), &run.Entry{Name: "p"})
 		h.desk.TryAgain("p", append(pods, hosttest.Pod("new")))
 		go h.desk.Waker.Run(t.Context())
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if diff := cmp.Diff([]string{"0s [a new]", "1s [b c large]"}, w.calls); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}
@@ -282,8 +279,7 @@ func TestTurnKeepsBackoff(t *testing.T) {
 		h.desk.Rejections.Add(pod, &run.Entry{Name: "p"})
 		h.desk.Waker.wakeInTurn("p", []*v1.Pod{pod})
 		go h.desk.Waker.Run(t.Context())
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if diff := cmp.Diff([]string{"1s [large]"}, w.calls); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}

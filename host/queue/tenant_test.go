@@ -36,8 +36,7 @@ func TestTurnsOfNamespaces(t *testing.T) {
 		go h.desk.Waker.Run(t.Context())
 		h.desk.Waker.wakeInTurn("p", pods)
 		h.desk.Rejections.Drop(pods[1].UID)
-		time.Sleep(3 * time.Second / EarlySecond)
-		synctest.Wait()
+		synctest.Sleep(3 * time.Second / EarlySecond)
 		if got, want := sets.New(handle.Activated()...), sets.New("evil/0", "default/victim", "evil/2"); !got.Equal(want) {
 			t.Errorf("want %v woken, got %v", sets.List(want), sets.List(got))
 		}
@@ -59,8 +58,7 @@ func TestTurnsOfPolicies(t *testing.T) {
 		go h.desk.Waker.Run(t.Context())
 		h.desk.Waker.wakeInTurn("evil", append(pods, victim))
 		h.desk.Waker.wakeInTurn("honest", []*v1.Pod{victim})
-		time.Sleep(2 * time.Second / EarlySecond)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second / EarlySecond)
 		if got, want := sets.New(handle.Activated()...), sets.New("default/0", "default/victim"); !got.Equal(want) {
 			t.Errorf("want %v woken, got %v", sets.List(want), sets.List(got))
 		}
@@ -241,8 +239,7 @@ func TestMissedHearings(t *testing.T) {
 			}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			time.Sleep(HearingMost + 2*missedDelay)
-			synctest.Wait()
+			synctest.Sleep(HearingMost + 2*missedDelay)
 			runtime.ReadMemStats(&after)
 			if bytes = after.TotalAlloc - before.TotalAlloc; len(h.desk.Waker.Agenda.lines["p"].has) != len(pods) {
 				t.Errorf("want all pods in line, got %d", len(h.desk.Waker.Agenda.lines["p"].has))

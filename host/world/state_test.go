@@ -122,16 +122,14 @@ func TestStateExpires(t *testing.T) {
 		put("never", 0)
 		time.Sleep(1500 * time.Millisecond)
 		put("again", 4*time.Second)
-		time.Sleep(20 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(20 * time.Second)
 		want := []time.Duration{time.Second, 5500 * time.Millisecond, 10 * time.Second}
 		if diff := cmp.Diff(want, told); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}
 		put("dropped", time.Second)
 		s.Drop("p")
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		if len(told) != len(want) {
 			t.Error("want nothing told of a policy that is gone")
 		}

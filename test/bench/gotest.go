@@ -263,8 +263,8 @@ func (b Benchmarks) read(r io.Reader) error {
 		}
 		found = true
 		name := string(result.Name.Full())
-		if i := strings.LastIndexByte(name, '-'); i > 0 && strings.Trim(name[i+1:], "0123456789") == "" {
-			name = name[:i]
+		if before, cores, ok := strings.CutLast(name, "-"); ok && strings.Trim(cores, "0123456789") == "" {
+			name = before
 		}
 		if b[name] == nil {
 			b[name] = map[string][]float64{}
