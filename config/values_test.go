@@ -5,6 +5,7 @@ package config
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -92,9 +93,7 @@ func schemaOf(t *testing.T, v value) schema {
 	default:
 		t.Errorf("%s: got a default of type %T", v.path, v.standard)
 	}
-	for word, limit := range narrower[v.path] {
-		s[word] = limit
-	}
+	maps.Copy(s, narrower[v.path])
 	return s
 }
 

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -111,7 +110,7 @@ func (n soundVolumes) GetPods() (pods []fwk.PodInfo) {
 		}
 	}
 	for namespace, all := range namespaces {
-		pods = append(pods, &framework.PodInfo{Pod: &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: v1.PodSpec{Volumes: all.volumes()}}})
+		pods = append(pods, &framework.PodInfo{Pod: &v1.Pod{Namespace: namespace, Spec: v1.PodSpec{Volumes: all.volumes()}}})
 	}
 	return pods
 }

@@ -14,7 +14,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/klog/v2"
@@ -36,7 +35,7 @@ func attachLimits(t testing.TB, limit int32, claims int) *tolerantLimits {
 	core, nodes := f.Core().V1(), f.Storage().V1().CSINodes()
 	err := nodes.Informer().GetStore().Add(st.MakeCSINode().Name("n").Driver(storagev1.CSINodeDriver{Name: "d", Allocatable: &storagev1.VolumeNodeResources{Count: &limit}}).Obj())
 	for i := range 2 * claims {
-		volume := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(i)}}
+		volume := &v1.PersistentVolume{Name: fmt.Sprint(i)}
 		volume.Spec.CSI = &v1.CSIPersistentVolumeSource{Driver: "d", VolumeHandle: volume.Name}
 		claim := st.MakePersistentVolumeClaim().Namespace(fmt.Sprint(i % 2)).Name(fmt.Sprint(i / 2)).VolumeName(volume.Name).Obj()
 		volume.Spec.ClaimRef = &v1.ObjectReference{Namespace: claim.Namespace, Name: claim.Name}
@@ -140,7 +139,7 @@ func BenchmarkAttachLimits(b *testing.B) {
 	ours := attachLimits(b, 39, 31)
 	pods := make([]*v1.Pod, 31)
 	for i := range pods {
-		pods[i] = st.MakePod().Namespace(fmt.Sprint(i % 2)).UID(fmt.Sprint(i)).PVC(fmt.Sprint(i)).Volume(v1.Volume{VolumeSource: v1.VolumeSource{Projected: &v1.ProjectedVolumeSource{}}}).Obj()
+		pods[i] = st.MakePod().Namespace(fmt.Sprint(i % 2)).UID(fmt.Sprint(i)).PVC(fmt.Sprint(i)).Volume(v1.Volume{Projected: &v1.ProjectedVolumeSource{}}).Obj()
 	}
 	ni := nodeWithPods(pods[1:]...)
 	for name, p := range map[string]fwk.FilterPlugin{"stock": ours.CSILimits, "berth": ours} {

@@ -86,8 +86,8 @@ func askBind(cs *run.CycleState, i int) (patch *world.Patch, _ *fwk.Status) {
 // bindPod binds a pod, which the API server does at most once.
 func (b *Berth) bindPod(ctx context.Context, pod *v1.Pod, node string, patch *world.Patch) error {
 	binding := &v1.Binding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
-		Target:     v1.ObjectReference{Kind: "Node", Name: node},
+		Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID,
+		Target: v1.ObjectReference{Kind: "Node", Name: node},
 	}
 	for key, value := range patch.Annotations {
 		metav1.SetMetaDataAnnotation(&binding.ObjectMeta, key, *value) // no action bind has a null

@@ -7,7 +7,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -71,8 +70,8 @@ func (q *boundedQueue) enter(c *churn, logger klog.Logger, group *schedulingv1be
 		q.SchedulingQueue.AddPodGroup(logger, group)
 		q.way.places.entering.Store(nil)
 		q.desk.ActivateEach([]*v1.Pod{{ // the queue finds a group through any member
-			ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace},
-			Spec:       v1.PodSpec{SchedulingGroup: &v1.PodSchedulingGroup{PodGroupName: &key.Name}},
+			Namespace: key.Namespace,
+			Spec:      v1.PodSpec{SchedulingGroup: &v1.PodSchedulingGroup{PodGroupName: &key.Name}},
 		}})
 		c.charge(key.Namespace, pods*(pods+1)/2, begun, time.Since(begun)) // as many, if its profile doesn't have our gate
 	}

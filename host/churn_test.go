@@ -13,7 +13,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
@@ -63,7 +62,7 @@ func (h handlers) deleteGroup(group *schedulingv1beta1.PodGroup) {
 }
 
 func groupWithPods(namespace string, size int) (*schedulingv1beta1.PodGroup, []*v1.Pod) {
-	group, pods := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "g"}}, make([]*v1.Pod, size)
+	group, pods := &schedulingv1beta1.PodGroup{Namespace: namespace, Name: "g"}, make([]*v1.Pod, size)
 	for i := range pods {
 		p := hosttest.Pod(fmt.Sprint("p", i))
 		p.Namespace, p.UID = namespace, types.UID(fmt.Sprint(namespace, i))

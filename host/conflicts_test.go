@@ -80,7 +80,7 @@ func TestSameConflicts(t *testing.T) {
 // The pod doesn't count as large. kube-scheduler's plugin needs more than a quarter of an hour for this node.
 func TestLongMonitor(t *testing.T) {
 	with := func(n int, monitor string) *v1.Pod {
-		v := v1.Volume{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{CephMonitors: []string{monitor}}}}
+		v := v1.Volume{RBD: &v1.RBDVolumeSource{CephMonitors: []string{monitor}}}
 		return &v1.Pod{Spec: v1.PodSpec{Volumes: slices.Repeat([]v1.Volume{v}, n)}}
 	}
 	h, _, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", abi.Filter)))

@@ -8,7 +8,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
@@ -48,7 +47,7 @@ func TestGatingMemberLeaves(t *testing.T) {
 			q := boundQueue(h, upstreamQueue(t.Context(), t, b, &QueueSort{host: h}))
 			h.world.Handle = waking{knowing(), q}
 			go h.desk.Waker.Run(t.Context())
-			q.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}})
+			q.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{Namespace: "default", Name: "g"})
 			gated, other := inGroup("gated", "g"), inGroup("other", "g")
 			gated.Labels = map[string]string{"gated": "true"}
 			for _, pod := range []*v1.Pod{gated, other} {

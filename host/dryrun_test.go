@@ -14,7 +14,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
@@ -60,7 +59,7 @@ type oneNode struct{ fwk.NodeInfoLister }
 
 func (oneNode) Get(string) (fwk.NodeInfo, error) {
 	ni := framework.NewNodeInfo()
-	ni.SetNode(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}})
+	ni.SetNode(&v1.Node{Name: "n1"})
 	return ni, nil
 }
 
@@ -89,7 +88,7 @@ func TestDryRunsBounded(t *testing.T) {
 	}
 	statuses := framework.NewDefaultNodeToStatus()
 	statuses.Set("n1", fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "told"))
-	q := &postFilter{room: room{Berth: &Berth{handle: parallelHandle{}}, ctx: t.Context(), cs: &run.CycleState{Cycle: &run.Cycle{Scene: world.Scene{Statuses: statuses}}}}, nodes: oneNode{}}
+	q := &postFilter{Berth: &Berth{handle: parallelHandle{}}, ctx: t.Context(), cs: &run.CycleState{Cycle: &run.Cycle{Statuses: statuses}}, nodes: oneNode{}}
 	later, before := time.Now().Add(time.Minute), time.Now().Add(-time.Second)
 	if answers, err := q.dryRuns(questions(abi.MaxDryRuns), later); err != nil || len(answers) != abi.MaxDryRuns {
 		t.Errorf("want %d questions answered, got %d, %v", abi.MaxDryRuns, len(answers), err)
@@ -116,7 +115,7 @@ func fullNodes(nodes, podsEach int) (*hosttest.Handle, fwk.NodeToStatusReader) {
 	statuses := framework.NewDefaultNodeToStatus()
 	for i := range nodes {
 		name := fmt.Sprint("n", i)
-		list = append(list, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		list = append(list, &v1.Node{Name: name})
 		statuses.Set(name, fwk.NewStatus(fwk.Unschedulable, "full"))
 		for j := range podsEach {
 			p := hosttest.Pod(fmt.Sprint(name, "-", j))
@@ -276,10 +275,10 @@ func TestDryRunsGoOn(t *testing.T) {
 	for putsBack, points := range map[bool][]abi.Point{true: {abi.RemovePod, abi.AddPod}, false: {abi.RemovePod}} {
 		handle, statuses := fullNodes(2, 8)
 		nodes, _ := handle.Snapshot.List()
-		cycle := &run.Cycle{Scene: world.Scene{Statuses: statuses}, Policies: []*run.CyclePolicy{{Version: runtest.Version(t, "p", "", points...)}}}
+		cycle := &run.Cycle{Statuses: statuses, Policies: []*run.CyclePolicy{{Version: runtest.Version(t, "p", "", points...)}}}
 		added, r := 0, rand.New(rand.NewPCG(1, 2))
 		q := &postFilter{
-			room:  room{Berth: &Berth{handle: noting{onePod{handle}, &added}}, ctx: t.Context(), cs: &run.CycleState{Cycle: cycle}},
+			Berth: &Berth{handle: noting{onePod{handle}, &added}}, ctx: t.Context(), cs: &run.CycleState{Cycle: cycle},
 			state: framework.NewCycleState(), nodes: handle.Snapshot,
 		}
 		q.state.Write("gone", gone{sets.New[string]()})
@@ -367,7 +366,7 @@ func TestPlacesOfVictims(t *testing.T) {
 	handle, statuses := fullNodes(1, 2)
 	node, _ := handle.Snapshot.Get("n0")
 	q := &postFilter{
-		room:  room{Berth: &Berth{}, ctx: t.Context(), cs: &run.CycleState{Cycle: &run.Cycle{Scene: world.Scene{Statuses: statuses}}}},
+		Berth: &Berth{}, ctx: t.Context(), cs: &run.CycleState{Cycle: &run.Cycle{Statuses: statuses}},
 		state: framework.NewCycleState(), nodes: handle.Snapshot,
 	}
 	var remove []any

@@ -75,10 +75,8 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 	if len(list) == 0 {
 		return nil, refusal{}, nil
 	}
-	for _, pod := range p.Pods {
-		if neverPreempts(pod) {
-			return nil, refusal{why: "evict: want no victims for a pod with preemptionPolicy Never"}, nil
-		}
+	if slices.ContainsFunc(p.Pods, neverPreempts) {
+		return nil, refusal{why: "evict: want no victims for a pod with preemptionPolicy Never"}, nil
 	}
 	for _, v := range list {
 		if n := corev1.PodPriority(v.Pod); n >= p.Priority && (!asked[v.Pod.UID].reclaim || n >= scheduling.SystemCriticalPriority) {

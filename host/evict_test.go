@@ -45,7 +45,7 @@ func TestVictims(t *testing.T) {
 	for i := range abi.MaxVictims + 1 {
 		add(fmt.Sprint("many", i), 0)
 	}
-	nodes := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}}).NodeInfos()
+	nodes := internalcache.NewSnapshot(pods, []*v1.Node{{Name: "n0"}}).NodeInfos()
 	intent := func(kind, node string, uids ...string) guest.Intent {
 		var list []any
 		for _, uid := range uids {
@@ -109,8 +109,8 @@ func TestEarlierVictim(t *testing.T) {
 		}}
 		h.evictor.Close() // it only takes notes then
 		h.evictor.Start(&evictor.Preemption{Handle: noFactory{}, Pods: []*v1.Pod{pod}, Reclaims: reclaims})
-		nodes := internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}}).NodeInfos()
-		q := &postFilter{room: room{Berth: b}, pod: pod, nodes: nodes}
+		nodes := internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{Name: "n0"}}).NodeInfos()
+		q := &postFilter{Berth: b, pod: pod, nodes: nodes}
 		if got := q.remaining(framework.NewNodeToStatus(nil, fwk.NewStatus(fwk.Unschedulable))); got != want {
 			t.Errorf("reclaims %t: want %d victims to wait for, got %d", reclaims, want, got)
 		}
@@ -121,8 +121,8 @@ func TestEarlierVictim(t *testing.T) {
 func TestUncheckedVictims(t *testing.T) {
 	victim := hosttest.Pod("victim")
 	victim.Spec.NodeName = "n0"
-	nodes := internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}}).NodeInfos()
-	budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: victim.Namespace, Name: "b"}}
+	nodes := internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{Name: "n0"}}).NodeInfos()
+	budget := &policyv1.PodDisruptionBudget{Namespace: victim.Namespace, Name: "b"}
 	budget.Spec.Selector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
 		{Key: "k", Operator: metav1.LabelSelectorOpIn, Values: make([]string, evictor.MaxComparisons)},
 	}}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -46,7 +45,7 @@ func inOneRound(q *boundedQueue, send func()) {
 
 // from sends an event about an object.
 func (s *sifted) from(namespace, name string) {
-	s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, claimAdded, nil, &v1.Node{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}, nil)
+	s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, claimAdded, nil, &v1.Node{Namespace: namespace, Name: name}, nil)
 }
 
 // slowLock makes each turn of the sieve take a millisecond, and counts them.
@@ -177,7 +176,7 @@ func TestChecksOfPile(t *testing.T) {
 	s.reject(s.pop(), "C")
 	s.rejectAll("A")
 	send := func(event fwk.ClusterEvent, about, concerns string) {
-		s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, event, nil, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: about}}, func(pod *v1.Pod) bool { return pod.Name == concerns })
+		s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, event, nil, &v1.Node{Name: about}, func(pod *v1.Pod) bool { return pod.Name == concerns })
 	}
 	inOneRound(s.SchedulingQueue.(*boundedQueue), func() {
 		send(claimAdded, "helps", "p0")
@@ -235,7 +234,7 @@ func TestRejectedWithinPile(t *testing.T) {
 			x.host.world.Handle = waking{knowing(q.PodsInActiveQ()...), q}
 			go x.host.desk.Waker.Run(t.Context())
 			node := func(version, open string) *v1.Node {
-				return &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", ResourceVersion: version, Labels: map[string]string{"open": open}}}
+				return &v1.Node{Name: "n", ResourceVersion: version, Labels: map[string]string{"open": open}}
 			}
 			labelled := fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.UpdateNodeLabel}
 			inOneRound(q, func() {

@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/klog/v2"
@@ -116,7 +115,7 @@ func TestFlushOfGatedPods(t *testing.T) {
 		inBubble(t, name, func(t *testing.T) {
 			s := newSifted(t, name == "Berth", flushBackoff)
 			s.gates = func(*v1.Pod) bool { return true }
-			s.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}})
+			s.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{Namespace: "default", Name: "g"})
 			s.add(pods, func(i int, pod *v1.Pod) {
 				if pod.Namespace = "default"; i < 3 {
 					pod.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 
@@ -170,7 +169,7 @@ func TestMoves(t *testing.T) {
 				t.Fatalf("pod %d: want it moved %t, got %v, %v", i, at, got, err)
 			}
 		}
-		if got, _ := hint(h.world.Logger, hosttest.Pod("p0"), nil, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "other"}}); got != fwk.Queue {
+		if got, _ := hint(h.world.Logger, hosttest.Pod("p0"), nil, &v1.Node{Name: "other"}); got != fwk.Queue {
 			t.Error("want another event to move pods at once")
 		}
 		synctest.Sleep(time.Minute)

@@ -74,12 +74,12 @@ func TestDeadlineOfLargePods(t *testing.T) {
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "uuuuub")
-			claims := slices.Repeat([]v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{}}}}, fewClaims+1)
+			claims := slices.Repeat([]v1.Volume{{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{}}}, fewClaims+1)
 			l.pods[4].Spec.Volumes, l.pods[5].Spec.Volumes = claims, claims[1:]
-			l.pods[3].Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{Cinder: &v1.CinderVolumeSource{VolumeID: strings.Repeat("x", run.HeavyText)}}}}
+			l.pods[3].Spec.Volumes = []v1.Volume{{Cinder: &v1.CinderVolumeSource{VolumeID: strings.Repeat("x", run.HeavyText)}}}
 			l.pods[2].Spec.ResourceClaims = make([]v1.PodResourceClaim, run.HeavyEntries+1)
 			enlarge(l.pods[0])
-			l.pods[1].Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{CephMonitors: make([]string, run.HeavyEntries+1)}}}}
+			l.pods[1].Spec.Volumes = []v1.Volume{{RBD: &v1.RBDVolumeSource{CephMonitors: make([]string, run.HeavyEntries+1)}}}
 			f := &wrapped{Framework: crawling{}, cycles: l.way.cycles, way: l.way}
 			for range l.pods {
 				pod, begun := l.next().Pod, time.Now()

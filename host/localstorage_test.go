@@ -41,15 +41,15 @@ func randomStorage(r *rand.Rand) []runtime.Object {
 		return v1.NodeSelectorTerm{MatchExpressions: needs}
 	}
 	objects := []runtime.Object{
-		&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "lvm"}, Spec: storagev1.CSIDriverSpec{StorageCapacity: new(true)}},
-		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "disk"}, Provisioner: "lvm", VolumeBindingMode: new(storagev1.VolumeBindingWaitForFirstConsumer)},
+		&storagev1.CSIDriver{Name: "lvm", Spec: storagev1.CSIDriverSpec{StorageCapacity: new(true)}},
+		&storagev1.StorageClass{Name: "disk", Provisioner: "lvm", VolumeBindingMode: new(storagev1.VolumeBindingWaitForFirstConsumer)},
 	}
 	for i, name := range []string{"a", "b"} {
 		objects = append(objects, st.MakePersistentVolumeClaim().Namespace("team").Name(name).StorageClassName(new("disk")).Resources(v1.VolumeResourceRequirements{Requests: size(20 + 40*i)}).Obj())
 	}
 	for i, bytes := range r.Perm(storageNodes) { // all differ, so the choice among volumes is clear
 		host, other, zone := fmt.Sprint(i), fmt.Sprint(r.IntN(storageNodes)), fmt.Sprint(i%3)
-		v := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: host, ResourceVersion: "1"}, Status: v1.PersistentVolumeStatus{Phase: v1.VolumeAvailable}}
+		v := &v1.PersistentVolume{Name: host, ResourceVersion: "1", Status: v1.PersistentVolumeStatus{Phase: v1.VolumeAvailable}}
 		v.Spec = v1.PersistentVolumeSpec{StorageClassName: "disk", Capacity: size(bytes), NodeAffinity: &v1.VolumeNodeAffinity{Required: &v1.NodeSelector{}}}
 		terms, topology := []v1.NodeSelectorTerm{term(in("zone", zone), in("host", host))}, &metav1.LabelSelector{MatchLabels: map[string]string{"zone": zone, "host": host}}
 		switch r.IntN(400) {
@@ -70,7 +70,7 @@ func randomStorage(r *rand.Rand) []runtime.Object {
 			v.Spec.ClaimRef = &v1.ObjectReference{Namespace: "team", Name: host}
 		}
 		objects = append(objects, v, &storagev1.CSIStorageCapacity{
-			ObjectMeta: metav1.ObjectMeta{Name: host}, StorageClassName: "disk", NodeTopology: topology, Capacity: resource.NewQuantity(r.Int64N(storageNodes), resource.DecimalSI),
+			Name: host, StorageClassName: "disk", NodeTopology: topology, Capacity: resource.NewQuantity(r.Int64N(storageNodes), resource.DecimalSI),
 		})
 	}
 	return objects

@@ -208,9 +208,9 @@ func TestMakingShareOfBudgets(t *testing.T) {
 		pod.Spec.Priority, victim.Spec.NodeName = new(int32(1)), "n0"
 		handle := &hosttest.Handle{
 			Factory:  informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0),
-			Snapshot: internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}}),
+			Snapshot: internalcache.NewSnapshot([]*v1.Pod{victim}, []*v1.Node{{Name: "n0"}}),
 		}
-		budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: "b"}}
+		budget := &policyv1.PodDisruptionBudget{Namespace: pod.Namespace, Name: "b"}
 		budget.Spec.Selector = &metav1.LabelSelector{}
 		if err := handle.Factory.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {
 			t.Fatal(err)
@@ -273,7 +273,7 @@ func TestProtectedDecoy(t *testing.T) {
 		x.host.options.Evict = func([]*v1.Pod) {}
 		handle := knowing()
 		for _, namespace := range []string{"evil", "worse", "third", "fourth"} {
-			budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "b"}}
+			budget := &policyv1.PodDisruptionBudget{Namespace: namespace, Name: "b"}
 			budget.Spec.Selector = &metav1.LabelSelector{}
 			if err := handle.Factory.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {
 				t.Fatal(err)
@@ -285,7 +285,7 @@ func TestProtectedDecoy(t *testing.T) {
 		for i, namespace := range c.namespaces {
 			p := hosttest.Pod(fmt.Sprint("p", i))
 			p.Namespace, p.Spec.NodeName, p.Spec.Priority = namespace, fmt.Sprint("n", i), new(int32(i))
-			pods, nodes = append(pods, p), append(nodes, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: p.Spec.NodeName}})
+			pods, nodes = append(pods, p), append(nodes, &v1.Node{Name: p.Spec.NodeName})
 			statuses.Set(p.Spec.NodeName, fwk.NewStatus(fwk.Unschedulable, "full"))
 		}
 		handle.Snapshot = internalcache.NewSnapshot(pods, nodes)

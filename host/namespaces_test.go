@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -33,7 +32,7 @@ func TestSignByNamespace(t *testing.T) {
 			known := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{})
 			h.cycles.Active.Load().Namespaces = corelisters.NewNamespaceLister(known)
 			sign := func(namespace string) any {
-				if err := known.Add(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}); err != nil {
+				if err := known.Add(&v1.Namespace{Name: namespace}); err != nil {
 					t.Fatal(err)
 				}
 				pod := hosttest.Pod("p")
@@ -69,7 +68,7 @@ func TestRelabelListsOnce(t *testing.T) {
 	for key, want := range map[string]int{"tier": 1, "unread": 0} {
 		handle := &listCounter{Handle: knowing()}
 		h.world.Handle = handle
-		h.namespaceChanged(&v1.Namespace{}, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{key: "prod"}}})
+		h.namespaceChanged(&v1.Namespace{}, &v1.Namespace{Labels: map[string]string{key: "prod"}})
 		if handle.lists != want {
 			t.Errorf("label %s: want %d lists, got %d", key, want, handle.lists)
 		}

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -62,7 +61,7 @@ func (s sharedNominees) stubs(node string) (stubs []*v1.Pod) {
 	refs := s.byNode.MapIndex(reflect.ValueOf(node))
 	for i := 0; refs.IsValid() && i < refs.Len(); i++ {
 		text := func(field string) string { return refs.Index(i).FieldByName(field).String() }
-		stubs = append(stubs, &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: text("namespace"), Name: text("name"), UID: types.UID(text("uid"))}})
+		stubs = append(stubs, &v1.Pod{Namespace: text("namespace"), Name: text("name"), UID: types.UID(text("uid"))})
 	}
 	return stubs
 }

@@ -62,11 +62,11 @@ var podEntries = map[string]func(p *v1.Pod, name string){
 		c.Ports = append(c.Ports, v1.ContainerPort{HostPort: int32(1 + len(c.Ports))})
 	},
 	"volumes": func(p *v1.Pod, name string) {
-		p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: name, VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: name}}})
+		p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: name, PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: name}})
 	},
 	"attributes": func(p *v1.Pod, name string) {
 		if p.Spec.Volumes == nil {
-			p.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{CSI: &v1.CSIVolumeSource{VolumeAttributes: map[string]string{}}}}}
+			p.Spec.Volumes = []v1.Volume{{CSI: &v1.CSIVolumeSource{VolumeAttributes: map[string]string{}}}}
 		}
 		p.Spec.Volumes[0].CSI.VolumeAttributes[name] = ""
 	},

@@ -15,7 +15,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
@@ -259,7 +258,7 @@ func newGatehouse(t *testing.T, policy, other func(*v1.Pod) bool, helps func() b
 	h.world.Handle = waking{handle, g.inner}
 	g.boundedQueue = eventsHave(boundQueue(h, g.inner.SchedulingQueue), time.Hour)
 	g.SchedulingQueue = g.inner
-	g.inner.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "group"}})
+	g.inner.AddPodGroup(klog.Background(), &schedulingv1beta1.PodGroup{Namespace: "default", Name: "group"})
 	return g
 }
 

@@ -84,7 +84,7 @@ func (x *informed) put(name string, changes ...func(*v1.Pod)) {
 	x.serial++
 	namespace, own, _ := strings.Cut(name, "/")
 	old := x.pods[name]
-	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: own, UID: types.UID(strconv.Itoa(x.serial))}}
+	pod := &v1.Pod{Namespace: namespace, Name: own, UID: types.UID(strconv.Itoa(x.serial))}
 	if old != nil {
 		pod = old.DeepCopy()
 	}
@@ -280,7 +280,7 @@ func TestPodEventsOfScheduler(t *testing.T) {
 	h, _, _ := testHost()
 	Wrap(h, s)
 	first := fieldOf(reflect.ValueOf(s), "registeredHandlers").Index(0).Elem()
-	valueOf[*podEvents](fieldOf(first, "handler")).OnAdd(&v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", UID: "p"}, Spec: v1.PodSpec{NodeName: "n"}}, true)
+	valueOf[*podEvents](fieldOf(first, "handler")).OnAdd(&v1.Pod{Name: "p", UID: "p", Spec: v1.PodSpec{NodeName: "n"}}, true)
 	if n, err := s.Cache.PodCount(); n != 1 || err != nil {
 		t.Errorf("want the pod in the scheduler's cache, got %d pods, %v", n, err)
 	}

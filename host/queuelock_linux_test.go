@@ -136,9 +136,8 @@ var podFields = []func(p *v1.Pod, n int){
 	},
 	func(p *v1.Pod, n int) {
 		for key := range manyLabels(n) {
-			p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: key, VolumeSource: v1.VolumeSource{
-				PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: strings.Repeat("c", 1<<20/n) + key},
-			}})
+			p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: key,
+				PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: strings.Repeat("c", 1<<20/n) + key}})
 		}
 	},
 }

@@ -21,7 +21,7 @@ import (
 
 func queued(pod *v1.Pod, priority int32, at time.Time) *framework.QueuedPodInfo {
 	pod.Spec.Priority = &priority
-	return &framework.QueuedPodInfo{PodInfo: &framework.PodInfo{Pod: pod}, QueueingParams: framework.QueueingParams{Timestamp: at}}
+	return &framework.QueuedPodInfo{PodInfo: &framework.PodInfo{Pod: pod}, Timestamp: at}
 }
 
 // Without keys the order is that of PrioritySort; keys come first.

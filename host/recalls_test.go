@@ -15,7 +15,7 @@ import (
 func TestRecallByClaim(t *testing.T) {
 	var r recalls
 	wait := func(name string, claims ...types.UID) *recallable {
-		w := &recallable{premises: premises{claims: sets.New(claims...)}, pod: hosttest.Pod(name), handle: &hosttest.Handle{}}
+		w := &recallable{claims: sets.New(claims...), pod: hosttest.Pod(name), handle: &hosttest.Handle{}}
 		r.book.Lock().put(w)
 		r.book.Unlock()
 		return w

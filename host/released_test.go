@@ -10,7 +10,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	upstream "k8s.io/kubernetes/pkg/scheduler/backend/queue"
@@ -39,7 +38,7 @@ func TestReleasedWakes(t *testing.T) {
 		return v1.PodSpec{InitContainers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{name: resource.MustParse(amount)}}}}}
 	}
 	volume := func(claim string) v1.PodSpec {
-		return v1.PodSpec{Volumes: []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}}}
+		return v1.PodSpec{Volumes: []v1.Volume{{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}}}
 	}
 	for name, c := range map[string]struct {
 		spec     v1.PodSpec
@@ -60,7 +59,7 @@ func TestReleasedWakes(t *testing.T) {
 			f, q := l.wrap(permitting{}), &hearing{SchedulingQueue: l.boundedQueue.SchedulingQueue}
 			l.boundedQueue.SchedulingQueue, l.handle.DRA = q, hosttest.GPUClass{}
 			bind := func(name, volume string) {
-				claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}, Spec: v1.PersistentVolumeClaimSpec{VolumeName: volume}}
+				claim := &v1.PersistentVolumeClaim{Namespace: "a", Name: name, Spec: v1.PersistentVolumeClaimSpec{VolumeName: volume}}
 				l.must(l.handle.Factory.Core().V1().PersistentVolumeClaims().Informer().GetStore().Add(claim))
 			}
 			for _, pod := range l.pods {

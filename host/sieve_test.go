@@ -17,7 +17,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
@@ -149,7 +148,7 @@ func TestSieveLikeQueue(t *testing.T) {
 			pod.Spec.Priority, pod.Spec.SchedulerName = new(int32(i)), []string{"", "second"}[i/3%2]
 			if name := fmt.Sprint("g", i/3); i < 90 {
 				if pod.Spec.SchedulingGroup = (&v1.PodSchedulingGroup{PodGroupName: &name}); i%3 == 0 {
-					s.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: name}})
+					s.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{Namespace: pod.Namespace, Name: name})
 				}
 			}
 		})
@@ -166,7 +165,7 @@ func TestSieveLikeQueue(t *testing.T) {
 			check := []upstream.PreEnqueueCheck{func(pod *v1.Pod) bool { return dice(2, "check", pod) == 0 }, nil}[step%2]
 			send := func() {
 				for i := range events {
-					s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, siftedEvents[(step+int(seed))%len(siftedEvents)], nil, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(i)}}, check)
+					s.MoveAllToActiveOrBackoffQueue(klog.Logger{}, siftedEvents[(step+int(seed))%len(siftedEvents)], nil, &v1.Node{Name: fmt.Sprint(i)}, check)
 				}
 			}
 			if berth && events > 1 {

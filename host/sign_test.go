@@ -74,7 +74,7 @@ func TestSignManyDigits(t *testing.T) {
 	q := resource.MustParse("1234567890123456789012e99999")
 	limit, volume := hosttest.Pod("limit"), hosttest.Pod("volume")
 	limit.Spec.Containers = []v1.Container{{Resources: v1.ResourceRequirements{Limits: v1.ResourceList{v1.ResourceMemory: q}}}}
-	volume.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(q)}}}}
+	volume.Spec.Volumes = []v1.Volume{{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(q)}}}
 	if _, s := b.SignPod(t.Context(), limit); !strings.Contains(s.Message(), "too large") {
 		t.Errorf("want a pod with such a limit not signed, got %v", s)
 	}

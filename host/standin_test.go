@@ -246,7 +246,7 @@ func TestStandInsOfGroup(t *testing.T) {
 			t.Fatal("want returning pods to wait")
 		}
 	}}
-	w.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}})
+	w.AddPodGroup(klog.Logger{}, &schedulingv1beta1.PodGroup{Namespace: "default", Name: "g"})
 	for _, name := range []string{"a", "b"} {
 		pod := longPod()
 		pod.Name, pod.UID, pod.Spec.SchedulingGroup = name, types.UID(name), &v1.PodSchedulingGroup{PodGroupName: new("g")}

@@ -150,7 +150,7 @@ func testGatedGroup(t *testing.T, enabled, composite bool) {
 		kq.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {Name: q}}))
 	x.host.world.Handle = q
 	x.host.gate.release()
-	group := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}}
+	group := &schedulingv1beta1.PodGroup{Namespace: "default", Name: "g"}
 	if composite {
 		root := &schedulingv1alpha3.CompositePodGroup{ObjectMeta: group.ObjectMeta}
 		group.Spec.ParentCompositePodGroupName = &root.Name
@@ -195,7 +195,7 @@ func TestDeletedMembersRest(t *testing.T) {
 	q.queue = kq.NewTestQueue(t.Context(), (&queuesort.PrioritySort{}).Less, kq.WithPreEnqueuePluginMap(map[string]map[string]fwk.PreEnqueuePlugin{"": {Name: q}}))
 	x.host.world.Handle = q
 	x.host.gate.release()
-	group, pods := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}}, make([]*v1.Pod, 1000)
+	group, pods := &schedulingv1beta1.PodGroup{Namespace: "default", Name: "g"}, make([]*v1.Pod, 1000)
 	q.queue.AddPodGroup(klog.Logger{}, group)
 	for i := range pods {
 		pods[i] = hosttest.Pod(fmt.Sprint("p", i))

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumebinding"
 )
 
@@ -16,14 +15,14 @@ func TestHeldVolumeChanges(t *testing.T) {
 	b := volumeBinder{SchedulerVolumeBinder: volumebinding.NewFakeVolumeBinder(&volumebinding.FakeVolumeBinderConfig{}), held: newHeldVolumes()}
 	hold := func(version, claim string) *volumebinding.PodVolumes {
 		chosen := &volumebinding.PodVolumes{StaticBindings: []*volumebinding.BindingInfo{{}}}
-		v := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{ResourceVersion: version}, Spec: v1.PersistentVolumeSpec{ClaimRef: &v1.ObjectReference{Name: claim}}}
+		v := &v1.PersistentVolume{ResourceVersion: version, Spec: v1.PersistentVolumeSpec{ClaimRef: &v1.ObjectReference{Name: claim}}}
 		fieldOf(reflect.ValueOf(chosen.StaticBindings[0]), "pv").Set(reflect.ValueOf(v))
 		b.held.add(chosen)
 		return chosen
 	}
 	want := func(claim string) {
 		t.Helper()
-		listed := []*v1.PersistentVolume{{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "2"}, Spec: v1.PersistentVolumeSpec{ClaimRef: &v1.ObjectReference{}}}}
+		listed := []*v1.PersistentVolume{{ResourceVersion: "2", Spec: v1.PersistentVolumeSpec{ClaimRef: &v1.ObjectReference{}}}}
 		if b.held.showIn(listed); listed[0].Spec.ClaimRef.Name != claim {
 			t.Errorf("want claim %q, got %q", claim, listed[0].Spec.ClaimRef.Name)
 		}

@@ -72,7 +72,8 @@ func (f *firstRequest) AuthenticateRequest(r *http.Request) (*authenticator.Resp
 		// A token's review outlives its request and keeps the context, whose logger can hold the client's certificates.
 		bare, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		defer context.AfterFunc(r.Context(), cancel)()
+		stop := context.AfterFunc(r.Context(), cancel)
+		defer stop()
 		return f.Request.AuthenticateRequest(r.WithContext(bare))
 	}
 	server, _ := r.Context().Value(http.ServerContextKey).(*http.Server)

@@ -228,10 +228,8 @@ func generated(nodes, pods int) *cluster {
 	pod := func(name string) *v1.Pod {
 		app := random.IntN(8)
 		return &v1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace: fmt.Sprintf("team-%d", app%4), Name: name,
-				Labels: map[string]string{"app.kubernetes.io/name": fmt.Sprintf("app-%d", app), "tier": []string{"web", "batch"}[app%2]},
-			},
+			Namespace: fmt.Sprintf("team-%d", app%4), Name: name,
+			Labels: map[string]string{"app.kubernetes.io/name": fmt.Sprintf("app-%d", app), "tier": []string{"web", "batch"}[app%2]},
 			Spec: v1.PodSpec{Containers: []v1.Container{{
 				Name: "main", Image: fmt.Sprintf("registry.example.com/app-%d:1.0", app),
 				Resources: v1.ResourceRequirements{Requests: v1.ResourceList{
@@ -245,10 +243,10 @@ func generated(nodes, pods int) *cluster {
 		name := fmt.Sprintf("node-%05d", i)
 		has := v1.ResourceList{v1.ResourceCPU: resource.MustParse("16"), v1.ResourceMemory: resource.MustParse("64Gi"), v1.ResourcePods: resource.MustParse("110")}
 		c.nodes = append(c.nodes, &v1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), Labels: map[string]string{
+			Name: name, UID: types.UID(name), Labels: map[string]string{
 				v1.LabelHostname: name, v1.LabelOSStable: "linux", v1.LabelArchStable: "amd64",
 				v1.LabelTopologyZone: fmt.Sprintf("zone-%d", i%3), v1.LabelInstanceTypeStable: fmt.Sprintf("type-%d", i%4),
-			}},
+			},
 			Status: v1.NodeStatus{Capacity: has, Allocatable: has, Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}},
 		})
 		for j := range 5 + random.IntN(10) {

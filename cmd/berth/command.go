@@ -109,14 +109,12 @@ func run(ctx context.Context, args []string, io streams) int {
 		return exitProblem
 	}
 	line := clip.Printable(clip.OneLine(err.Error())) // it may quote a module or a record
-	var usage usageError
-	var exit exitError
-	if errors.As(err, &usage) {
+	if _, ok := errors.AsType[usageError](err); ok {
 		fmt.Fprintf(io.err, "%s: %s; see %s --help\n", cmd.CommandPath(), line, cmd.CommandPath())
 		return exitUsage
 	}
 	fmt.Fprintf(io.err, "%s: %s\n", cmd.CommandPath(), line)
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[exitError](err); ok {
 		return exit.code
 	}
 	return exitProblem

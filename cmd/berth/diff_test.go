@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/berth-scheduler/berth/host/simulator"
 )
@@ -45,7 +44,7 @@ func TestChange(t *testing.T) {
 func TestSample(t *testing.T) {
 	var pods []*v1.Pod
 	for i := range 10 {
-		p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(i)}}
+		p := &v1.Pod{Name: fmt.Sprint(i)}
 		if i%5 != 0 {
 			p.Spec.NodeName = "n"
 		}
@@ -67,7 +66,7 @@ func TestSampleShares(t *testing.T) {
 	var pods []*v1.Pod
 	for namespace, n := range map[string]int{"backlog": 500, "shop": 30, "small": 2} {
 		for i := range n {
-			pods = append(pods, &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint(i)}})
+			pods = append(pods, &v1.Pod{Namespace: namespace, Name: fmt.Sprint(i)})
 		}
 	}
 	for n, want := range map[int]string{42: "map[backlog:20 shop:20 small:2]", 531: "map[backlog:499 shop:30 small:2]", 600: "map[backlog:500 shop:30 small:2]"} {

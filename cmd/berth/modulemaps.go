@@ -4,7 +4,6 @@ package main
 
 import (
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/berth-scheduler/berth/host/policy"
@@ -32,8 +31,8 @@ func moduleMaps(namespace, name string, wasm []byte) (maps []*v1.ConfigMap, wher
 	for _, part := range where.Names() {
 		n := min(len(rest), maxConfigMap)
 		maps = append(maps, &v1.ConfigMap{
-			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-			ObjectMeta: metav1.ObjectMeta{Name: part, Namespace: namespace, Labels: labels, Annotations: argoSync},
+			APIVersion: "v1", Kind: "ConfigMap",
+			Name: part, Namespace: namespace, Labels: labels, Annotations: argoSync,
 			Immutable:  new(true),
 			BinaryData: map[string][]byte{source.ModuleFileGz: rest[:n]},
 		})

@@ -19,7 +19,6 @@ import (
 	"go.yaml.in/yaml/v3"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/validation"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	machineryvalidation "k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/berth-scheduler/berth/host/module"
@@ -214,10 +213,8 @@ func manifestsOf(doc source.Document, meta manifestMeta, kind string) (objects [
 		return append(objects, resource), err
 	}
 	cm := &v1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: meta.Name, Namespace: meta.Namespace,
-			Labels: map[string]string{source.LabelPolicy: "true"}, Annotations: maps.Clone(argoSync),
-		},
+		Name: meta.Name, Namespace: meta.Namespace,
+		Labels: map[string]string{source.LabelPolicy: "true"}, Annotations: maps.Clone(argoSync),
 		Data: map[string]string{source.PolicyFile: string(text)}, BinaryData: binary,
 	}
 	maps.Copy(cm.Labels, doc.Policy.Labels)

@@ -176,7 +176,7 @@ func writeField(b *strings.Builder, name, text string) {
 	}
 	line = fmt.Sprintf("%-*s", fieldColumn, line)
 	empty := true
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if !empty && len(line)+1+len(word) > textWidth {
 			fmt.Fprintln(b, line)
 			line, empty = strings.Repeat(" ", fieldColumn), true

@@ -8,7 +8,6 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
 )
@@ -17,10 +16,10 @@ import (
 // control-plane node.
 func TestLeader(t *testing.T) {
 	lease := func(holder string) runtime.Object {
-		return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: policyNamespace, Name: "berth-scheduler"}, Spec: coordinationv1.LeaseSpec{HolderIdentity: &holder}}
+		return &coordinationv1.Lease{Namespace: policyNamespace, Name: "berth-scheduler", Spec: coordinationv1.LeaseSpec{HolderIdentity: &holder}}
 	}
 	pod := func(name, node string, hostNetwork bool, port int32) runtime.Object {
-		return &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: policyNamespace, Name: name}, Spec: v1.PodSpec{
+		return &v1.Pod{Namespace: policyNamespace, Name: name, Spec: v1.PodSpec{
 			NodeName: node, HostNetwork: hostNetwork, Containers: []v1.Container{{Ports: []v1.ContainerPort{{Name: "https", ContainerPort: port}}}},
 		}}
 	}

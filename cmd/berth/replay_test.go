@@ -40,7 +40,7 @@ func TestReplayAsksNobody(t *testing.T) {
 	pod := st.MakePod().Name("p").Namespace("default").UID("p").SchedulerName("berth").Obj()
 	at := time.Date(2026, 12, 22, 9, 0, 0, 0, time.UTC)
 	r := &record.Record{
-		Header: record.Header{Version: record.Version},
+		Version: record.Version,
 		Cluster: record.Cluster{Since: at, Config: fmt.Sprintf(`
 apiVersion: kubescheduler.config.k8s.io/v1
 kind: KubeSchedulerConfiguration
@@ -89,7 +89,7 @@ func TestReplayPolicy(t *testing.T) {
 	for seed := range uint64(3) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		at := time.Date(2026, 12, 22, 9, 0, 0, 0, time.UTC)
-		past := &record.Record{Header: record.Header{Version: record.Version}, Cluster: record.Cluster{Since: at, Config: string(berthconfig.SchedulerConfig)}}
+		past := &record.Record{Version: record.Version, Cluster: record.Cluster{Since: at, Config: string(berthconfig.SchedulerConfig)}}
 		for i := range 10 {
 			n := st.MakeNode().Name(fmt.Sprint("node-", i)).Capacity(map[v1.ResourceName]string{v1.ResourceCPU: fmt.Sprint(2 + r.IntN(6)), v1.ResourcePods: "10"})
 			for _, label := range []string{"ssd", "gpu"} {

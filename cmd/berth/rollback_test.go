@@ -147,7 +147,7 @@ func TestRollbackNamesRights(t *testing.T) {
 func TestRollbackCreated(t *testing.T) {
 	r := newRolled(t, 2, 2)
 	cm := &v1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: policyNamespace, Name: "p", UID: "u", Annotations: map[string]string{"argocd.argoproj.io/tracking-id": "x"}},
+		Namespace: policyNamespace, Name: "p", UID: "u", Annotations: map[string]string{"argocd.argoproj.io/tracking-id": "x"},
 		Data:       map[string]string{source.PolicyFile: policyHead, "notes": "mine"},
 		BinaryData: map[string][]byte{source.ModuleFile: r.modules[1]},
 	}

@@ -193,7 +193,7 @@ func TestHelp(t *testing.T) {
 				t.Errorf("%s: want %q in its help, got %s", name, want, r.out)
 			}
 		}
-		for _, line := range strings.Split(r.out, "\n") {
+		for line := range strings.SplitSeq(r.out, "\n") {
 			if len(line) > 140 {
 				t.Errorf("%s: want lines that fit a terminal, got %q", name, line)
 			}

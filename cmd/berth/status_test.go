@@ -35,7 +35,7 @@ func live(t *testing.T, configMaps ...*v1.ConfigMap) *liveCluster {
 	var objects, metadata []runtime.Object
 	for _, cm := range configMaps {
 		objects = append(objects, cm)
-		metadata = append(metadata, &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: cm.ObjectMeta})
+		metadata = append(metadata, &metav1.PartialObjectMetadata{APIVersion: "v1", Kind: "ConfigMap", ObjectMeta: cm.ObjectMeta})
 	}
 	return &liveCluster{
 		client: fake.NewClientset(objects...), objects: metadatafake.NewSimpleMetadataClient(scheme, metadata...),
@@ -45,7 +45,7 @@ func live(t *testing.T, configMaps ...*v1.ConfigMap) *liveCluster {
 
 // object is a ConfigMap with files, of which a policy's has the label.
 func object(namespace, name string, policy bool, keys ...string) *v1.ConfigMap {
-	cm := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, ResourceVersion: "7"}}
+	cm := &v1.ConfigMap{Namespace: namespace, Name: name, ResourceVersion: "7"}
 	if policy {
 		cm.Labels = map[string]string{source.LabelPolicy: "true"}
 	}
@@ -57,7 +57,7 @@ func object(namespace, name string, policy bool, keys ...string) *v1.ConfigMap {
 
 // statusDocument is what the scheduler writes.
 func statusDocument(statuses ...store.Status) *v1.ConfigMap {
-	cm := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: store.DefaultNamespace, Name: store.DefaultStatusName}, Data: map[string]string{}}
+	cm := &v1.ConfigMap{Namespace: store.DefaultNamespace, Name: store.DefaultStatusName, Data: map[string]string{}}
 	for _, st := range statuses {
 		text, _ := json.Marshal(st) // a Status has no value that can't be
 		cm.Data[st.Name] = string(text)
@@ -153,8 +153,8 @@ team-a/elsewhere         Ignored   -        -             -    not a policy: the
 func TestStatusOfResources(t *testing.T) {
 	resource := func(namespace, name string, generation int64) *metav1.PartialObjectMetadata {
 		return &metav1.PartialObjectMetadata{
-			TypeMeta:   metav1.TypeMeta{APIVersion: policy.APIVersion, Kind: policy.Kind},
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, ResourceVersion: "9", Generation: generation},
+			APIVersion: policy.APIVersion, Kind: policy.Kind,
+			Namespace: namespace, Name: name, ResourceVersion: "9", Generation: generation,
 		}
 	}
 	seen := statusOf("seen", store.Active, "", "")

@@ -18,20 +18,20 @@ import (
 func TestTimeline(t *testing.T) {
 	at := func(minute int) time.Time { return time.Date(2026, 1, 2, 3, minute, 0, 0, time.UTC) }
 	pod := &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ml", Name: "train", CreationTimestamp: metav1.NewTime(at(2))},
+		Namespace: "ml", Name: "train", CreationTimestamp: metav1.NewTime(at(2)),
 		Status: v1.PodStatus{Conditions: []v1.PodCondition{
 			{Type: v1.PodScheduled, Reason: "Unschedulable", Message: "no cpu", LastTransitionTime: metav1.NewTime(at(3))},
 			{Type: v1.PodReady, Reason: "Other", Message: "isn't the scheduler's"},
 		}},
 	}
 	event := func(name, reason, message string) v1.Event {
-		return v1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "ml", Name: name}, Reason: reason, Message: message}
+		return v1.Event{Namespace: "ml", Name: name, Reason: reason, Message: message}
 	}
 	old, series, once := event("a", "Old", "old"), event("b", "FailedScheduling", "no cpu"), event("c", "Once", "once")
 	old.Count, old.FirstTimestamp, old.LastTimestamp = 2, metav1.NewTime(at(3)), metav1.NewTime(at(4))
 	series.EventTime, series.Series = metav1.NewMicroTime(at(3)), &v1.EventSeries{Count: 7, LastObservedTime: metav1.NewMicroTime(at(9))}
 	once.EventTime = metav1.NewMicroTime(at(5))
-	status := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "state", Name: store.DefaultStatusName}, Data: map[string]string{
+	status := &v1.ConfigMap{Namespace: "state", Name: store.DefaultStatusName, Data: map[string]string{
 		"pools": `{"name": "pools", "state": "Active", "version": "1.2", "digest": "sha256:0123456789abcdef", "since": "2026-01-02T03:01:00Z"}`,
 	}}
 	l := &liveCluster{client: fake.NewClientset(&old, &series, &once, status), stateNamespace: "state"}

@@ -10,13 +10,12 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 )
 
 // Only who has the address that was printed sees the cluster.
 func TestSite(t *testing.T) {
-	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ml", Name: "train"}, Status: v1.PodStatus{
+	pod := &v1.Pod{Namespace: "ml", Name: "train", Status: v1.PodStatus{
 		Phase: v1.PodPending, Conditions: []v1.PodCondition{{Type: v1.PodScheduled, Message: "Insufficient cpu"}},
 	}}
 	s := newSite(&liveCluster{client: fake.NewClientset(pod)}, explainOptions{output: "html"}, streams{}, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8080})

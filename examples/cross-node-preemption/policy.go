@@ -98,7 +98,7 @@ func (p *crossNode) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status 
 // PreFilterNode notes the pods of a node that a rule is about and that may be
 // evicted. It leaves out nodes that are kept for another pod.
 func (p *crossNode) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	o, _ := berth.StateOf[*obstacles](c)
+	o, _ := c.State[*obstacles]()
 	for i, r := range rules(pod) {
 		domain, ok := node.Label(r.topologyKey)
 		if !ok || o.in == nil {
@@ -157,7 +157,7 @@ func victim(node berth.Node, pod berth.NodePod) berth.Victim {
 // PostFilter tries each candidate without the pods of lower priority that are on
 // it or, in its part of the cluster, in the way, and puts back as many as it can.
 func (p *crossNode) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
-	o, ok := berth.StateOf[*obstacles](c.Cycle)
+	o, ok := c.State[*obstacles]()
 	if !ok || o.in == nil {
 		return nil, noHelp
 	}

@@ -86,7 +86,7 @@ func TestObstacles(t *testing.T) {
 type untried struct{ crossNode }
 
 func (*untried) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
-	o, _ := berth.StateOf[*obstacles](c.Cycle)
+	o, _ := c.State[*obstacles]()
 	empty, _ := c.Node("empty")
 	return &berth.Nomination{Node: "empty", Victims: o.around(empty, pod)}, nil
 }

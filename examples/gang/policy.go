@@ -225,7 +225,7 @@ func nominated(c *berth.Cycle, pod berth.Pod) bool {
 
 // PreFilterNode counts the gang's pods on a node, and how many more fit.
 func (p *gang) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	a, _ := berth.StateOf[*attempt](c)
+	a, _ := c.State[*attempt]()
 	hosts := false
 	for other := range node.Pods().All() {
 		if other.Namespace() == a.namespace && a.isFor(p.jobOf(other)) {
@@ -315,7 +315,7 @@ func free(node berth.Node, name berth.ID, mayGo func(berth.NodePod) bool) (amoun
 // PreFilterEnd turns the pod away if its gang can't be placed as a whole. The room is an
 // upper bound: not all that keeps a pod off a node is known yet. A nominated pod keeps its node meanwhile.
 func (p *gang) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	a, _ := berth.StateOf[*attempt](c)
+	a, _ := c.State[*attempt]()
 	switch {
 	case a.placed+a.most < a.size:
 		if pod.NominatedNode() != "" { // it loses its node without giving up
@@ -349,7 +349,7 @@ func (a *attempt) expectsRoom(c *berth.Cycle) bool {
 // PostFilter evicts pods of lower priority, of gangs all pods or none. Without
 // any the pods of this gang that have a node give it back.
 func (p *gang) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
-	a, ok := berth.StateOf[*attempt](c.Cycle)
+	a, ok := c.State[*attempt]()
 	if !ok && p.identity(pod) == "" {
 		return nil, berth.Skip()
 	} else if !ok {
@@ -398,7 +398,7 @@ func (p *gang) keepsNodes(c *berth.Cycle, name string) (bool, *berth.Status) {
 // Reserve lets go of the list of nodes, which each pod would else keep while it waits. It has nothing
 // to note: the scheduler counts the pod as placed.
 func (p *gang) Reserve(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status {
-	if a, ok := berth.StateOf[*attempt](c); ok {
+	if a, ok := c.State[*attempt](); ok {
 		a.hosts = nil
 	}
 	return nil
@@ -408,7 +408,7 @@ func (p *gang) Reserve(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status 
 // over, or it was rejected. Then none keeps one, unless the gang was approved.
 // It also ends each simulation of a PodGroup, which gives nothing up.
 func (p *gang) Unreserve(c *berth.Cycle, pod berth.Pod, _ berth.Node) {
-	if a, ok := berth.StateOf[*attempt](c); ok && !a.permitted && pod.Group() != "" {
+	if a, ok := c.State[*attempt](); ok && !a.permitted && pod.Group() != "" {
 		return
 	}
 	if name := p.identity(pod); name != "" && !approved(c, name) {
@@ -462,7 +462,7 @@ func (p *gang) Permit(c *berth.Cycle, pod berth.Pod, _ berth.Node) (*berth.Statu
 	if name == "" {
 		return nil, 0
 	}
-	a, _ := berth.StateOf[*attempt](c)
+	a, _ := c.State[*attempt]()
 	a.permitted = true
 	if a.placed+1 < a.size {
 		c.HoldAs(name)

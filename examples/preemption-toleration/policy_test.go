@@ -68,7 +68,7 @@ func evicts(node string, names ...string) berthtest.PostFilterResult {
 }
 
 func nobody(reason string) berthtest.PostFilterResult {
-	return berthtest.PostFilterResult{Verdict: berthtest.Verdict{Code: berthtest.UnschedulableAndUnresolvable, Reason: reason}}
+	return berthtest.PostFilterResult{Code: berthtest.UnschedulableAndUnresolvable, Reason: reason}
 }
 
 const (

@@ -247,7 +247,7 @@ func (a *amount) add(request int64, node berth.Node, sign int64) {
 
 // PreFilterNode counts what a node's pods ask for.
 func (p *elastic) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	u, _ := berth.StateOf[*usage](c)
+	u, _ := c.State[*usage]()
 	u.hidden = u.hidden || node.Incomplete(berth.NodePods)
 	for other := range node.Pods().All() {
 		if u.late != nil && endsLate(other, c.Now()) {
@@ -289,7 +289,7 @@ func (u *usage) countHidden(c *berth.Cycle) {
 
 // PreFilterEnd turns the pod away if the quotas don't have it.
 func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	u, _ := berth.StateOf[*usage](c)
+	u, _ := c.State[*usage]()
 	if u.hidden {
 		u.countHidden(c)
 	}
@@ -310,7 +310,7 @@ func (p *elastic) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
 // Filter asks the quotas again: while preemption is tried out, pods are taken off
 // them. It also leaves others the room that they made.
 func (p *elastic) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	u, _ := berth.StateOf[*usage](c)
+	u, _ := c.State[*usage]()
 	for _, a := range u.quotas[u.own].amounts {
 		want, free := a.wantedBy(pod), node.Resource(a.resource).Free()
 		kept, claimed := u.keptOn(node, a.resource)
@@ -367,7 +367,7 @@ func (p *elastic) RemovePod(c *berth.Cycle, _, other berth.Pod, node berth.Node)
 }
 
 func (p *elastic) change(c *berth.Cycle, other berth.Pod, node berth.Node, sign int64) *berth.Status {
-	u, _ := berth.StateOf[*usage](c)
+	u, _ := c.State[*usage]()
 	q := u.of(other.Namespace())
 	if q == nil {
 		return nil

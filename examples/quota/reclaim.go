@@ -16,7 +16,7 @@ const maxChoices = 10
 // what others borrowed, whatever their pods' priority. Else only pods of lower
 // priority leave: of the same namespace, or of one without a quota if the pod doesn't borrow.
 func (p *elastic) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
-	u, ok := berth.StateOf[*usage](c.Cycle)
+	u, ok := c.State[*usage]()
 	if !ok {
 		return nil, noQuota
 	}

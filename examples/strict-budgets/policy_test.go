@@ -72,7 +72,7 @@ func evicts(node string, names ...string) berthtest.PostFilterResult {
 }
 
 func nobody(s *berth.Status) berthtest.PostFilterResult {
-	return berthtest.PostFilterResult{Verdict: berthtest.Verdict{Code: berthtest.UnschedulableAndUnresolvable, Reason: s.Reason()}}
+	return berthtest.PostFilterResult{Code: berthtest.UnschedulableAndUnresolvable, Reason: s.Reason()}
 }
 
 func TestVictims(t *testing.T) {

@@ -6,6 +6,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/berth-scheduler/berth/guest-sdk/berth"
 )
@@ -163,14 +164,7 @@ func (p *teamPools) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *bert
 	return otherTeam
 }
 
-func (p *pool) ownedBy(team berth.ID) bool {
-	for _, owner := range p.owners {
-		if owner == team {
-			return true
-		}
-	}
-	return false
-}
+func (p *pool) ownedBy(team berth.ID) bool { return slices.Contains(p.owners, team) }
 
 func (p *teamPools) filterUnowned(team berth.ID) *berth.Status {
 	if p.unowned == everyone || p.unowned == teamless && team == 0 {

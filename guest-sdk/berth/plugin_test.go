@@ -48,7 +48,7 @@ func (p *zones) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 }
 
 func (p *zones) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	counts, _ := berth.StateOf[*zoneCount](c)
+	counts, _ := c.State[*zoneCount]()
 	id, ok := node.Label(zone)
 	if !ok {
 		return berth.Skip()
@@ -60,7 +60,7 @@ func (p *zones) PreFilterNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *ber
 func (p *zones) PreFilterEnd(*berth.Cycle, berth.Pod) *berth.Status { return nil }
 
 func (p *zones) add(c *berth.Cycle, node berth.Node, n int64) *berth.Status {
-	counts, _ := berth.StateOf[*zoneCount](c)
+	counts, _ := c.State[*zoneCount]()
 	id, _ := node.Label(zone)
 	counts.pods[id] += n
 	return nil
@@ -75,7 +75,7 @@ func (p *zones) RemovePod(c *berth.Cycle, _, _ berth.Pod, node berth.Node) *bert
 }
 
 func (p *zones) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	counts, _ := berth.StateOf[*zoneCount](c)
+	counts, _ := c.State[*zoneCount]()
 	if id, _ := node.Label(zone); counts.pods[id] >= p.max {
 		return berth.Unschedulable("the zone is full")
 	}
@@ -83,7 +83,7 @@ func (p *zones) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Stat
 }
 
 func (p *zones) Score(c *berth.Cycle, _ berth.Pod, node berth.Node) (int64, *berth.Status) {
-	counts, _ := berth.StateOf[*zoneCount](c)
+	counts, _ := c.State[*zoneCount]()
 	id, _ := node.Label(zone)
 	return counts.pods[id], nil
 }
@@ -174,7 +174,7 @@ func (preScored) PreScore(c *berth.Cycle, _ berth.Pod) *berth.Status {
 }
 
 func (preScored) Score(c *berth.Cycle, _ berth.Pod, _ berth.Node) (int64, *berth.Status) {
-	counts, _ := berth.StateOf[*zoneCount](c)
+	counts, _ := c.State[*zoneCount]()
 	return counts.pods[0], nil
 }
 

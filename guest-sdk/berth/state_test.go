@@ -23,7 +23,7 @@ func (*islands) PreFilter(*berth.Cycle, berth.Pod) (*berth.NodeSet, *berth.Statu
 }
 
 func (*islands) Score(c *berth.Cycle, _ berth.Pod, _ berth.Node) (int64, *berth.Status) {
-	if _, ok := berth.StateOf[*island](c); ok {
+	if _, ok := c.State[*island](); ok {
 		return 100, nil
 	}
 	return 7, nil
@@ -36,7 +36,7 @@ func (*islands) Reserve(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Sta
 }
 
 func (p *islands) Unreserve(c *berth.Cycle, _ berth.Pod, node berth.Node) {
-	if i, ok := berth.StateOf[*island](c); ok {
+	if i, ok := c.State[*island](); ok {
 		p.undone = append(p.undone, i.name+" of "+node.Name())
 	} else if c.StateLost() {
 		p.undone = append(p.undone, "lost")
@@ -46,7 +46,7 @@ func (p *islands) Unreserve(c *berth.Cycle, _ berth.Pod, node berth.Node) {
 }
 
 func (*islands) PreBind(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	i, _ := berth.StateOf[*island](c)
+	i, _ := c.State[*island]()
 	if label, _ := node.Label(islandsLabel); label.String() != i.name {
 		return berth.Error("another node")
 	}

@@ -105,7 +105,7 @@ type question func(*gathered, *Args) *berth.Status
 // add takes a node. Views go with their call, so the node is copied. If the list has no
 // room for it, the verb is asked about this node alone.
 func add(c *berth.Cycle, pod berth.Pod, node berth.Node, most int, ask question) *berth.Status {
-	g, _ := berth.StateOf[*gathered](c)
+	g, _ := c.State[*gathered]()
 	if g.size+node.Size() > most {
 		return ask(g, &Args{Pod: pod, NodeNames: []string{node.Name()}, Nodes: []berth.Node{node}})
 	}
@@ -118,7 +118,7 @@ func add(c *berth.Cycle, pod berth.Pod, node berth.Node, most int, ask question)
 
 // finish asks the verb about the list.
 func finish(c *berth.Cycle, pod berth.Pod, ask question) *berth.Status {
-	g, _ := berth.StateOf[*gathered](c)
+	g, _ := c.State[*gathered]()
 	args := g.args
 	args.Pod, g.args, g.size = pod, Args{}, 0
 	return ask(g, &args)
@@ -169,7 +169,7 @@ func (f filter) ask(g *gathered, args *Args) *berth.Status {
 
 // Filter is the extender's answer for a node.
 func (filter) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	g, _ := berth.StateOf[*gathered](c)
+	g, _ := c.State[*gathered]()
 	verdict, listed := g.verdicts[node.Name()]
 	if !listed {
 		return unlisted
@@ -182,7 +182,7 @@ type prioritize struct{ verb Prioritizer }
 
 // PreScoreBegin starts the list of nodes that passed the filters.
 func (prioritize) PreScoreBegin(c *berth.Cycle, _ berth.Pod) *berth.Status {
-	if _, ok := berth.StateOf[*gathered](c); !ok {
+	if _, ok := c.State[*gathered](); !ok {
 		c.SetState(newGathered()) // filter began none
 	}
 	return nil
@@ -211,6 +211,6 @@ func (p prioritize) ask(g *gathered, args *Args) *berth.Status {
 // Score is the extender's score of a node, of 100 where the extender's is of
 // MaxPriority.
 func (prioritize) Score(c *berth.Cycle, _ berth.Pod, node berth.Node) (int64, *berth.Status) {
-	g, _ := berth.StateOf[*gathered](c)
+	g, _ := c.State[*gathered]()
 	return g.scores[node.Name()] * (100 / MaxPriority), nil
 }

@@ -28,7 +28,7 @@ func TestSignature(t *testing.T) {
 		{"no keys", "", sign(module), false, "want signatureKeys in the plugin's arguments to check it by, got none"},
 	} {
 		a := Args{SignatureKeys: test.keys, RequireSignature: test.require}
-		err := a.CheckSignature(&policy.Policy{Spec: policy.Spec{Module: policy.Module{Signature: test.signature}}}, source.Digest(module))
+		err := a.CheckSignature(&policy.Policy{Module: policy.Module{Signature: test.signature}}, source.Digest(module))
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: want %q, got %v", test.name, test.want, err)
 		}

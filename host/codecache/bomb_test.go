@@ -198,7 +198,7 @@ func childrenData(t *testing.T) (total int64) {
 	}
 	for _, task := range tasks {
 		pids, _ := os.ReadFile(task) // the thread may be gone, and so may be the child
-		for _, pid := range strings.Fields(string(pids)) {
+		for pid := range strings.FieldsSeq(string(pids)) {
 			if name, _ := os.ReadFile(filepath.Join("/proc", pid, "cmdline")); !strings.HasPrefix(string(name), childName) {
 				continue // not yet: its memory is still this process's
 			}

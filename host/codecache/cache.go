@@ -207,8 +207,7 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 	}
 	if err != nil {
 		e.Result = Refused
-		var limit *LimitError
-		if errors.As(err, &limit) {
+		if limit, ok := errors.AsType[*LimitError](err); ok {
 			e.Result = limit.result
 		}
 	}

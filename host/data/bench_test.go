@@ -8,7 +8,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/berth-scheduler/berth/host/fuel"
 	"github.com/berth-scheduler/berth/host/view"
@@ -16,7 +15,7 @@ import (
 
 // A pod of ordinary size: what its record costs.
 func BenchmarkPod(b *testing.B) {
-	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web-7d9c6b5f4-x2x9z", UID: "8a6e0f5e-1d1f-4c52-9c0e-3a1b2c3d4e5f", Labels: map[string]string{"app": "web", "tier": "front", "pod-template-hash": "7d9c6b5f4"}}}
+	pod := &v1.Pod{Namespace: "default", Name: "web-7d9c6b5f4-x2x9z", UID: "8a6e0f5e-1d1f-4c52-9c0e-3a1b2c3d4e5f", Labels: map[string]string{"app": "web", "tier": "front", "pod-template-hash": "7d9c6b5f4"}}
 	for i := range 2 {
 		pod.Spec.Containers = append(pod.Spec.Containers, v1.Container{
 			Name: fmt.Sprint("c", i), Image: "registry.example.com/team/app:1.2.3",
@@ -25,7 +24,7 @@ func BenchmarkPod(b *testing.B) {
 		})
 	}
 	for i := range 3 {
-		pod.Spec.Volumes = append(pod.Spec.Volumes, v1.Volume{Name: fmt.Sprint("v", i), VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{}}})
+		pod.Spec.Volumes = append(pod.Spec.Volumes, v1.Volume{Name: fmt.Sprint("v", i), EmptyDir: &v1.EmptyDirVolumeSource{}})
 		pod.Status.Conditions = append(pod.Status.Conditions, v1.PodCondition{Type: "Ready", Status: "True"})
 	}
 	o, err := NewObject(pod, Fields{})

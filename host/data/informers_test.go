@@ -286,9 +286,9 @@ func TestAcquireRefuses(t *testing.T) {
 // doesn't, from one of our own. Both give the same trees.
 func TestSchedulersInformers(t *testing.T) {
 	claim := &v1.PersistentVolumeClaim{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "c", Labels: map[string]string{"x": "y"}},
-		Spec:       v1.PersistentVolumeClaimSpec{Resources: v1.VolumeResourceRequirements{Requests: v1.ResourceList{"storage": resource.MustParse("1Gi")}}},
+		APIVersion: "v1", Kind: "PersistentVolumeClaim",
+		Namespace: "a", Name: "c", Labels: map[string]string{"x": "y"},
+		Spec: v1.PersistentVolumeClaimSpec{Resources: v1.VolumeResourceRequirements{Requests: v1.ResourceList{"storage": resource.MustParse("1Gi")}}},
 	}
 	raw, err := runtime.DefaultUnstructuredConverter.ToUnstructured(claim)
 	if err != nil {

@@ -72,10 +72,10 @@ func TestSameWithAbsentFields(t *testing.T) {
 func TestTrimTyped(t *testing.T) {
 	large := strings.Repeat("x", 1<<20)
 	whole := &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "p", Annotations: map[string]string{"a": "b", "large": large}, CreationTimestamp: metav1.Unix(1, 0)},
+		Name: "p", Annotations: map[string]string{"a": "b", "large": large}, CreationTimestamp: metav1.Unix(1, 0),
 		Spec: v1.PodSpec{
 			Containers: []v1.Container{{Name: "c", Image: large, Resources: v1.ResourceRequirements{Limits: v1.ResourceList{"cpu": resource.MustParse("1"), "memory": {}}}}},
-			Volumes:    []v1.Volume{{Name: large, VolumeSource: v1.VolumeSource{HostPath: &v1.HostPathVolumeSource{Path: "/"}}}, {}},
+			Volumes:    []v1.Volume{{Name: large, HostPath: &v1.HostPathVolumeSource{Path: "/"}}, {}},
 		},
 		Status: v1.PodStatus{Message: large},
 	}

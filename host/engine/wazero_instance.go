@@ -296,11 +296,9 @@ var reasons = map[string]Reason{
 func newTrap(err error) *Trap {
 	msg, stack, _ := strings.Cut(err.Error(), stackTraceMark)
 	t := &Trap{Stack: stack}
-	var host *hostError
-	var exit *ExitError
-	if errors.As(err, &host) {
+	if host, ok := errors.AsType[*hostError](err); ok {
 		t.Reason, t.Err = ReasonHost, host.err
-		if errors.As(err, &exit) {
+		if _, ok := errors.AsType[*ExitError](err); ok {
 			t.Reason = ReasonExit
 		}
 		return t

@@ -22,7 +22,7 @@ import (
 )
 
 func testBudget(name string, allowed int32, labels map[string]string) *policyv1.PodDisruptionBudget {
-	b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, ResourceVersion: "1"}}
+	b := &policyv1.PodDisruptionBudget{Namespace: "default", Name: name, ResourceVersion: "1"}
 	b.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	b.Status.DisruptionsAllowed = allowed
 	return b

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -164,7 +163,7 @@ func (s *stage) fails(verb string, times int) {
 func testPod(name, node string, priority int32) *v1.Pod {
 	grace := int64(1)
 	return &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name), Labels: map[string]string{"app": name}},
-		Spec:       v1.PodSpec{NodeName: node, Priority: &priority, SchedulerName: "berth", TerminationGracePeriodSeconds: &grace},
+		Namespace: "default", Name: name, UID: types.UID(name), Labels: map[string]string{"app": name},
+		Spec: v1.PodSpec{NodeName: node, Priority: &priority, SchedulerName: "berth", TerminationGracePeriodSeconds: &grace},
 	}
 }

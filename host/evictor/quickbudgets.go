@@ -62,7 +62,7 @@ func (q *Quick) Budgets(budgets []*policyv1.PodDisruptionBudget, victims iter.Se
 	for namespace, budgets := range own {
 		same, ok := q.ofNamespace(budgets, pods[namespace])
 		if !ok {
-			same = []*policyv1.PodDisruptionBudget{{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}}}
+			same = []*policyv1.PodDisruptionBudget{{Namespace: namespace, Spec: policyv1.PodDisruptionBudgetSpec{Selector: anyPod}}}
 		}
 		quick = append(quick, same...)
 	}

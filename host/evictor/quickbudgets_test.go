@@ -33,7 +33,7 @@ func violating(pods []*v1.Pod, budgets []*policyv1.PodDisruptionBudget) (names [
 // ofApp is a budget for one value of a label, which is repeated.
 func ofApp(namespace, value string, times int) *policyv1.PodDisruptionBudget {
 	selector := st.MakeLabelSelector().In("app", slices.Repeat([]string{value}, times)).Obj()
-	return &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: selector}}
+	return &policyv1.PodDisruptionBudget{Namespace: namespace, Spec: policyv1.PodDisruptionBudgetSpec{Selector: selector}}
 }
 
 func TestQuickLikeScheduler(t *testing.T) {

@@ -40,7 +40,7 @@ const evicts = "permissions: [{action: evict}]"
 func preBinding(t *testing.T) (m *Manager, v *run.Version, after func(d time.Duration, cancelled, stopped bool)) {
 	v, handle := runtest.Version(t, "p", evicts, abi.PreBind), &inPreBind{}
 	v.Desc.Intents = []string{abi.IntentEvict}
-	m = &Manager{Ctx: t.Context(), Options: Options{Cycles: &run.Cycles{}, Handle: handle}}
+	m = &Manager{Ctx: t.Context(), Cycles: &run.Cycles{}, Handle: handle}
 	m.Cycles.Init(v.World, nil, func(*run.Cycle) {})
 	m.Cycles.Swap(run.NewActiveSet(1, []*run.Entry{runtest.Entry(v)}))
 	cs := m.Cycles.Begin(framework.NewCycleState(), "berth", hosttest.Pod("p"), hosttest.Nodes("n"))

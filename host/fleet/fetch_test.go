@@ -11,7 +11,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
@@ -76,7 +75,7 @@ func TestFetchHoldsUpNobody(t *testing.T) {
 
 	m.moduleChanged("first")
 	wantAsked("first")
-	lender := source.FromConfigMap(&v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "first"}}) // a policy itself
+	lender := source.FromConfigMap(&v1.ConfigMap{Namespace: "ns", Name: "first"}) // a policy itself
 	m.Set(lender)
 	wantAsked("first")
 	m.Delete(lender.Key)

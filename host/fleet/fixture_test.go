@@ -47,8 +47,8 @@ func testManager(t testing.TB, logger klog.Logger, entries ...*run.Entry) (*Mana
 	c.Init(w, nil, nil)
 	c.Swap(run.NewActiveSet(1, entries))
 	return &Manager{
-		Options: Options{World: w, Cycles: c, Awake: &run.Awake{}, Shadow: shadow.New(), Scheduler: s, Handle: &hosttest.Handle{}},
-		Ctx:     t.Context(), Logger: logger,
+		World: w, Cycles: c, Awake: &run.Awake{}, Shadow: shadow.New(), Scheduler: s, Handle: &hosttest.Handle{},
+		Ctx: t.Context(), Logger: logger,
 		faultLog: pace.Rates{PerSecond: LogsSecond, Burst: LogBurst},
 		guestLog: pace.Rates{PerSecond: LogsSecond, Burst: LogBurst},
 		queue:    workqueue.NewTyped[string](),

@@ -364,8 +364,7 @@ func (in *Instance) deadError(p abi.Point) error {
 // fault classifies an engine's error.
 func (in *Instance) fault(p abi.Point, err error) *Fault {
 	f := &Fault{Cause: Trap, Point: p, Err: err}
-	var t *engine.Trap
-	if errors.As(err, &t) {
+	if t, ok := errors.AsType[*engine.Trap](err); ok {
 		f.Err = trapped{t}
 	}
 	if in.wasi != nil {

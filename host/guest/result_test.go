@@ -318,7 +318,7 @@ func TestResults(t *testing.T) {
 		}, Result{Verdicts: []Verdict{{abi.UnschedulableAndUnresolvable, []string{"p: ab", "p: c"}}, {}}}},
 		"no reason": {&Call{Point: abi.Filter, Nodes: refs(2)}, success(item1, 2),
 			Result{Verdicts: []Verdict{{}, {abi.Unschedulable, []string{"p: no reason given"}}}}},
-		"next, please": {&Call{Point: abi.PostFilter, Phase: abi.Begin}, success(abi.ResultCode, uint32(abi.Unschedulable)), Result{Verdict: Verdict{Code: abi.Unschedulable}}},
+		"next, please": {&Call{Point: abi.PostFilter, Phase: abi.Begin}, success(abi.ResultCode, uint32(abi.Unschedulable)), Result{Code: abi.Unschedulable}},
 		"next, please, with empty words": {&Call{Point: abi.PodGroupPostFilter, Phase: abi.Begin}, func(g *fakeGuest, r []byte) {
 			set(r, abi.ResultCode, uint32(abi.Unschedulable), abi.ResultReasonsLen, 2, abi.ResultReasonsPtr, 64)
 			set(g.memory, 64, 128, 68, 0, 72, 128, 76, 4)
@@ -328,7 +328,7 @@ func TestResults(t *testing.T) {
 			Result{Verdict: Verdict{abi.UnschedulableAndUnresolvable, []string{"p: no reason given"}}}},
 		"no nodes":   {&Call{Point: abi.Filter}, success(abi.ResultItemsLen, 0), Result{}},
 		"call ended": {&Call{Point: abi.Filter, Nodes: refs(2)}, success(abi.ResultCode, 1, item0, 77), Result{Verdict: Verdict{abi.Error, []string{"p: no reason given"}}}},
-		"skip":       {&Call{Point: abi.PreFilter}, success(abi.ResultCode, 5), Result{Verdict: Verdict{Code: abi.Skip}}},
+		"skip":       {&Call{Point: abi.PreFilter}, success(abi.ResultCode, 5), Result{Code: abi.Skip}},
 		"state":      {&Call{Point: abi.PreFilter}, success(abi.ResultState, 9), Result{State: 9}},
 		"list": {&Call{Point: abi.PreFilter, Phase: abi.End}, func(g *fakeGuest, r []byte) {
 			withName(128, 2)(g, r)

@@ -78,7 +78,7 @@ func ClusterPod(kind, name string) *v1.Pod {
 		Label("example.com/pool", "batch").Label("app", kind).
 		Req(map[v1.ResourceName]string{"cpu": "500m", "memory": "1Gi"}).Obj()
 	pod.Spec.Tolerations = []v1.Toleration{{Key: "example.com/batch", Operator: v1.TolerationOpEqual, Value: "yes", Effect: v1.TaintEffectNoSchedule}}
-	pod.Spec.Volumes = []v1.Volume{{Name: "kube-api-access-" + name, VolumeSource: v1.VolumeSource{Projected: &v1.ProjectedVolumeSource{}}}}
+	pod.Spec.Volumes = []v1.Volume{{Name: "kube-api-access-" + name, Projected: &v1.ProjectedVolumeSource{}}}
 	pod.Status.QOSClass = v1.PodQOSBurstable
 	return pod
 }

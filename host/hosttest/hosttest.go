@@ -12,7 +12,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -40,13 +39,13 @@ func Policy(t testing.TB, name, spec string) *policy.Policy {
 
 // Pod is one that waits.
 func Pod(name string) *v1.Pod {
-	return &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name)}}
+	return &v1.Pod{Namespace: "default", Name: name, UID: types.UID(name)}
 }
 
 // PodOn is a pod that has a node.
 func PodOn(node, namespace, name string, labels map[string]string) *v1.Pod {
 	return &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID("uid-" + name), Labels: labels},
+		Namespace: namespace, Name: name, UID: types.UID("uid-" + name), Labels: labels,
 		Spec: v1.PodSpec{NodeName: node, Containers: []v1.Container{{Name: "main", Resources: v1.ResourceRequirements{
 			Requests: v1.ResourceList{"cpu": resource.MustParse("250m")},
 		}}}},
@@ -69,7 +68,7 @@ func Nodes(names ...string) []fwk.NodeInfo {
 	list := make([]fwk.NodeInfo, len(names))
 	for i, name := range names {
 		ni := framework.NewNodeInfo()
-		ni.SetNode(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		ni.SetNode(&v1.Node{Name: name})
 		list[i] = ni
 	}
 	return list

@@ -22,16 +22,16 @@ func TestCheckPolicy(t *testing.T) {
 		err  string
 	}{
 		{"nothing", abi.Description{}, policy.Policy{}, ""},
-		{"more than it wants", abi.Description{}, policy.Policy{Spec: policy.Spec{Permissions: []policy.Permission{evict, read}}}, ""},
+		{"more than it wants", abi.Description{}, policy.Policy{Permissions: []policy.Permission{evict, read}}, ""},
 		{"intents that need no grant", abi.Description{Intents: []string{"state", "metric", "allow", "reject"}}, policy.Policy{}, ""},
-		{"all granted", abi.Description{Intents: []string{"evict"}, Resources: []abi.Resource{{Name: "v1/namespaces"}}}, policy.Policy{Spec: policy.Spec{Permissions: []policy.Permission{read, evict}}}, ""},
+		{"all granted", abi.Description{Intents: []string{"evict"}, Resources: []abi.Resource{{Name: "v1/namespaces"}}}, policy.Policy{Permissions: []policy.Permission{read, evict}}, ""},
 		{
 			"none granted", abi.Description{Intents: []string{"evict", "state"}, Resources: []abi.Resource{{Name: "v1/namespaces"}}}, policy.Policy{},
 			"policy.yaml: spec.permissions: want [{action: evict}, {resource: v1/namespaces}], which the module asks for",
 		},
-		{"data set", abi.Description{DataSets: []string{"load"}}, policy.Policy{Spec: policy.Spec{DataSets: []policy.DataSet{load}}}, ""},
+		{"data set", abi.Description{DataSets: []string{"load"}}, policy.Policy{DataSets: []policy.DataSet{load}}, ""},
 		{"no data set", abi.Description{DataSets: []string{"load"}}, policy.Policy{}, `want one named "load"`},
-		{"another data set", abi.Description{}, policy.Policy{Spec: policy.Spec{DataSets: []policy.DataSet{load}}}, "want those that the module reads"},
+		{"another data set", abi.Description{}, policy.Policy{DataSets: []policy.DataSet{load}}, "want those that the module reads"},
 	} {
 		err := CheckPolicy(&test.d, &test.p)
 		if (err == nil) != (test.err == "") || err != nil && !strings.Contains(err.Error(), test.err) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -19,7 +18,7 @@ func infos(names ...string) []fwk.NodeInfo {
 	list := make([]fwk.NodeInfo, len(names))
 	for i, name := range names {
 		ni := framework.NewNodeInfo()
-		ni.SetNode(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		ni.SetNode(&v1.Node{Name: name})
 		list[i] = ni
 	}
 	return list

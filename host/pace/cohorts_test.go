@@ -13,7 +13,7 @@ import (
 func TestCohortsShare(t *testing.T) {
 	for _, n := range []int{1, 2, 5, 10 * MaxCohorts} {
 		synctest.Test(t, func(t *testing.T) {
-			c := Cohorts{Turns: Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}}
+			c := Cohorts{Most: 10 * time.Second, Share: 0.25}
 			var took time.Duration
 			begun := time.Now()
 			for i := 0; time.Since(begun) < time.Hour; i++ {
@@ -38,7 +38,7 @@ func TestCohortsShare(t *testing.T) {
 // A cohort that doesn't come back holds up others for CohortTime only.
 func TestCohortStaysAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := Cohorts{Turns: Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}}
+		c := Cohorts{Most: 10 * time.Second, Share: 0.25}
 		begun := time.Now()
 		time.Sleep(20 * time.Second)
 		c.TookFor("a", "slow", begun)
@@ -58,7 +58,7 @@ func TestCohortStaysAway(t *testing.T) {
 func TestInstantTurns(t *testing.T) {
 	for _, contended := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			c := Cohorts{Turns: Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}}
+			c := Cohorts{Most: 10 * time.Second, Share: 0.25}
 			instant := func() {
 				for range 5000 {
 					c.TookFor("a", "quick", time.Now())

@@ -18,7 +18,7 @@ func TestTurns(t *testing.T) {
 		late   time.Duration
 	}{{3, 0}, {3, 11 * time.Second}, {20, 0}, {20, time.Minute}} {
 		synctest.Test(t, func(t *testing.T) {
-			turns := Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}
+			turns := Turns{Most: 10 * time.Second, Share: 0.25}
 			var took time.Duration
 			try := func(namespace string) time.Duration {
 				wait := turns.Take(namespace, time.Now())
@@ -57,7 +57,7 @@ func TestTurns(t *testing.T) {
 // Turns that many namespaces have saved up aren't all taken at once.
 func TestSavedTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := Turns{Shares: Shares{Most: 10 * time.Second, Share: 0.25}}
+		turns := Turns{Most: 10 * time.Second, Share: 0.25}
 		turns.Take("first", time.Now())
 		turns.Took("first", time.Now(), time.Minute)
 		for i := range 100 {

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 )
 
@@ -28,7 +27,7 @@ func matching(t *testing.T, match ...string) []*Policy {
 }
 
 func podOf(namespace string, labels map[string]string) *v1.Pod {
-	return &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: labels}}
+	return &v1.Pod{Namespace: namespace, Labels: labels}
 }
 
 // Of many policies a pod is compared with few, by whatever tells them apart.

@@ -6,13 +6,12 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 )
 
 func TestMatches(t *testing.T) {
 	pod := func(namespace string, labels map[string]string) *v1.Pod {
-		return &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: labels}}
+		return &v1.Pod{Namespace: namespace, Labels: labels}
 	}
 	web := map[string]string{"app": "web"}
 	for _, test := range []struct {

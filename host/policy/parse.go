@@ -147,8 +147,8 @@ func flat(root *yaml.Node) (Problem, bool) {
 		return Problem{}, false
 	}
 	spec := []string{"digest", "grants"} // which spec no longer has
-	for i := range reflect.TypeFor[Spec]().NumField() {
-		spec = append(spec, fieldName(reflect.TypeFor[Spec]().Field(i)))
+	for field := range reflect.TypeFor[Spec]().Fields() {
+		spec = append(spec, fieldName(field))
 	}
 	var write, below []string
 	line := 0

@@ -23,8 +23,8 @@ func TestParseDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := &Policy{
-		APIVersion: APIVersion, Kind: Kind, Metadata: Metadata{Name: "team-pools"},
-		Spec: Spec{Mode: Enforce, Weight: 1, Order: 100, FailurePolicy: Fail, Limits: Limits{Memory: 64 << 20, Fuel: Fuel{Base: DefaultFuelBase, PerNode: DefaultFuelPerNode}, Log: DefaultLog, Module: 16 << 20, Table: 65536, Stack: 8 << 20, State: 1 << 20, Read: 1 << 20, Reasons: 16}},
+		APIVersion: APIVersion, Kind: Kind, Name: "team-pools",
+		Mode: Enforce, Weight: 1, Order: 100, FailurePolicy: Fail, Limits: Limits{Memory: 64 << 20, Fuel: Fuel{Base: DefaultFuelBase, PerNode: DefaultFuelPerNode}, Log: DefaultLog, Module: 16 << 20, Table: 65536, Stack: 8 << 20, State: 1 << 20, Read: 1 << 20, Reasons: 16},
 	}
 	if diff := cmp.Diff(*want, *got, cmpopts.IgnoreUnexported(Policy{})); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
@@ -88,30 +88,26 @@ spec:
 	}
 	want := &Policy{
 		APIVersion: APIVersion, Kind: Kind,
-		Metadata: Metadata{
-			Name: "cost", Namespace: "berth-system",
-			Labels:      map[string]string{"app.kubernetes.io/part-of": "pools"},
-			Annotations: map[string]string{"example.com/Owner": "a team, its address"},
-		},
-		Spec: Spec{
-			Module:  Module{File: "cost.wasm.gz", Digest: digest},
-			Suspend: true, Mode: Shadow, Weight: 0, Order: -5, FailurePolicy: Ignore,
-			FailurePolicies: map[string]FailurePolicy{"postFilter": Fail, "load": Fail},
-			Match: Match{
-				SchedulerNames: []string{"berth", "y"}, Namespaces: []string{"a", "b"},
-				NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"tier": "prod"}},
-				PodSelector: &metav1.LabelSelector{
-					MatchLabels:      map[string]string{"app": "web"},
-					MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "tier", Operator: "NotIn", Values: []string{"test"}}},
-				},
+		Name: "cost", Namespace: "berth-system",
+		Labels:      map[string]string{"app.kubernetes.io/part-of": "pools"},
+		Annotations: map[string]string{"example.com/Owner": "a team, its address"},
+		Module:      Module{File: "cost.wasm.gz", Digest: digest},
+		Suspend:     true, Mode: Shadow, Weight: 0, Order: -5, FailurePolicy: Ignore,
+		FailurePolicies: map[string]FailurePolicy{"postFilter": Fail, "load": Fail},
+		Match: Match{
+			SchedulerNames: []string{"berth", "y"}, Namespaces: []string{"a", "b"},
+			NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"tier": "prod"}},
+			PodSelector: &metav1.LabelSelector{
+				MatchLabels:      map[string]string{"app": "web"},
+				MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "tier", Operator: "NotIn", Values: []string{"test"}}},
 			},
-			Config: map[string]any{
-				"text": "no", "int": int64(16), "float": 1.0, "none": nil, "date": "2024-01-01",
-				"list": []any{int64(1), true, map[string]any{"a": "b"}},
-			},
-			Limits:      Limits{Memory: 128 << 20, Fuel: Fuel{Base: 1000}, Module: 2 << 20, Table: 6000, Stack: 1 << 20, Read: 10 << 10, Reasons: 1},
-			Permissions: []Permission{{Action: "evict"}, {Resource: "v1/namespaces"}},
 		},
+		Config: map[string]any{
+			"text": "no", "int": int64(16), "float": 1.0, "none": nil, "date": "2024-01-01",
+			"list": []any{int64(1), true, map[string]any{"a": "b"}},
+		},
+		Limits:      Limits{Memory: 128 << 20, Fuel: Fuel{Base: 1000}, Module: 2 << 20, Table: 6000, Stack: 1 << 20, Read: 10 << 10, Reasons: 1},
+		Permissions: []Permission{{Action: "evict"}, {Resource: "v1/namespaces"}},
 	}
 	if diff := cmp.Diff(*want, *got, cmpopts.IgnoreUnexported(Policy{})); diff != "" {
 		t.Errorf("-want +got\n%s", diff)

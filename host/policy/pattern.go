@@ -106,7 +106,7 @@ func (p patternFormats) takeOver(s *spec.Schema) {
 
 // addFormat gives a format a schema of its own that allows all types, because it changes how the library checks them.
 func addFormat(s *spec.Schema, format string) {
-	s.AllOf = append(s.AllOf, spec.Schema{SchemaProps: spec.SchemaProps{Type: schemaTypes, Format: format}})
+	s.AllOf = append(s.AllOf, spec.Schema{Type: schemaTypes, Format: format})
 }
 
 func (p patternFormats) ContainsName(format string) bool {

@@ -41,8 +41,7 @@ func TestReference(t *testing.T) {
 }
 
 func referenceRows(t *testing.T, out *strings.Builder, prefix string, typ reflect.Type, comments map[string]string, defaults map[string]any) {
-	for i := range typ.NumField() {
-		f := typ.Field(i)
+	for f := range typ.Fields() {
 		name := fieldName(f)
 		if name == "" {
 			continue

@@ -64,8 +64,8 @@ func definition(t *testing.T) *apiextensionsv1.CustomResourceDefinition {
 		return `.status.conditions[?(@.type=="` + kind + `")].` + field
 	}
 	return &apiextensionsv1.CustomResourceDefinition{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"},
-		ObjectMeta: metav1.ObjectMeta{Name: Resource.GroupResource().String()},
+		APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition",
+		Name: Resource.GroupResource().String(),
 		Spec: apiextensionsv1.CustomResourceDefinitionSpec{
 			Group: Resource.Group,
 			Scope: apiextensionsv1.NamespaceScoped,
@@ -176,8 +176,7 @@ func (s schemas) of(path string, typ reflect.Type) *apiextensionsv1.JSONSchemaPr
 		if rule, ok := rules[path]; ok {
 			out.XValidations = apiextensionsv1.ValidationRules{rule}
 		}
-		for i := range typ.NumField() {
-			f := typ.Field(i)
+		for f := range typ.Fields() {
 			field := join(path, fieldName(f))
 			if fieldName(f) == "" || slices.Contains(leftOut, field) {
 				continue

@@ -105,7 +105,7 @@ func TestBacklogOfGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const groups, size = 5, 1000
 		h, _ := testHost(runtest.Entry(runtest.Version(t, "p", "", abi.PreEnqueue)))
-		q := &groupQueue{gatingQueue: gatingQueue{desk: &h.desk, lock: make(chan struct{}, 1)}, groups: map[string][]*v1.Pod{}}
+		q := &groupQueue{desk: &h.desk, lock: make(chan struct{}, 1), groups: map[string][]*v1.Pod{}}
 		h.world.Handle = q
 		pods := podsOf("evil", groups*size)
 		for i, p := range pods {

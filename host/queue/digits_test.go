@@ -25,7 +25,7 @@ func TestEventManyDigits(t *testing.T) {
 func TestSlimLeavesPodAlone(t *testing.T) {
 	limit := resource.MustParse("8Gi")
 	dir := &v1.EmptyDirVolumeSource{SizeLimit: new(limit)}
-	slim(&v1.Pod{Spec: v1.PodSpec{Volumes: []v1.Volume{{VolumeSource: v1.VolumeSource{EmptyDir: dir}}}}})
+	slim(&v1.Pod{Spec: v1.PodSpec{Volumes: []v1.Volume{{EmptyDir: dir}}}})
 	if *dir.SizeLimit != limit {
 		t.Errorf("want %#v, got %#v", limit, *dir.SizeLimit)
 	}

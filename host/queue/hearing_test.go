@@ -15,7 +15,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -54,10 +53,10 @@ func TestHearingByPriority(t *testing.T) {
 // A policy hears of all that happened at once; the pods that it helps are woken, none
 // is lost.
 func TestHearing(t *testing.T) {
-	node := func(name string) *v1.Node { return &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}} }
+	node := func(name string) *v1.Node { return &v1.Node{Name: name} }
 	event := func(h *host, pod, helps string) { h.hear(hosttest.Pod(pod), "node/add", nil, node(helps)) }
 	update := func(h *host, namespace, helps string, pods ...string) {
-		after := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: helps}}
+		after := &v1.Pod{Namespace: namespace, Name: helps}
 		for _, pod := range pods {
 			h.hear(hosttest.Pod(pod), "assigned_pod/label", nil, after)
 		}
@@ -221,7 +220,7 @@ func TestBackAsItWas(t *testing.T) {
 			}
 			states := make([]*v1.Node, 2*c.closings+1)
 			for i := range states {
-				states[i] = &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", ResourceVersion: fmt.Sprint(i + 1), Labels: map[string]string{"open": []string{"yes", "no"}[i%2]}}}
+				states[i] = &v1.Node{Name: "n", ResourceVersion: fmt.Sprint(i + 1), Labels: map[string]string{"open": []string{"yes", "no"}[i%2]}}
 			}
 			h.desk.Rejections.Add(hosttest.Pod("before"), h.cycles.Active.Load().Entries[0])
 			for i := range len(states) - 1 {
@@ -345,9 +344,9 @@ func TestHappeningEncode(t *testing.T) {
 	}
 	plain := pod(func(*v1.Pod) {})
 	slow := &resourceapi.ResourceClaim{ObjectMeta: plain.ObjectMeta}
-	slow.Spec.Devices.Config = []resourceapi.DeviceClaimConfiguration{{DeviceConfiguration: resourceapi.DeviceConfiguration{Opaque: &resourceapi.OpaqueDeviceConfiguration{
+	slow.Spec.Devices.Config = []resourceapi.DeviceClaimConfiguration{{Opaque: &resourceapi.OpaqueDeviceConfiguration{
 		Parameters: runtime.RawExtension{Raw: []byte(`{"a":[` + strings.Repeat("5e-324,", 1000) + `0]}`)},
-	}}}}
+	}}}
 	declared := func(change func(*v1.Pod)) *data.Object {
 		o, err := data.NewObject(pod(change), data.Fields{})
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes/scheme"
 
@@ -18,7 +17,7 @@ import (
 // An event shows whole objects. While it waits for its hearing, the policy may lose the right to read them.
 func TestWaitingEventNeedsPermission(t *testing.T) {
 	const secrets = "v1/secrets"
-	client := dynamicfake.NewSimpleDynamicClient(scheme.Scheme, &v1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "x"}})
+	client := dynamicfake.NewSimpleDynamicClient(scheme.Scheme, &v1.Secret{Namespace: "a", Name: "x"})
 	lease, err := data.NewInformers(t.Context(), client, nil).Acquire(t.Context(), []abi.Resource{{Name: secrets}}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/pace"
@@ -72,7 +71,7 @@ func (d *Desk) Doubt(pod *v1.Pod, policy string) {
 		return
 	}
 	if wait := pace.Backoff(doubtBase, longestSpaced, d.doubts.count(pod.UID)); wait < longestSpaced {
-		named := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, UID: pod.UID}} // the timer may outlast the pod
+		named := &v1.Pod{Namespace: pod.Namespace, UID: pod.UID} // the timer may outlast the pod
 		time.AfterFunc(wait, func() { d.Waker.wakeInTurn(policy, []*v1.Pod{named}) })
 	}
 }

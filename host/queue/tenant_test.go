@@ -22,7 +22,6 @@ import (
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
-	"github.com/berth-scheduler/berth/host/world"
 )
 
 // A pod of which nobody knows whether an event helps it doesn't wait for such pods of another tenant.
@@ -350,7 +349,7 @@ func TestChangeDuringAttempt(t *testing.T) {
 			go h.desk.Waker.Run(t.Context())
 			h.desk.ResourceChanged("p", nil, nil)
 			time.Sleep(2 * hearingDelay)
-			c := &run.Cycle{Scene: world.Scene{Pod: hosttest.Pod("p"), Now: hosttest.Now.Add(-changed)}, Serial: h.cycles.Active.Load().Serial}
+			c := &run.Cycle{Pod: hosttest.Pod("p"), Now: hosttest.Now.Add(-changed), Serial: h.cycles.Active.Load().Serial}
 			h.desk.TurnedDown(c, &run.CyclePolicy{Entry: e})
 			if time.Sleep(time.Minute); len(handle.Activated()) != want {
 				t.Errorf("changed %v after the attempt began: want it tried %d times, got %v", changed, want, handle.Activated())

@@ -139,7 +139,7 @@ func FuzzRead(f *testing.F) {
 
 // Nodes that only have a score are hashed, too, and what a policy failed with is left out.
 func TestHashScoredNodes(t *testing.T) {
-	r := &Record{Header: Header{Version: Version}, Attempts: []*Attempt{{Pod: "a/secret-0", PreFilter: `claims "data-secret-0" and "secret-0-scratch"`, Scores: []Score{{Node: "secret"}}, Ignored: []run.LeftOut{{Why: `node "secret-2"`}}}}}
+	r := &Record{Version: Version, Attempts: []*Attempt{{Pod: "a/secret-0", PreFilter: `claims "data-secret-0" and "secret-0-scratch"`, Scores: []Score{{Node: "secret"}}, Ignored: []run.LeftOut{{Why: `node "secret-2"`}}}}}
 	var file bytes.Buffer
 	if err := r.WriteHashed(&file); err != nil {
 		t.Fatal(err)

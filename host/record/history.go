@@ -202,9 +202,9 @@ func outline(pod *v1.Pod) *v1.Pod {
 		requests[name] = q
 	}
 	p := &v1.Pod{
-		TypeMeta:   pod.TypeMeta,
-		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, CreationTimestamp: pod.CreationTimestamp},
-		Spec:       v1.PodSpec{NodeName: pod.Spec.NodeName, Priority: pod.Spec.Priority, Containers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: requests}}}},
+		TypeMeta:  pod.TypeMeta,
+		Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, CreationTimestamp: pod.CreationTimestamp,
+		Spec: v1.PodSpec{NodeName: pod.Spec.NodeName, Priority: pod.Spec.Priority, Containers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: requests}}}},
 	}
 	for _, c := range pod.Status.Conditions {
 		if c.Type == v1.PodScheduled && !unprintable.In(c.LastTransitionTime) {

@@ -32,7 +32,7 @@ func TestHistoryMemory(t *testing.T) {
 	for _, volumes := range []int{0, 100, 1100} {
 		p := pod("p", "1").Obj()
 		for i := range volumes {
-			p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: strconv.Itoa(i), VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{}}})
+			p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: strconv.Itoa(i), EmptyDir: &v1.EmptyDirVolumeSource{}})
 		}
 		h, before := &history{bytes: most}, heap()
 		for h.since.IsZero() {
@@ -49,7 +49,7 @@ func TestHistoryMemory(t *testing.T) {
 func TestHistoryManyDigits(t *testing.T) {
 	const many = "1234567890123456789012e99999"
 	request, volume := pod("request", many).Obj(), pod("volume", "1").Obj()
-	volume.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse(many))}}}}
+	volume.Spec.Volumes = []v1.Volume{{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(resource.MustParse(many))}}}
 	h := &history{bytes: 1 << 20}
 	h.deleted(volume)
 	deleted, err := h.gone[0].object()
@@ -77,7 +77,7 @@ func TestHistoryAncientTime(t *testing.T) {
 // Other goroutines read the informer's pod meanwhile.
 func TestHistoryLeavesPodAlone(t *testing.T) {
 	limit, p := resource.MustParse("8Gi"), pod("p", "1").Obj()
-	p.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(limit)}}}}
+	p.Spec.Volumes = []v1.Volume{{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: new(limit)}}}
 	(&history{bytes: 1 << 20}).deleted(p)
 	if got := *p.Spec.Volumes[0].EmptyDir.SizeLimit; got != limit {
 		t.Errorf("want %#v, got %#v", limit, got)

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/backend/queue"
@@ -36,7 +35,7 @@ func (q busyQueue) Delete(_ klog.Logger, pod *v1.Pod) {
 func TestDeletedPodLeavesNoCause(t *testing.T) {
 	var c causes
 	q := heardQueue{busyQueue{mover: c.heard(klog.Logger{}, "")}, &c}
-	q.Delete(klog.Logger{}, &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "p"}})
+	q.Delete(klog.Logger{}, &v1.Pod{Namespace: "tenant", Name: "p"})
 	if len(c.of) != 0 {
 		t.Errorf("want no cause, got %v", c.of)
 	}

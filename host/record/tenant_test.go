@@ -28,7 +28,7 @@ func TestReasonsOfOneAttempt(t *testing.T) {
 
 // Reading a pod's attempts takes no memory for their nodes, however they are scattered.
 func TestScatteredNodes(t *testing.T) {
-	names, a := make([]string, 5000), stored{Attempt: Attempt{Rejected: make([]Rejection, 1)}, nodes: make([]bitmap, 1)}
+	names, a := make([]string, 5000), stored{Rejected: make([]Rejection, 1), nodes: make([]bitmap, 1)}
 	for place := 0; place < len(names); place += 2 {
 		a.nodes[0].add(place)
 	}

@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -17,7 +16,7 @@ import (
 func TestUnread(t *testing.T) {
 	c := v1.Container{Command: []string{"secret"}, Args: []string{"secret"}, Env: []v1.EnvVar{{Value: "secret"}}}
 	p := &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1.LastAppliedConfigAnnotation: "secret", "other": "kept"}},
+		Annotations: map[string]string{v1.LastAppliedConfigAnnotation: "secret", "other": "kept"},
 		Spec: v1.PodSpec{
 			Containers: []v1.Container{c}, InitContainers: []v1.Container{c},
 			EphemeralContainers: []v1.EphemeralContainer{{EphemeralContainerCommon: v1.EphemeralContainerCommon(c)}},

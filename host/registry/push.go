@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/content"
 	"oras.land/oras-go/v2/registry/remote"
@@ -43,11 +42,11 @@ func (c *Client) Push(ctx context.Context, ref string, wasm []byte, annotations 
 		return "", err
 	}
 	manifest := ocispec.Manifest{
-		Versioned:   specs.Versioned{SchemaVersion: 2},
-		MediaType:   ocispec.MediaTypeImageManifest,
-		Config:      content.NewDescriptorFromBytes(configType, settings),
-		Layers:      []ocispec.Descriptor{layer},
-		Annotations: annotations,
+		SchemaVersion: 2,
+		MediaType:     ocispec.MediaTypeImageManifest,
+		Config:        content.NewDescriptorFromBytes(configType, settings),
+		Layers:        []ocispec.Descriptor{layer},
+		Annotations:   annotations,
 	}
 	text, err := json.Marshal(manifest)
 	if err != nil {

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/content"
 	"oras.land/oras-go/v2/registry/remote/auth"
@@ -131,7 +130,7 @@ func image(t *testing.T, host, mediaType string, m any, blobs ...[]byte) ocispec
 }
 
 func layers(types []string, blobs [][]byte) ocispec.Manifest {
-	m := ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageManifest, Config: content.NewDescriptorFromBytes("application/vnd.oci.image.config.v1+json", []byte("{}"))}
+	m := ocispec.Manifest{SchemaVersion: 2, MediaType: ocispec.MediaTypeImageManifest, Config: content.NewDescriptorFromBytes("application/vnd.oci.image.config.v1+json", []byte("{}"))}
 	for i, t := range types {
 		m.Layers = append(m.Layers, content.NewDescriptorFromBytes(t, blobs[i]))
 	}
@@ -184,7 +183,7 @@ func sparse(t *testing.T, size int) []byte {
 func TestIndexNamesTag(t *testing.T) {
 	host := serve(t, &fake.Registry{})
 	push(t, host+"/other:moving", module)
-	index := image(t, host, ocispec.MediaTypeImageIndex, ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex,
+	index := image(t, host, ocispec.MediaTypeImageIndex, ocispec.Index{SchemaVersion: 2, MediaType: ocispec.MediaTypeImageIndex,
 		Manifests: []ocispec.Descriptor{{MediaType: ocispec.MediaTypeImageManifest, Digest: "moving"}}})
 	_, _, err := (&Client{}).Pull(t.Context(), host+"/other@"+index.Digest.String(), most)
 	if want := ContentError(`want digests in the index, got "moving"`); !errors.Is(err, want) {
@@ -254,7 +253,7 @@ func TestPullLayouts(t *testing.T) {
 			attestation := image(t, host, ocispec.MediaTypeImageManifest, layers([]string{"application/vnd.in-toto+json"}, [][]byte{[]byte("{}")}), []byte("{}"))
 			attestation.Platform = &ocispec.Platform{Architecture: "unknown", OS: "unknown"}
 			is.Platform = &ocispec.Platform{Architecture: "amd64", OS: "linux"}
-			index := image(t, host, ocispec.MediaTypeImageIndex, ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{attestation, is}})
+			index := image(t, host, ocispec.MediaTypeImageIndex, ocispec.Index{SchemaVersion: 2, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{attestation, is}})
 			check(fmt.Sprintf("%s/other@%s", host, index.Digest))
 		})
 	}

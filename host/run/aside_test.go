@@ -108,7 +108,7 @@ func TestHeavyText(t *testing.T) {
 	for name, change := range map[string]func(*v1.Pod){
 		"selector": func(p *v1.Pod) { p.Spec.NodeSelector = map[string]string{"a": long} },
 		"claim": func(p *v1.Pod) {
-			p.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: long}}}}
+			p.Spec.Volumes = []v1.Volume{{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: long}}}
 		},
 		"gates": func(p *v1.Pod) {
 			p.Spec.SchedulingGates = slices.Repeat([]v1.PodSchedulingGate{{Name: long[:317]}}, 900)

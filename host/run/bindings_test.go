@@ -36,9 +36,9 @@ func TestBindingsTakeTurns(t *testing.T) {
 			var wg sync.WaitGroup
 			got := ""
 			first := bindingOf(v).lock()
-			for _, letter := range strings.Split(queued, "") {
+			for letter := range strings.SplitSeq(queued, "") {
 				cp := &CyclePolicy{Version: v, place: place{party: strings.ToLower(letter)}}
-				c := &Cycle{Scene: world.Scene{Pod: hosttest.Pod(letter)}, Policies: []*CyclePolicy{cp}}
+				c := &Cycle{Pod: hosttest.Pod(letter), Policies: []*CyclePolicy{cp}}
 				c.Pod.UID = types.UID(letter)
 				c.Reserved.Store(true)
 				c.PassPermit()

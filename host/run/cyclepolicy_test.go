@@ -37,7 +37,7 @@ func TestErrorText(t *testing.T) {
 func TestErrorTextOfRejections(t *testing.T) {
 	long := strings.Repeat("a", MaxErrorText)
 	for point, want := range map[abi.Point]string{abi.PreBind: long + "...", abi.GeneratePlacements: long + "...", abi.Reserve: long + ", b"} {
-		talk := &Talk{Part: Part{Cp: &CyclePolicy{}}, session: &session{}, point: point}
+		talk := &Talk{Cp: &CyclePolicy{}, session: &session{}, point: point}
 		talk.Result.Verdict = guest.Verdict{Code: abi.Unschedulable, Reasons: []string{long, "b"}}
 		if got := talk.Judge(); got.Message() != want || !got.IsRejected() {
 			t.Errorf("%s: want a rejection with %q, got %v", point, want, got)

@@ -21,7 +21,7 @@ import (
 func TestReasonsOfGroup(t *testing.T) {
 	const each = abi.MaxReasons * abi.MaxReasonBytes
 	said := guest.Verdict{Code: abi.Unschedulable, Reasons: slices.Repeat([]string{strings.Repeat("x", abi.MaxReasonBytes)}, abi.MaxReasons)}
-	talk := &Talk{session: &session{Result: guest.Result{Verdict: said}}, Part: Part{Cp: &CyclePolicy{inGroup: new(policyTime)}}}
+	talk := &Talk{session: &session{Result: guest.Result{Verdict: said}}, Cp: &CyclePolicy{inGroup: new(policyTime)}}
 	for sum := each; sum <= 2*GroupReasonBytes; sum += each {
 		if got := talk.Judge(); !got.IsRejected() || (len(got.Message()) < 2*shortReason) != (sum > GroupReasonBytes) {
 			t.Fatalf("after %d bytes: want a rejection, short only beyond the limit, got %s with %d bytes", sum, got.Code(), len(got.Message()))
@@ -59,7 +59,7 @@ func TestCountsOfGroup(t *testing.T) {
 	w.Count(t.Context(), client)
 	s := &stage{group: &groupCycle{kept: groupMemory{domains: MaxGroupDomains - 1}}}
 	for _, want := range []int{1, 0} {
-		c := &Cycle{Scene: world.Scene{World: w, Pod: pod}}
+		c := &Cycle{World: w, Pod: pod}
 		_, err := c.PodCounts(client.Counts)
 		c.assumed.Store(true)
 		s.open = append(s.open, c)

@@ -18,7 +18,6 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
-	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/view"
 	"github.com/berth-scheduler/berth/host/world"
 )
@@ -113,7 +112,7 @@ func TestSearchesApart(t *testing.T) {
 
 // An attempt that was let in goes on when the share is spent, with all pods of its group.
 func TestLargeGroupGoesOn(t *testing.T) {
-	l, pod := largePods{Shares: pace.Shares{Most: LargeTime, Share: LargeShare}}, hosttest.Pod("p")
+	l, pod := largePods{Most: LargeTime, Share: LargeShare}, hosttest.Pod("p")
 	l.admits(&world.Scene{Pod: pod, Group: 1, ID: 1})
 	l.Took(pod.Namespace, time.Now(), time.Hour)
 	if !l.admits(&world.Scene{Pod: pod, Group: 1, ID: 2}) || l.admits(&world.Scene{Pod: pod, Group: 2, ID: 3}) {

@@ -179,7 +179,7 @@ func TestNeighbourBehindDecoys(t *testing.T) {
 	x, decoy := neighbourhood(t, "Fail"), hosttest.PodOn("", "evil", "decoy", nil)
 	for i := range 50_000 {
 		claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: fmt.Sprint(i)}
-		decoy.Spec.Volumes = append(decoy.Spec.Volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}})
+		decoy.Spec.Volumes = append(decoy.Spec.Volumes, v1.Volume{PersistentVolumeClaim: claim})
 	}
 	for _, ni := range x.nodes[9:] {
 		info, _ := framework.NewPodInfo(decoy)

@@ -14,7 +14,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	internalcache "k8s.io/kubernetes/pkg/scheduler/backend/cache"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -40,7 +39,7 @@ func TestReadsOfOthers(t *testing.T) {
 	for i := range 60 {
 		offered[v1.ResourceName(fmt.Sprint("example.com/", i))] = resource.MustParse("1")
 	}
-	if err := nodes.GetStore().Add(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}, Status: v1.NodeStatus{Allocatable: offered}}); err != nil {
+	if err := nodes.GetStore().Add(&v1.Node{Name: "n1", Status: v1.NodeStatus{Allocatable: offered}}); err != nil {
 		t.Fatal(err)
 	}
 	v.World.Count(t.Context(), &v.Client)
@@ -79,7 +78,7 @@ func TestReadsOfOthers(t *testing.T) {
 
 // onOneNode makes the cluster a node "n1" with these pods.
 func (x *arena) onOneNode(pods []*v1.Pod) {
-	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	snapshot := internalcache.NewSnapshot(pods, []*v1.Node{{Name: "n1"}})
 	x.cp.World.Handle.(*eventless).Snapshot = snapshot
 	nodes, _ := snapshot.NodeInfos().List()
 	x.cp.World.Index.Update(nodes)
@@ -296,7 +295,7 @@ func TestReadsOfOwnPods(t *testing.T) {
 	namespace := x.cycle.Pod.Namespace
 	v.World.Handle.(*eventless).Snapshot = internalcache.NewSnapshot(
 		[]*v1.Pod{hosttest.PodOn("n0", namespace, "own0", labels), hosttest.PodOn("n1", namespace, "own1", labels), hosttest.PodOn("n1", "tenant", "other", nil)},
-		[]*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}, {ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+		[]*v1.Node{{Name: "n0"}, {Name: "n1"}})
 	err := x.inPermit(make([]byte, own+ownBytes), func(g *goGuest, read readFunc) error {
 		for i := 0; g.left() > most/7; i ^= 1 {
 			if n, err := read(abi.ReadPodOnNode, fmt.Sprintf("n%d\x00uid-own%d", i, i)); n <= 0 || err != nil {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
@@ -27,11 +26,11 @@ func TestExcludes(t *testing.T) {
 		"both, which don't fit":                    {"new", selects("other"), true},
 	} {
 		namespaces := cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
-		if err := namespaces.Add(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "ns", Labels: map[string]string{"tier": c.tier}}}); err != nil {
+		if err := namespaces.Add(&v1.Namespace{Name: "ns", Labels: map[string]string{"tier": c.tier}}); err != nil {
 			t.Fatal(err)
 		}
 		cycle := &Cycle{Cycles: &Cycles{}}
-		cycle.Pod = &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
+		cycle.Pod = &v1.Pod{Namespace: "ns"}
 		cycle.Cycles.Active.Store(&ActiveSet{Namespaces: corelisters.NewNamespaceLister(namespaces)})
 		cp := &CyclePolicy{Version: &Version{}}
 		cp.Policy = hosttest.Policy(t, "p", selects("old"))

@@ -166,7 +166,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	full := hosttest.PodOn("n1", "a", "containers", nil)
 	for i := range 500 {
 		full.Spec.Containers = append(full.Spec.Containers, v1.Container{Name: fmt.Sprint("c", i), Resources: v1.ResourceRequirements{Limits: v1.ResourceList{"cpu": resource.MustParse("1.123456789"), "memory": resource.MustParse("1Gi")}}})
-		full.Spec.Volumes = append(full.Spec.Volumes, v1.Volume{Name: "v", VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{}}})
+		full.Spec.Volumes = append(full.Spec.Volumes, v1.Volume{Name: "v", EmptyDir: &v1.EmptyDirVolumeSource{}})
 		full.Status.Conditions = append(full.Status.Conditions, v1.PodCondition{LastProbeTime: metav1.Now(), LastTransitionTime: metav1.Now()})
 		full.Spec.Tolerations = append(full.Spec.Tolerations, v1.Toleration{Key: "k"})
 	}
@@ -190,19 +190,19 @@ func newArena(tb testing.TB, objects int) *arena {
 	featuretesting.SetFeatureGateDuringTest(tb, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
 	var groups []*schedulingv1beta1.PodGroup
 	for _, n := range []int{objects / 50, objects / 10, objects} {
-		groups = append(groups, &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "groups", Name: fmt.Sprint("of-", n)}})
+		groups = append(groups, &schedulingv1beta1.PodGroup{Namespace: "groups", Name: fmt.Sprint("of-", n)})
 		for i := range n {
 			p := hosttest.PodOn("n3", "groups", fmt.Sprint("member-", n, "-", i), nil)
 			p.UID, p.Spec.SchedulingGroup = uuid.NewUUID(), &v1.PodSchedulingGroup{PodGroupName: &groups[len(groups)-1].Name}
 			pods = append(pods, p)
 		}
 	}
-	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: many(50)}, Status: v1.NodeStatus{Capacity: v1.ResourceList{"cpu": resource.MustParse("4")}}}
-	usual := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}}
-	claim := &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "claim"}}
-	claim.Spec.Devices.Config = []resourceapi.DeviceClaimConfiguration{{DeviceConfiguration: resourceapi.DeviceConfiguration{Opaque: &resourceapi.OpaqueDeviceConfiguration{
+	node := &v1.Node{Name: "n1", Labels: many(50), Status: v1.NodeStatus{Capacity: v1.ResourceList{"cpu": resource.MustParse("4")}}}
+	usual := &v1.Node{Name: "n2"}
+	claim := &resourceapi.ResourceClaim{Namespace: "a", Name: "claim"}
+	claim.Spec.Devices.Config = []resourceapi.DeviceClaimConfiguration{{Opaque: &resourceapi.OpaqueDeviceConfiguration{
 		Parameters: apiruntime.RawExtension{Raw: []byte(`{"a": [` + strings.Repeat(`{"a": [1, 2.5]}, `, 1000) + `1]}`)},
-	}}}}
+	}}}
 
 	claims := []*resourceapi.ResourceClaim{claim}
 	add := func(name, parameters string) {
@@ -226,7 +226,7 @@ func newArena(tb testing.TB, objects int) *arena {
 			klog.Logger{}.Info("Policy says", "line", line)
 		}
 	}
-	handle := &eventless{Handle: hosttest.Handle{Snapshot: internalcache.NewTestSnapshotWithPodGroups(pods, []*v1.Node{node, usual, {ObjectMeta: metav1.ObjectMeta{Name: "n3"}}}, groups), DRA: hosttest.Claims{All: claims}, CSI: hosttest.CSINodes{}}}
+	handle := &eventless{Snapshot: internalcache.NewTestSnapshotWithPodGroups(pods, []*v1.Node{node, usual, {Name: "n3"}}, groups), DRA: hosttest.Claims{All: claims}, CSI: hosttest.CSINodes{}}
 	for _, p := range pods[:20] {
 		info, err := framework.NewPodInfo(p)
 		if err != nil {
@@ -285,7 +285,7 @@ func newArena(tb testing.TB, objects int) *arena {
 	}
 
 	pod := hosttest.PodOn("", "b", "new", nil)
-	c := &Cycle{Scene: world.Scene{World: &h.world, Pod: pod, Now: time.Unix(0, 5), Profile: "berth"}}
+	c := &Cycle{World: &h.world, Pod: pod, Now: time.Unix(0, 5), Profile: "berth"}
 	x.cycle, x.reading = c, &world.Reading{World: &h.world, Client: &v.Client, Pod: pod, Scene: &c.Scene}
 	c.Info = &framework.PodGroupInfo{Namespace: "a", Name: "group"}
 	for i := range world.GroupList {

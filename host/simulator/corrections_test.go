@@ -122,7 +122,7 @@ func correctedRepeats(t *testing.T, corrected string) {
 }
 
 func correctedExtended(t *testing.T, corrected string) {
-	s := of(t, corrected, node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}})
+	s := of(t, corrected, node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{Name: "gpu"})
 	for containers, want := range map[int]string{64: fits, 65: "at most 64 requests in all containers"} {
 		p := pod("p", "1")
 		for range containers {
@@ -135,7 +135,7 @@ func correctedExtended(t *testing.T, corrected string) {
 // correctedDisks has a node that can attach one disk.
 func correctedDisks(t *testing.T, corrected string) {
 	with := func(name string, bytes int) *st.PodWrapper {
-		return pod(name, "1").Volume(v1.Volume{VolumeSource: v1.VolumeSource{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://z/vol-" + strings.Repeat("a", bytes)}}})
+		return pod(name, "1").Volume(v1.Volume{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://z/vol-" + strings.Repeat("a", bytes)}})
 	}
 	limits := st.MakeCSINode().Name("a").Driver(storagev1.CSINodeDriver{Name: "ebs.csi.aws.com", Allocatable: &storagev1.VolumeNodeResources{Count: new(int32(1))}})
 	beside := func(configuration string, bytes int) *Simulator {
@@ -213,7 +213,7 @@ func correctedDevices(t *testing.T, corrected string) {
 		"slow selector":    {selecting(`quantity("1e999999999").isLessThan(quantity("1"))`), "", "selector that needs at most 1s"},
 		"other device":     {selecting(`device.driver == "other.io"`), none, none},
 	}
-	objects := []runtime.Object{node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{ObjectMeta: metav1.ObjectMeta{Name: "gpu"}}}
+	objects := []runtime.Object{node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{Name: "gpu"}}
 	for name, c := range cases {
 		c.Name, c.DeviceClassName, c.AllocationMode = "first", "gpu", resourceapi.DeviceAllocationModeAll
 		exact, first := st.MakeResourceClaim().Namespace("default").Name(name).Request("gpu").Obj(), st.MakeResourceClaim().Namespace("default").Name(name+" first").Obj()

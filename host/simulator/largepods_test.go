@@ -303,7 +303,7 @@ func correctedConflicts(t *testing.T) {
 			for _, protocol := range protocols {
 				ports = append(ports, v1.ContainerPort{HostIP: ip(i), HostPort: int32(1 + i), Protocol: protocol})
 			}
-			p.Volume(v1.Volume{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{RBDImage: name, CephMonitors: []string{"m"}}}})
+			p.Volume(v1.Volume{RBD: &v1.RBDVolumeSource{RBDImage: name, CephMonitors: []string{"m"}}})
 		}
 		return p.ContainerPort(ports)
 	}
@@ -319,7 +319,7 @@ func correctedTerms(t *testing.T, corrected string) {
 	const placed, most = 2048, 2048
 	objects := []apiruntime.Object{node("a", "4").Obj(), node("b", "4").Obj()}
 	for i := range placed {
-		objects = append(objects, pod(fmt.Sprint("placed-", i), "0").Node("a").Obj(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("ns-", i)}})
+		objects = append(objects, pod(fmt.Sprint("placed-", i), "0").Node("a").Obj(), &v1.Namespace{Name: fmt.Sprint("ns-", i)})
 	}
 	selecting := func(entries int) *st.PodWrapper {
 		p := pod("p", "1").PodAffinity("zone", nil, st.PodAffinityWithPreferredReq)
@@ -346,7 +346,7 @@ func correctedGroupTerms(t *testing.T, corrected string) {
 	const namespaces, terms, most = 2048, 256, 8
 	objects := []apiruntime.Object{node("a", "4").Obj()}
 	for i := range namespaces {
-		objects = append(objects, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("ns-", i)}})
+		objects = append(objects, &v1.Namespace{Name: fmt.Sprint("ns-", i)})
 	}
 	s := of(t, corrected, objects...)
 	wantDecision(t, s, pod("p", "1"), fits) // for the snapshot

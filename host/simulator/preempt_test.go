@@ -46,7 +46,7 @@ func longBudgets(namespace string, budgets, terms int) (list []runtime.Object) {
 	}
 	for i := range budgets {
 		list = append(list, &policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint(i)}, Spec: policyv1.PodDisruptionBudgetSpec{Selector: selector},
+			Namespace: namespace, Name: fmt.Sprint(i), Spec: policyv1.PodDisruptionBudgetSpec{Selector: selector},
 		})
 	}
 	return list

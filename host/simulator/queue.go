@@ -36,7 +36,7 @@ func (s *Simulator) Queue(ctx context.Context, pods []*v1.Pod) error {
 		if err != nil {
 			return err
 		}
-		infos = append(infos, &framework.QueuedPodInfo{PodInfo: info, QueueingParams: framework.QueueingParams{Timestamp: p.CreationTimestamp.Time}})
+		infos = append(infos, &framework.QueuedPodInfo{PodInfo: info, Timestamp: p.CreationTimestamp.Time})
 	}
 	less := f.QueueSortFunc()
 	slices.SortStableFunc(infos, func(a, b fwk.QueuedEntityInfo) int {

@@ -30,7 +30,7 @@ type past struct {
 }
 
 func newPast() *past {
-	return &past{Record: record.Record{Cluster: record.Cluster{Since: began}}, now: began}
+	return &past{Cluster: record.Cluster{Since: began}, now: began}
 }
 
 func (p *past) tick() time.Time {

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/berth-scheduler/berth/host/policy"
@@ -64,8 +63,8 @@ func TestFromConfigMap(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			cm := &v1.ConfigMap{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "cm", UID: "u", ResourceVersion: "7"},
-				Data:       test.data, BinaryData: test.binary,
+				Namespace: "ns", Name: "cm", UID: "u", ResourceVersion: "7",
+				Data: test.data, BinaryData: test.binary,
 			}
 			d := FromConfigMap(cm)
 			if d.Key != "configmap/ns/cm" || d.UID != "u" || d.ResourceVersion != "7" || d.Seen.IsZero() {
@@ -129,7 +128,7 @@ func TestLabels(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			// Labels count while policy.yaml can't be read.
-			d := FromConfigMap(&v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Labels: test.labels, Annotations: test.annotations}})
+			d := FromConfigMap(&v1.ConfigMap{Labels: test.labels, Annotations: test.annotations})
 			if d.Err == nil {
 				t.Error("want an error")
 			}
@@ -153,7 +152,7 @@ func TestLabels(t *testing.T) {
 // Both labels that turn something on have one rule for their values.
 func TestIsPolicy(t *testing.T) {
 	for value, want := range map[string]bool{"": true, "true": true, "yes": true, "false": false} {
-		cm := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{LabelPolicy: value, LabelSuspend: value}}}
+		cm := &v1.ConfigMap{Labels: map[string]string{LabelPolicy: value, LabelSuspend: value}}
 		selector, err := labels.Parse(Selector)
 		if err != nil {
 			t.Fatal(err)
@@ -175,7 +174,7 @@ func FuzzFromConfigMap(f *testing.F) {
 	f.Add(policyHead, "a\nb", []byte{0x1f, 0x8b})
 	f.Fuzz(func(t *testing.T, text, name string, data []byte) {
 		d := FromConfigMap(&v1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: "cm"},
+			Name:       "cm",
 			Data:       map[string]string{PolicyFile: text},
 			BinaryData: map[string][]byte{name: data},
 		})

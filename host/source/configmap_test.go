@@ -11,7 +11,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
@@ -27,10 +26,8 @@ import (
 
 func configMap(name, version, content string) *v1.ConfigMap {
 	return &v1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "ns", Name: name, UID: "uid-1", ResourceVersion: version,
-			Labels: map[string]string{LabelPolicy: ""},
-		},
+		Namespace: "ns", Name: name, UID: "uid-1", ResourceVersion: version,
+		Labels:     map[string]string{LabelPolicy: ""},
 		Data:       map[string]string{PolicyFile: policyHead},
 		BinaryData: map[string][]byte{ModuleFileGz: Gzip(module(content))},
 	}

@@ -11,7 +11,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/fake"
@@ -25,7 +24,7 @@ import (
 
 func TestDockerHubCredentials(t *testing.T) {
 	images := &Images{Namespace: "ns", PullSecret: "s", Client: fake.NewClientset(&v1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "s"}, Type: v1.SecretTypeDockerConfigJson,
+		Namespace: "ns", Name: "s", Type: v1.SecretTypeDockerConfigJson,
 		Data: map[string][]byte{v1.DockerConfigJsonKey: []byte(`{"auths": {"https://index.docker.io/v1/": {"password": "hub"}, "named": {"password": "own"}}}`)},
 	})}
 	for host, want := range map[string]string{"docker.io": "hub", "named": "own", "localhost": "", "example.com": ""} {
@@ -53,14 +52,14 @@ func TestImages(t *testing.T) {
 
 	secret := func(name, at, password string) *v1.Secret {
 		return &v1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}, Type: v1.SecretTypeDockerConfigJson,
+			Namespace: "ns", Name: name, Type: v1.SecretTypeDockerConfigJson,
 			Data: map[string][]byte{v1.DockerConfigJsonKey: fmt.Appendf(nil, `{"auths": {%q: {"username": "u", "password": %q}}}`, at, password)},
 		}
 	}
 	client := fake.NewClientset(
 		secret("good", host, "p"), secret("by-path", host+"/team", "p"), secret("old", host, "old"),
 		secret("other-path", host+"/another", "p"), secret("other-registry", "registry.example.com", "p"),
-		&v1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "opaque"}, Type: v1.SecretTypeOpaque},
+		&v1.Secret{Namespace: "ns", Name: "opaque", Type: v1.SecretTypeOpaque},
 	)
 	client.PrependReactor("get", "secrets", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		if action.(clienttesting.GetAction).GetName() != "forbidden" {

@@ -44,7 +44,7 @@ func NewModuleMaps(ctx context.Context, client kubernetes.Interface, namespace s
 	// Names are all that is kept: modules are large, and read when they are wanted.
 	if err := m.informer.SetTransform(func(obj any) (any, error) {
 		if cm, ok := obj.(*v1.ConfigMap); ok {
-			return &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cm.Namespace, Name: cm.Name, UID: cm.UID, ResourceVersion: cm.ResourceVersion}}, nil
+			return &v1.ConfigMap{Namespace: cm.Namespace, Name: cm.Name, UID: cm.UID, ResourceVersion: cm.ResourceVersion}, nil
 		}
 		return obj, nil
 	}); err != nil {

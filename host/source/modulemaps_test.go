@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	clienttesting "k8s.io/client-go/testing"
 
@@ -20,7 +19,7 @@ import (
 // holds is a ConfigMap with a module or a part of one.
 func holds(name, key string, content []byte) *v1.ConfigMap {
 	return &v1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, ResourceVersion: "1"},
+		Namespace: "ns", Name: name, ResourceVersion: "1",
 		BinaryData: map[string][]byte{key: content},
 	}
 }

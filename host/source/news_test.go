@@ -14,7 +14,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
@@ -40,7 +39,7 @@ func TestCatchUp(t *testing.T) {
 		return true, nil, errors.New("told to fail")
 	})
 	list := func(version string, items ...*v1.ConfigMap) {
-		l := &v1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: version}}
+		l := &v1.ConfigMapList{ResourceVersion: version}
 		for _, cm := range items {
 			l.Items = append(l.Items, *cm)
 		}
@@ -140,7 +139,7 @@ func TestWatchAfterCatchUp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				client, w := watched()
-				listed := &v1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: "10"}}
+				listed := &v1.ConfigMapList{ResourceVersion: "10"}
 				client.PrependReactor("list", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) { return true, listed.DeepCopy(), nil })
 				s := NewConfigMaps(client, "ns")
 				sink := run(t, s)

@@ -401,13 +401,11 @@ func (s *Store) writeVersion(ctx context.Context, name string, p *pendingCopy) e
 // keepPrevious makes the copy of a last good version that of the version before.
 func (s *Store) keepPrevious(ctx context.Context, old *v1.ConfigMap) error {
 	cm := &v1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   old.Namespace,
-			Name:        copyName(statePrevious, s.options.Owner, old.Annotations[annotationSource]),
-			Labels:      maps.Clone(old.Labels),
-			Annotations: old.Annotations,
-		},
-		Data: old.Data, BinaryData: old.BinaryData,
+		Namespace:   old.Namespace,
+		Name:        copyName(statePrevious, s.options.Owner, old.Annotations[annotationSource]),
+		Labels:      maps.Clone(old.Labels),
+		Annotations: old.Annotations,
+		Data:        old.Data, BinaryData: old.BinaryData,
 	}
 	cm.Labels[labelState] = statePrevious
 	_, err := s.client.Update(ctx, cm, metav1.UpdateOptions{})

@@ -149,20 +149,18 @@ func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, 
 	gz := source.QuickGzip(c.Module)
 	first := min(len(gz), maxConfigMapBytes-len(c.PolicyYAML))
 	cm := &v1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace,
-			Name:      copyName(stateLastGood, owner, c.Key),
-			Labels:    map[string]string{labelManagedBy: managedBy, labelState: stateLastGood, labelOwner: shortHash(owner)},
-			Annotations: map[string]string{
-				annotationOwner:     owner,
-				annotationSource:    c.Key,
-				annotationSourceUID: string(c.UID),
-				annotationName:      c.Name,
-				annotationModule:    c.ModuleDigest,
-				annotationPolicy:    source.Digest(c.PolicyYAML),
-				annotationNeeds:     c.needsText(),
-				annotationSaved:     now.UTC().Format(time.RFC3339),
-			},
+		Namespace: namespace,
+		Name:      copyName(stateLastGood, owner, c.Key),
+		Labels:    map[string]string{labelManagedBy: managedBy, labelState: stateLastGood, labelOwner: shortHash(owner)},
+		Annotations: map[string]string{
+			annotationOwner:     owner,
+			annotationSource:    c.Key,
+			annotationSourceUID: string(c.UID),
+			annotationName:      c.Name,
+			annotationModule:    c.ModuleDigest,
+			annotationPolicy:    source.Digest(c.PolicyYAML),
+			annotationNeeds:     c.needsText(),
+			annotationSaved:     now.UTC().Format(time.RFC3339),
 		},
 		Data:       map[string]string{source.PolicyFile: string(c.PolicyYAML)},
 		BinaryData: map[string][]byte{source.ModuleFileGz: gz[:first]},
@@ -175,12 +173,10 @@ func (c *Copy) encode(namespace, owner string, now time.Time) (_ *v1.ConfigMap, 
 		name := stateRest + "-" + shortHash(owner+"\n"+string(part))
 		names = append(names, name)
 		rest = append(rest, &v1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace: namespace, Name: name,
-				Labels:      map[string]string{labelManagedBy: managedBy, labelState: stateRest, labelOwner: shortHash(owner)},
-				Annotations: map[string]string{annotationSaved: cm.Annotations[annotationSaved]},
-			},
-			BinaryData: map[string][]byte{source.ModuleFileGz: part},
+			Namespace: namespace, Name: name,
+			Labels:      map[string]string{labelManagedBy: managedBy, labelState: stateRest, labelOwner: shortHash(owner)},
+			Annotations: map[string]string{annotationSaved: cm.Annotations[annotationSaved]},
+			BinaryData:  map[string][]byte{source.ModuleFileGz: part},
 		})
 	}
 	cm.Annotations[annotationRest] = strings.Join(names, ",")

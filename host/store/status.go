@@ -224,7 +224,7 @@ func (s *Store) readStatus(ctx context.Context) (*v1.ConfigMap, bool, error) {
 	}
 	cm, err := s.client.Get(ctx, s.options.StatusName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.options.Namespace, Name: s.options.StatusName}}, false, nil
+		return &v1.ConfigMap{Namespace: s.options.Namespace, Name: s.options.StatusName}, false, nil
 	}
 	if err != nil {
 		return nil, false, err

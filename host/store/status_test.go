@@ -132,7 +132,7 @@ func TestStatusConflict(t *testing.T) {
 	f.eventually("conflict", func() bool { return update.calls.Load() > 0 })
 
 	// What the other writer wrote is replaced.
-	theirs := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: DefaultNamespace, Name: DefaultStatusName}, Data: map[string]string{"p": "not JSON", "x": "{}"}}
+	theirs := &v1.ConfigMap{Namespace: DefaultNamespace, Name: DefaultStatusName, Data: map[string]string{"p": "not JSON", "x": "{}"}}
 	if err := client.Tracker().Update(v1.SchemeGroupVersion.WithResource("configmaps"), theirs, DefaultNamespace); err != nil {
 		t.Fatal(err)
 	}
@@ -172,8 +172,8 @@ func TestStatusResync(t *testing.T) {
 
 func TestStatusOfAnotherScheduler(t *testing.T) {
 	theirs := &v1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: DefaultNamespace, Name: DefaultStatusName, Annotations: map[string]string{annotationOwner: "other"}},
-		Data:       map[string]string{"x": "{}"},
+		Namespace: DefaultNamespace, Name: DefaultStatusName, Annotations: map[string]string{annotationOwner: "other"},
+		Data: map[string]string{"x": "{}"},
 	}
 	f := start(t, fake.NewClientset(theirs))
 	f.SetLeading(true)

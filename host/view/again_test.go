@@ -51,7 +51,7 @@ func TestUnchangedPodsCopied(t *testing.T) {
 		for version, same := range map[string]bool{"1": true, "2": false, "": false} {
 			for _, terms := range []bool{false, true} {
 				labels := numbered(view.MaxPodLabels)
-				pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", UID: "1", ResourceVersion: "1", Labels: labels}}
+				pod := &v1.Pod{Name: "p", Namespace: "a", UID: "1", ResourceVersion: "1", Labels: labels}
 				if terms {
 					pod.Labels, pod.Spec.Affinity = nil, near(labels)
 				}
@@ -72,7 +72,7 @@ func TestUnchangedPodsCopied(t *testing.T) {
 // Preemption shows a pod hundreds of times. Its lists are read once, also if they have no room.
 func TestTriedPodsCopied(t *testing.T) {
 	for name, room := range map[string]int{"shown": 1000, "no room": 40} {
-		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", Labels: numbered(view.MaxPodLabels)}}
+		pod := &v1.Pod{Name: "p", Namespace: "a", Labels: numbered(view.MaxPodLabels)}
 		enc, ni := newChanging(intern.New(1<<20, room)), nodeInfo(&v1.Node{}, pod)
 		first, _ := enc.Trial(nil, ni)
 		pod.Labels = nil
@@ -112,7 +112,7 @@ func TestSectionsEndEarly(t *testing.T) {
 	} {
 		var list []*v1.Pod
 		for i := range pods {
-			list = append(list, &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "evil"}})
+			list = append(list, &v1.Pod{Namespace: "evil"})
 			fill(&list[i].Spec, i)
 		}
 		table, name := newTable(), abi.NodeSections[index].Name
@@ -129,7 +129,7 @@ func TestAgainWithoutRoom(t *testing.T) {
 	node := newChanging(table)
 	var pods []*v1.Pod
 	for i := range 2000 {
-		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "honest", UID: types.UID(fmt.Sprint(i)), ResourceVersion: "1", Labels: map[string]string{"app": "x"}}}
+		pod := &v1.Pod{Namespace: "honest", UID: types.UID(fmt.Sprint(i)), ResourceVersion: "1", Labels: map[string]string{"app": "x"}}
 		name := fmt.Sprint("a.io/", i)
 		switch r.IntN(8) {
 		case 0:
@@ -158,8 +158,8 @@ func TestAgainWithoutRoom(t *testing.T) {
 
 // Pods that had no room aren't tried with each change of their node, but whenever some have left.
 func TestStillCrowded(t *testing.T) {
-	large := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Labels: numbered(view.MaxPodLabels)}}
-	small := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}}
+	large := &v1.Pod{Namespace: "a", Labels: numbered(view.MaxPodLabels)}
+	small := &v1.Pod{Namespace: "a"}
 	node := newChanging(newTable())
 	for _, step := range []struct {
 		pod    *v1.Pod

@@ -44,7 +44,7 @@ func TestOtherAnnotations(t *testing.T) {
 
 // A namespace that has used up its strings can't hide the annotations that a policy declares. They may say which device a pod has.
 func TestDeclaredKeysWithoutRoom(t *testing.T) {
-	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "evil", Annotations: map[string]string{"gpu": "the second"}}}
+	pod := &v1.Pod{Namespace: "evil", Annotations: map[string]string{"gpu": "the second"}}
 	ni := nodeInfo(&v1.Node{}, pod)
 	for reads, encode := range map[string]func(*view.Encoder) ([]byte, error){
 		"node.pods/gpu": func(e *view.Encoder) ([]byte, error) { return e.Node(nil, ni) },
@@ -65,7 +65,7 @@ func TestDeclaredKeysWithoutRoom(t *testing.T) {
 // A promise is shown as if it were written, but only for this copy of the pod.
 func TestPromise(t *testing.T) {
 	pod := func(annotations map[string]string) *v1.Pod {
-		return &v1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}
+		return &v1.Pod{Annotations: annotations}
 	}
 	record := func(p *v1.Pod) string {
 		rec, err := view.NewEncoder(newTable(), []string{"node.pods/a", "node.pods/b", "node.pods/c"}).Node(nil, nodeInfo(&v1.Node{}, p))

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/host/view"
@@ -18,10 +17,8 @@ func benchPods(n int) []*v1.Pod {
 	var pods []*v1.Pod
 	for i := range n {
 		pods = append(pods, &v1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Name: fmt.Sprint("web-5f7c9d-", i), Namespace: "shop", UID: types.UID(fmt.Sprint("uid-", i)),
-				Labels: map[string]string{"app": "web", "pod-template-hash": "5f7c9d", "tier": "front", "team": "shop"},
-			},
+			Name: fmt.Sprint("web-5f7c9d-", i), Namespace: "shop", UID: types.UID(fmt.Sprint("uid-", i)),
+			Labels: map[string]string{"app": "web", "pod-template-hash": "5f7c9d", "tier": "front", "team": "shop"},
 			Spec: v1.PodSpec{Containers: []v1.Container{{Name: "web", Image: "web:1", Resources: v1.ResourceRequirements{
 				Requests: v1.ResourceList{"cpu": *quantity("100m"), "memory": *quantity("128Mi")},
 				Limits:   v1.ResourceList{"cpu": *quantity("1"), "memory": *quantity("256Mi")},
@@ -32,7 +29,7 @@ func benchPods(n int) []*v1.Pod {
 }
 
 func BenchmarkNode(b *testing.B) {
-	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker-1", UID: "0d9c5c3e-7f0e-4a51-9f6e-3a3c6c1f2b11", Labels: map[string]string{}}}
+	node := &v1.Node{Name: "worker-1", UID: "0d9c5c3e-7f0e-4a51-9f6e-3a3c6c1f2b11", Labels: map[string]string{}}
 	for i := range 20 {
 		node.Labels[fmt.Sprint("example.com/label-", i)] = fmt.Sprint("value-", i)
 	}

@@ -27,7 +27,7 @@ func TestFullToTheBrim(t *testing.T) {
 	text := strings.Repeat("x", MaxRecordBytes)
 	for less := 0; less < 2*spareBytes; less += 8 {
 		ni := framework.NewNodeInfo()
-		ni.SetNode(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", Annotations: map[string]string{"a": text[less:]}}})
+		ni.SetNode(&v1.Node{Name: "n", Annotations: map[string]string{"a": text[less:]}})
 		if _, err := e.Node(nil, ni); err != nil {
 			t.Fatalf("%d bytes less: %v", less, err)
 		}

@@ -227,7 +227,7 @@ func TestEncoderErrors(t *testing.T) {
 		"no pod":             {text: "want a pod, got none"},
 		"full, pod":          {table: intern.New(10, 1000), pod: fullPod(t), is: view.ErrStringsFull, text: `data of pod "train-7"`},
 		"large pod": {
-			pod:  &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Annotations: map[string]string{"a": long}}},
+			pod:  &v1.Pod{Name: "p", Annotations: map[string]string{"a": long}},
 			text: `pod "p" is too large for the policy: want at most 1048576 bytes, got `,
 		},
 	} {
@@ -259,7 +259,7 @@ func TestEncoderErrors(t *testing.T) {
 
 // Counts that no one expects but the API server accepts.
 func TestEncoderMany(t *testing.T) {
-	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", Labels: map[string]string{}}}
+	node := &v1.Node{Name: "n", Labels: map[string]string{}}
 	node.Status.Capacity = v1.ResourceList{}
 	for i := range 5000 {
 		s := fmt.Sprint("example.com/", i)
@@ -273,7 +273,7 @@ func TestEncoderMany(t *testing.T) {
 // Every field of a volume source has its name.
 func TestVolumeKinds(t *testing.T) {
 	typ := reflect.TypeFor[v1.VolumeSource]()
-	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}}
+	pod := &v1.Pod{Name: "p"}
 	for i := range typ.NumField() {
 		v := v1.Volume{Name: typ.Field(i).Name}
 		reflect.ValueOf(&v.VolumeSource).Elem().Field(i).Set(reflect.New(typ.Field(i).Type.Elem()))

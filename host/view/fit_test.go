@@ -28,8 +28,8 @@ func TestFits(t *testing.T) {
 		fits bool
 	}{
 		"ordinary":       {fullPod(t), true},
-		"at the limit":   {&v1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: numbered(view.MaxEntries)}}, true},
-		"labels":         {&v1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: numbered(view.MaxEntries + 1)}}, false},
+		"at the limit":   {&v1.Pod{Labels: numbered(view.MaxEntries)}, true},
+		"labels":         {&v1.Pod{Labels: numbered(view.MaxEntries + 1)}, false},
 		"in terms":       {&v1.Pod{Spec: v1.PodSpec{Affinity: &v1.Affinity{PodAffinity: &v1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: terms}}}}, false},
 		"in containers":  {&v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Ports: make([]v1.ContainerPort, view.MaxEntries)}}}}, false},
 		"in constraints": {&v1.Pod{Spec: v1.PodSpec{TopologySpreadConstraints: []v1.TopologySpreadConstraint{{MatchLabelKeys: make([]string, view.MaxEntries)}}}}, false},
@@ -65,7 +65,7 @@ func TestIncompleteNode(t *testing.T) {
 	long := strings.Repeat("x", view.MaxRecordBytes)
 	many := make([]*v1.Pod, 20_000)
 	for i := range many {
-		many[i] = &v1.Pod{ObjectMeta: metav1.ObjectMeta{UID: types.UID(fmt.Sprint(i))}}
+		many[i] = &v1.Pod{UID: types.UID(fmt.Sprint(i))}
 	}
 	for name, c := range map[string]struct {
 		node     *v1.Node
@@ -75,9 +75,9 @@ func TestIncompleteNode(t *testing.T) {
 		misleads bool
 	}{
 		"ordinary":         {node: fullNode(t).Node(), want: "[]"},
-		"a long text":      {node: &v1.Node{}, pods: []*v1.Pod{{ObjectMeta: metav1.ObjectMeta{UID: types.UID(long)}}}, want: "[node.pods]", misleads: true},
+		"a long text":      {node: &v1.Node{}, pods: []*v1.Pod{{UID: types.UID(long)}}, want: "[node.pods]", misleads: true},
 		"pods":             {node: &v1.Node{}, pods: many, want: "[node.pods]", misleads: true},
-		"annotations":      {node: &v1.Node{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{"a": long}}}, want: "[node.annotations]", misleads: true},
+		"annotations":      {node: &v1.Node{Annotations: map[string]string{"a": long}}, want: "[node.annotations]", misleads: true},
 		"no room for text": {node: fullNode(t).Node(), table: intern.New(1<<20, 3), want: "[node.labels node.annotations node.taints node.conditions node.resources node.images node.features]", misleads: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,8 +108,8 @@ func TestIncompleteNode(t *testing.T) {
 
 // What one pod has too much of is missing there, and nowhere else.
 func TestIncompletePodOnNode(t *testing.T) {
-	small := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "small", Namespace: "a", UID: "1", Labels: map[string]string{"app": "x"}}}
-	large := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "large", Namespace: "b", UID: "2", Labels: numbered(view.MaxPodLabels + 1)}}
+	small := &v1.Pod{Name: "small", Namespace: "a", UID: "1", Labels: map[string]string{"app": "x"}}
+	large := &v1.Pod{Name: "large", Namespace: "b", UID: "2", Labels: numbered(view.MaxPodLabels + 1)}
 	table := newTable()
 	rec, err := view.NewEncoder(table, []string{"node.pods"}).Node(nil, nodeInfo(&v1.Node{}, small, large))
 	if err != nil {
@@ -127,7 +127,7 @@ func TestIncompletePodOnNode(t *testing.T) {
 
 // A pod can't hide behind its containers or empty requests what a device provides, which is none of its node's resources.
 func TestDeviceOfIncompletePod(t *testing.T) {
-	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", UID: "1"}, Spec: v1.PodSpec{Containers: make([]v1.Container, 100)}}
+	pod := &v1.Pod{Name: "p", Namespace: "a", UID: "1", Spec: v1.PodSpec{Containers: make([]v1.Container, 100)}}
 	pod.Spec.Containers[0].Resources.Requests = v1.ResourceList{"example.com/gpu": resource.MustParse("8")}
 	for i := range 2000 {
 		pod.Spec.Containers[0].Resources.Requests[v1.ResourceName(fmt.Sprint("a.io/", i))] = resource.Quantity{}
@@ -149,7 +149,7 @@ func TestDeviceOfIncompletePod(t *testing.T) {
 // Of another pod that is large, its name and priority are left.
 func TestOtherPod(t *testing.T) {
 	priority := int32(7)
-	p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "a", Labels: numbered(view.MaxEntries + 1)}, Spec: v1.PodSpec{Priority: &priority}}
+	p := &v1.Pod{Name: "p", Namespace: "a", Labels: numbered(view.MaxEntries + 1), Spec: v1.PodSpec{Priority: &priority}}
 	table := newTable()
 	rec, err := view.NewEncoder(table, []string{"pod.labels", "pod.identity"}).OtherPod(nil, firstOf(nodeInfo(&v1.Node{}, p)))
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 func made(namespace string, n, bytes int) (list []*v1.ConfigMap) {
 	for i := range n {
 		list = append(list, &v1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprintf("o%05d", i), Labels: map[string]string{"n": fmt.Sprint(i % 2)}},
-			Data:       map[string]string{"text": strings.Repeat("x", bytes)},
+			Namespace: namespace, Name: fmt.Sprintf("o%05d", i), Labels: map[string]string{"n": fmt.Sprint(i % 2)},
+			Data: map[string]string{"text": strings.Repeat("x", bytes)},
 		})
 	}
 	return list
@@ -95,7 +95,7 @@ func TestList(t *testing.T) {
 		"many that take work":     {append(made("a", 5000, 1), others...), 1 << 20, units, false, all("3", map[string]string{"a": "many+"})},
 		"many that aren't wanted": {append(made("a", 5000, 1), others...), 1 << 20, units, true, all("1", map[string]string{"a": "many+"})},
 		"by a selector":           {made("a", 4, 1), room, units, true, map[string]string{"a": "2"}},
-		"of one namespace":        {append(made("a", 9, 1000), &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "p"}, Data: map[string]string{"x": strings.Repeat("x", room)}}), room, units, false, map[string]string{"a": "9", "p": "+"}},
+		"of one namespace":        {append(made("a", 9, 1000), &v1.ConfigMap{Namespace: "a", Name: "p", Data: map[string]string{"x": strings.Repeat("x", room)}}), room, units, false, map[string]string{"a": "9", "p": "+"}},
 		"all are large":           {made("a", 20, 10_000), room, units, false, nil},
 		"one that is large":       {made("a", 1, room), room, units, false, map[string]string{"o00000": "+"}},
 		"too little fuel for any": {others, room, 50_000, false, all("+", map[string]string{})},

@@ -51,7 +51,7 @@ func TestLongParts(t *testing.T) {
 		"volumes":       {Lists, MaxHintLists, func(p pod, n int) { p.Volumes(make([]v1.Volume, n)) }},
 		"claims":        {Lists, MaxHintLists, func(p pod, n int) { p.PodResourceClaims(make([]v1.PodResourceClaim, n)...) }},
 		"monitors": {Lists, MaxHintLists, func(p pod, n int) {
-			p.Volume(v1.Volume{VolumeSource: v1.VolumeSource{RBD: &v1.RBDVolumeSource{CephMonitors: make([]string, n-1)}}})
+			p.Volume(v1.Volume{RBD: &v1.RBDVolumeSource{CephMonitors: make([]string, n-1)}})
 		}},
 	} {
 		for n, want := range map[int]Parts{c.most: 0, c.most + 1: c.parts} {

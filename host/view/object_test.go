@@ -96,7 +96,7 @@ func TestWriterAgrees(t *testing.T) {
 // what was done, whatever the object's size.
 func TestWriterStops(t *testing.T) {
 	pod := func(labels int) *v1.Pod {
-		p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{}}}
+		p := &v1.Pod{Name: "p", Labels: map[string]string{}}
 		for i := range labels {
 			p.Labels[fmt.Sprint("label-", i)] = "yes"
 		}
@@ -133,7 +133,7 @@ func TestWriterStops(t *testing.T) {
 
 // What is kept is written at no price for the rest.
 func TestWriterKeeps(t *testing.T) {
-	p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Annotations: map[string]string{"long": strings.Repeat("x", 1<<21)}, ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "m"}}}}
+	p := &v1.Pod{Name: "p", Annotations: map[string]string{"long": strings.Repeat("x", 1<<21)}, ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "m"}}}
 	p.Spec.Containers = []v1.Container{{Name: "a", Image: "i"}, {Name: "b"}}
 	record, err := view.ValueOf(view.Object{Value: p, APIVersion: "v1", Kind: "Pod", Keep: view.Keep{
 		"kind": {}, "metadata": {"name": {}, "managedFields": {}}, "spec": {"containers": {"name": {}}},

@@ -146,7 +146,7 @@ func (e *Encoder) asOnNode(index uint32, o Other, total fwk.PodResource) {
 	case index == abi.PodVolumes && weights[abi.NodePVCs](pod) <= maxHarmless:
 		for _, key := range placedClaims(pod) {
 			claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: strings.TrimPrefix(key, pod.Namespace+"/")}
-			shown.Spec.Volumes = append(shown.Spec.Volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}})
+			shown.Spec.Volumes = append(shown.Spec.Volumes, v1.Volume{PersistentVolumeClaim: claim})
 		}
 		e.owner = "" // for the kind
 	case index == abi.PodPodAffinity && showsTerms(pod):

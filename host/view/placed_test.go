@@ -34,7 +34,7 @@ func bulky(name string, n int) *v1.Pod {
 		list[v1.ResourceName(fmt.Sprint("a.b/", i))] = resource.MustParse("1")
 		c.Ports = append(c.Ports, v1.ContainerPort{HostPort: int32(i + 1)})
 		claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: fmt.Sprint(i)}
-		pod.Spec.Volumes = append(pod.Spec.Volumes, v1.Volume{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}})
+		pod.Spec.Volumes = append(pod.Spec.Volumes, v1.Volume{PersistentVolumeClaim: claim})
 	}
 	pod.Name, pod.Namespace, pod.Spec.Containers = name, name, []v1.Container{c}
 	return pod

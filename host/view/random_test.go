@@ -83,7 +83,7 @@ func randomPod(f *randfill.Filler) *v1.Pod {
 
 // tokenVolume is what the API server adds to a pod, with a random end.
 func tokenVolume(end string) v1.Volume {
-	return v1.Volume{Name: "kube-api-access-" + end, VolumeSource: v1.VolumeSource{Projected: &v1.ProjectedVolumeSource{}}}
+	return v1.Volume{Name: "kube-api-access-" + end, Projected: &v1.ProjectedVolumeSource{}}
 }
 
 // plainPod is a random pod as most are: its containers' limits are all that it

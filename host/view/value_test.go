@@ -24,7 +24,7 @@ import (
 
 func TestTree(t *testing.T) {
 	pvc := &v1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Name: "c", Labels: map[string]string{"storage": "1Gi"}, ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "m"}}},
+		Name: "c", Labels: map[string]string{"storage": "1Gi"}, ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "m"}},
 		Spec: v1.PersistentVolumeClaimSpec{Resources: v1.VolumeResourceRequirements{
 			Requests: v1.ResourceList{"storage": resource.MustParse("1500m")},
 		}},
@@ -87,7 +87,7 @@ func TestTreeQuantities(t *testing.T) {
 	limit, huge := resource.MustParse("1Mi"), resource.MustParse("1e30")
 	pod := &v1.Pod{
 		Spec: v1.PodSpec{
-			Volumes:  []v1.Volume{{Name: "v", VolumeSource: v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: &limit}}}},
+			Volumes:  []v1.Volume{{Name: "v", EmptyDir: &v1.EmptyDirVolumeSource{SizeLimit: &limit}}},
 			Overhead: v1.ResourceList{"cpu": huge},
 		},
 		Status: v1.PodStatus{StartTime: &metav1.Time{}},

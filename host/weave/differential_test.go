@@ -23,8 +23,7 @@ type outcome struct {
 func (g *guest) outcome(budget int64, params ...uint64) outcome {
 	result, err := g.call("run", budget, params...)
 	o := outcome{result: uint64(uint32(result))}
-	var trap *engine.Trap
-	if errors.As(err, &trap) {
+	if trap, ok := errors.AsType[*engine.Trap](err); ok {
 		o.result, o.trap = 0, trap.Reason
 	} else if err != nil {
 		g.tb.Fatal(err)

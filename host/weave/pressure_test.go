@@ -18,7 +18,7 @@ func FuzzRegisters(f *testing.F) {
 	for _, code := range numeric() {
 		ops = append(ops, operationOf(f, code))
 	}
-	for _, t := range strings.Split(numberTypes, "") {
+	for t := range strings.SplitSeq(numberTypes, "") {
 		ops = append(ops, operation{"\x1b", t + t + "\x7f", t})
 	}
 	for op := range ops {
@@ -71,7 +71,7 @@ const numberTypes = "\x7f\x7e\x7d\x7c" // in the order of their loads and stores
 func (g *crowded) module() sections {
 	g.each = 2 + g.Uint32N(20)
 	var groups []string
-	for _, t := range strings.Split(numberTypes, "") {
+	for t := range strings.SplitSeq(numberTypes, "") {
 		groups = append(groups, uleb(g.each)+t)
 	}
 	data := make([]byte, 4*g.each*8)

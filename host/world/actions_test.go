@@ -102,7 +102,7 @@ func TestCarryOut(t *testing.T) {
 	} {
 		scheduler.follows = !test.leading
 		a := &Asking{World: w, Client: c, Point: abi.Permit, Pod: test.pod}
-		err := a.CarryOut(&guest.Result{Verdict: guest.Verdict{Code: test.code}, Intents: test.intents})
+		err := a.CarryOut(&guest.Result{Code: test.code, Intents: test.intents})
 		if f, _ := guest.AsFault(err); (err != nil) != (test.err != "") || test.err != "" && (f == nil || f.Cause != guest.BadResult || !strings.Contains(err.Error(), test.err)) {
 			t.Errorf("%s: want the error %q, got %v", test.name, test.err, err)
 		}
@@ -241,7 +241,7 @@ func TestPromised(t *testing.T) {
 		"too many": {keys: abi.MaxReservedKeys + 1, bytes: 1, want: "want at most 16 keys and 2048 bytes, got 17 and 17"},
 		"too long": {keys: 1, bytes: abi.MaxReservedBytes + 1, want: "got 1 and 2049"},
 	} {
-		r := &guest.Result{Verdict: guest.Verdict{Code: c.code}}
+		r := &guest.Result{Code: c.code}
 		for i := range c.keys {
 			changes := map[string]any{string(rune('a' + i)): strings.Repeat("x", c.bytes-1)}
 			r.Intents = append(r.Intents, guest.Intent{Kind: abi.IntentPatch, Value: hosttest.Value(t, map[string]any{"annotations": changes})})

@@ -9,7 +9,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	schedulingv1beta1 "k8s.io/api/scheduling/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	featuretesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/kubernetes/pkg/features"
@@ -95,7 +94,7 @@ func TestGroupTooLarge(t *testing.T) {
 // Reading a group costs by its size. A call about one of its pods can afford that.
 func TestGroupPaid(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
-	group := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}}
+	group := &schedulingv1beta1.PodGroup{Namespace: "default", Name: "g"}
 	pods := make([]*v1.Pod, 4000)
 	for i := range pods {
 		pods[i] = hosttest.Pod(fmt.Sprintf("%036d", i))
@@ -114,7 +113,7 @@ func TestGroupPaid(t *testing.T) {
 // Policies count a group for each of its pods, so the work must not grow with their number.
 func TestGroupSize(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
-	group := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "g"}}
+	group := &schedulingv1beta1.PodGroup{Namespace: "default", Name: "g"}
 	group.Spec.PriorityClassName = "batch"
 	cost := func(n int) (work int64, allocs float64) {
 		pods := make([]*v1.Pod, n)

@@ -37,7 +37,7 @@ import (
 // readWorld is a version that declared what the scheduler has itself.
 func readWorld(t testing.TB, resources ...abi.Resource) *Reading {
 	t.Helper()
-	return readClaims(t, []*resourceapi.ResourceClaim{{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "claim", UID: "c"}}}, resources...)
+	return readClaims(t, []*resourceapi.ResourceClaim{{Namespace: "a", Name: "claim", UID: "c"}}, resources...)
 }
 
 func readClaims(t testing.TB, claims []*resourceapi.ResourceClaim, resources ...abi.Resource) *Reading {
@@ -45,15 +45,15 @@ func readClaims(t testing.TB, claims []*resourceapi.ResourceClaim, resources ...
 	c := testClient(t, "p", "")
 	c.Desc.Resources = resources
 	nodes := []*v1.Node{
-		{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{"zone": "a"}}, Status: v1.NodeStatus{Capacity: v1.ResourceList{"cpu": resource.MustParse("4")}}},
-		{ObjectMeta: metav1.ObjectMeta{Name: "n2", UID: "n2"}},
+		{Name: "n1", Labels: map[string]string{"zone": "a"}, Status: v1.NodeStatus{Capacity: v1.ResourceList{"cpu": resource.MustParse("4")}}},
+		{Name: "n2", UID: "n2"},
 	}
 	handle := &hosttest.Handle{
 		Snapshot: internalcache.NewSnapshot([]*v1.Pod{
 			hosttest.PodOn("n2", "b", "late", map[string]string{"app": "x"}), hosttest.PodOn("n1", "a", "early", map[string]string{"app": "y"}), hosttest.PodOn("n1", "b", "early", map[string]string{"app": "x"}),
 		}, nodes),
 		DRA: hosttest.Claims{All: claims},
-		CSI: hosttest.CSINodes{{ObjectMeta: metav1.ObjectMeta{Name: "n1", UID: "csi"}}},
+		CSI: hosttest.CSINodes{{Name: "n1", UID: "csi"}},
 	}
 	handle.Watch(t)
 	w, _ := testWorld(handle)
@@ -258,7 +258,7 @@ func TestReadTooLarge(t *testing.T) {
 		p.Annotations = map[string]string{"text": strings.Repeat("x", 100_000)}
 		pods = append(pods, p)
 	}
-	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Annotations: map[string]string{"text": strings.Repeat("x", abi.MaxValueBytes)}}}
+	node := &v1.Node{Name: "n1", Annotations: map[string]string{"text": strings.Repeat("x", abi.MaxValueBytes)}}
 	r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot(pods, []*v1.Node{node})
 	if _, code := r.treeOf(t, abi.ReadObjects, "v1/pods", "a"); code != abi.ReadTooLarge {
 		t.Errorf("a list: want %d, got %d", abi.ReadTooLarge, code)
@@ -284,7 +284,7 @@ func TestReadShares(t *testing.T) {
 		p.Annotations = map[string]string{"text": strings.Repeat("x", 100_000)}
 		pods = append(pods, p)
 	}
-	r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot(pods, []*v1.Node{{Name: "n1"}})
 	tree, _ := r.treeOf(t, abi.ReadObjects, "v1/pods")
 	names := objectNames(tree)
 	n := len(names)
@@ -463,7 +463,7 @@ func TestObjectsOfOthers(t *testing.T) {
 				}
 			}
 			r := readClaims(t, claims, abi.Resource{Name: name, Fields: []string{"spec"}})
-			r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot(pods, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+			r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot(pods, []*v1.Node{{Name: "n1"}})
 			return r
 		}
 		alone, crowded := with(map[string]int{"victim": 1}), with(map[string]int{"victim": 1, "evil": 20_000})
@@ -571,7 +571,7 @@ func TestScreen(t *testing.T) {
 		}
 	}
 	want(true, "a/early", "b/early", "b/late")
-	r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot([]*v1.Pod{hosttest.PodOn("n1", "c", "new", nil)}, []*v1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}})
+	r.World.Handle.(*hosttest.Handle).Snapshot = internalcache.NewSnapshot([]*v1.Pod{hosttest.PodOn("n1", "c", "new", nil)}, []*v1.Node{{Name: "n1"}})
 	r.Scene = &Scene{World: r.World, Pod: r.Pod}
 	r.Screen.Without(sets.New("a"))
 	want(false, "b/early", "b/late")

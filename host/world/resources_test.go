@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	resourcev1 "k8s.io/api/resource/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -15,7 +14,7 @@ import (
 // The watch has version 10 of a claim, and has woken pods for it.
 func TestNewest(t *testing.T) {
 	claim := func(version string) runtime.Object {
-		return &resourcev1.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Name: "c", ResourceVersion: version}}
+		return &resourcev1.ResourceClaim{Name: "c", ResourceVersion: version}
 	}
 	for name, c := range map[string]struct {
 		scheduler runtime.Object

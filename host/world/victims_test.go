@@ -29,7 +29,7 @@ func TestVictims(t *testing.T) {
 	usual := amounts("1", "example.com/gpu")
 	placed := []*v1.Pod{pod("a", "small", usual), pod("a", "huge", amounts("1M", "example.com/made-up")), pod("a", "ending", usual), pod("b", "own", usual)}
 	placed[2].DeletionTimestamp = new(metav1.Now())
-	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: v1.NodeStatus{Allocatable: amounts("4", "example.com/gpu")}}
+	node := &v1.Node{Name: "n", Status: v1.NodeStatus{Allocatable: amounts("4", "example.com/gpu")}}
 	r := readWorld(t)
 	r.World.Handle = &hosttest.Handle{Snapshot: internalcache.NewSnapshot(append(placed, pod("a", "stays", usual)), []*v1.Node{node})}
 	p := &evictor.Preemption{Policy: r.Client.Name, Pods: []*v1.Pod{r.Pod}}

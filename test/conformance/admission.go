@@ -22,7 +22,7 @@ import (
 func admitted(t testing.TB, pod *v1.Pod) *v1.Pod {
 	t.Helper()
 	factory := informers.NewSharedInformerFactory(fake.NewClientset(), 0)
-	account := &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: serviceaccount.DefaultServiceAccountName}}
+	account := &v1.ServiceAccount{Namespace: pod.Namespace, Name: serviceaccount.DefaultServiceAccountName}
 	if err := factory.Core().V1().ServiceAccounts().Informer().GetStore().Add(account); err != nil {
 		t.Fatal(err)
 	}

@@ -196,8 +196,7 @@ func describe(s *fwk.Status) string {
 
 // fitMessage is what a pod's event says when no node fits.
 func fitMessage(err error) string {
-	var fit *framework.FitError
-	if errors.As(err, &fit) {
+	if fit, ok := errors.AsType[*framework.FitError](err); ok {
 		return fit.Error()
 	}
 	return fmt.Sprint("no FitError: ", err)

@@ -61,7 +61,7 @@ var excesses = []struct {
 	{"claims", func(p *v1.Pod) {
 		for i := range 8000 {
 			claim := &v1.PersistentVolumeClaimVolumeSource{ClaimName: strings.Repeat("x", 100) + fmt.Sprint(i)}
-			p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: fmt.Sprint("v", i), VolumeSource: v1.VolumeSource{PersistentVolumeClaim: claim}})
+			p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: fmt.Sprint("v", i), PersistentVolumeClaim: claim})
 		}
 	}},
 }

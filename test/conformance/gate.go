@@ -25,7 +25,7 @@ const policyNamespace = "berth-policies"
 // configMap is a policy as an operator applies it.
 func configMap(name, uid, config string, module []byte) *v1.ConfigMap {
 	return &v1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: policyNamespace, Name: name, UID: types.UID(uid), Labels: map[string]string{"berth.dev/policy": ""}},
+		Namespace: policyNamespace, Name: name, UID: types.UID(uid), Labels: map[string]string{"berth.dev/policy": ""},
 		Data:       map[string]string{"policy.yaml": policyYAML("", "config: "+config)},
 		BinaryData: map[string][]byte{"policy.wasm": module},
 	}

@@ -14,7 +14,7 @@ import (
 // namespace has now, and none before they are known.
 func testNamespaceLabels(t *testing.T, e Engine) {
 	namespace := func(name, tier, version string) *v1.Namespace {
-		return &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"tier": tier}, ResourceVersion: version}}
+		return &v1.Namespace{Name: name, Labels: map[string]string{"tier": tier}, ResourceVersion: version}
 	}
 	w := e.NewWorld(t, Setting{Run: true, Objects: append(objects(node("n1", "a", 64)), namespace("prod", "prod", "1"), namespace("test", "test", "1"))})
 	name := w.Load(Policy{Name: "tier", Module: goGuest(t, chameleon), Config: "{filter: reject}", Fields: "match: {namespaceSelector: {matchLabels: {tier: prod}}}"})

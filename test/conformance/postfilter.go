@@ -280,7 +280,7 @@ func victimsOfBefore(t *testing.T, e Engine) {
 // refusedEvictions are what the host doesn't do for any policy.
 func refusedEvictions(t *testing.T, e Engine) {
 	w := e.NewWorld(t, Setting{Fit: true})
-	budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "keep-it"}}
+	budget := &policyv1.PodDisruptionBudget{Namespace: "default", Name: "keep-it"}
 	budget.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}
 	if err := w.Informers.Policy().V1().PodDisruptionBudgets().Informer().GetStore().Add(budget); err != nil {
 		t.Fatal(err)

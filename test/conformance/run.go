@@ -190,7 +190,7 @@ func noneLeft(t *testing.T, in string) {
 	err := wait.PollUntilContextTimeout(context.Background(), 10*time.Millisecond, patience, true, func(context.Context) (bool, error) {
 		var b bytes.Buffer
 		_ = pprof.Lookup("goroutine").WriteTo(&b, 2)
-		for _, stack := range strings.Split(b.String(), "\n\n") {
+		for stack := range strings.SplitSeq(b.String(), "\n\n") {
 			if strings.Contains(stack, in) && !strings.Contains(stack, "conformance.noneLeft") {
 				stacks = stack
 				return false, nil

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
@@ -66,7 +65,7 @@ func startTalk(t *testing.T) *talk {
 // setPod makes a pod the one of the next calls.
 func (s *talk) setPod(name string) {
 	s.Helper()
-	record, err := s.encoder.Pod(nil, &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, UID: "u"}})
+	record, err := s.encoder.Pod(nil, &v1.Pod{Namespace: "ns", Name: name, UID: "u"})
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -78,7 +77,7 @@ func (s *talk) setPod(name string) {
 func (s *talk) node(slot uint32, name string) guest.NodeRef {
 	s.Helper()
 	var info fwk.NodeInfo = framework.NewNodeInfo()
-	info.SetNode(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	info.SetNode(&v1.Node{Name: name})
 	record, err := s.encoder.Node(nil, info)
 	if err != nil {
 		s.Fatal(err)

@@ -88,7 +88,7 @@ func vip(name string) *v1.Pod { return pod(name).Priority(100).Req(cpus(1)).Obj(
 
 // keep is the budget.
 func keep(version string, allowed int32) *policyv1.PodDisruptionBudget {
-	b := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "keep", ResourceVersion: version}}
+	b := &policyv1.PodDisruptionBudget{Namespace: "default", Name: "keep", ResourceVersion: version}
 	b.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}
 	b.Status.DisruptionsAllowed = allowed
 	return b

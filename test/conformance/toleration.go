@@ -9,7 +9,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	schedulingv1 "k8s.io/api/scheduling/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes/scheme"
 
@@ -21,10 +20,10 @@ import (
 func testLargeTolerating(t *testing.T, e Engine) {
 	const prefix = "preemption-toleration.scheduling.x-k8s.io/"
 	classes := dynamicfake.NewSimpleDynamicClient(scheme.Scheme,
-		&schedulingv1.PriorityClass{Value: 10, ObjectMeta: metav1.ObjectMeta{Name: "scratch"}},
-		&schedulingv1.PriorityClass{Value: 10, ObjectMeta: metav1.ObjectMeta{Name: "training", Annotations: map[string]string{
+		&schedulingv1.PriorityClass{Value: 10, Name: "scratch"},
+		&schedulingv1.PriorityClass{Value: 10, Name: "training", Annotations: map[string]string{
 			prefix + "minimum-preemptable-priority": "1000", prefix + "toleration-seconds": "-1",
-		}}},
+		}},
 	)
 	web := onNode("web", "n1", 10)
 	web.Spec.PriorityClassName = "scratch"

@@ -40,9 +40,9 @@ func faultyVolumes(t *testing.T, e Engine) {
 	limits.Spec.Drivers = []storagev1.CSINodeDriver{{Name: diskDriver, Allocatable: &storagev1.VolumeNodeResources{Count: new(int32(3))}}}
 	limits.Annotations = map[string]string{v1.MigratedPluginsAnnotationKey: "kubernetes.io/aws-ebs"}
 	placed := pod("placed").Namespace("evil").Node("n").Volumes([]v1.Volume{
-		{Name: "v", VolumeSource: v1.VolumeSource{Ephemeral: &v1.EphemeralVolumeSource{}}},
-		{VolumeSource: v1.VolumeSource{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://zone/vol-1"}}},
-		{VolumeSource: v1.VolumeSource{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://zone/invalid"}}},
+		{Name: "v", Ephemeral: &v1.EphemeralVolumeSource{}},
+		{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://zone/vol-1"}},
+		{AWSElasticBlockStore: &v1.AWSElasticBlockStoreVolumeSource{VolumeID: "aws://zone/invalid"}},
 	}).Obj()
 	claims := slices.Concat(boundClaim("evil", "placed-v"), boundClaim("default", "a"), boundClaim("default", "b"))
 	w := e.NewWorld(t, Setting{Run: true, Claims: true, Objects: append(claims, node("n", "a", 4), limits, placed)})

@@ -32,7 +32,7 @@ func TestOlderServer(t *testing.T) {
 	}()
 	w := &world{t, ctx, "default"}
 	w.check(c.CreateNodes(ctx, lab.Nodes("node", 1)))
-	_, err = c.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: w.state()}}, metav1.CreateOptions{})
+	_, err = c.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{Name: w.state()}, metav1.CreateOptions{})
 	w.check(err)
 	s, err := c.StartScheduler(ctx, lab.SchedulerOptions{Name: "berth", Binary: scheduler, ConfigYAML: w.config(noElection), Kubeconfig: c.Kubeconfig})
 	w.check(err)

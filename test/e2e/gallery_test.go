@@ -206,7 +206,7 @@ func class(name string) func(p *corev1.Pod) {
 func (g *gallery) classes(pairs ...any) {
 	g.t.Helper()
 	for i := 0; i+1 < len(pairs); i += 2 {
-		c := &schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: pairs[i].(string)}, Value: int32(pairs[i+1].(int))}
+		c := &schedulingv1.PriorityClass{Name: pairs[i].(string), Value: int32(pairs[i+1].(int))}
 		_, err := cluster.Client.SchedulingV1().PriorityClasses().Create(g.ctx, c, metav1.CreateOptions{})
 		g.check(err)
 		g.t.Cleanup(func() {

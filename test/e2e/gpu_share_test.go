@@ -75,8 +75,8 @@ subjects: [{kind: User, name: tenant}]
 	denied := func(err error) bool { return err != nil && strings.Contains(err.Error(), "only the scheduler") }
 	g.until("a new pod with the annotation to be denied", func() bool { return denied(create(key, "1")) })
 	binding := &corev1.Binding{
-		ObjectMeta: metav1.ObjectMeta{Name: pending, Annotations: map[string]string{key: "1"}},
-		Target:     corev1.ObjectReference{Name: "gpu-000"},
+		Name: pending, Annotations: map[string]string{key: "1"},
+		Target: corev1.ObjectReference{Name: "gpu-000"},
 	}
 	_, byController := cluster.Client.CoreV1().Pods(g.name).Create(g.ctx, g.pod("new", "1m", annotations(key, "1")), dry)
 	for way, err := range map[string]error{

@@ -92,7 +92,7 @@ func placements(t *testing.T, opts lab.SchedulerOptions) map[string]string {
 	}
 	for i := range 500 {
 		p := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("pod-%03d", i), Labels: map[string]string{"app": fmt.Sprint(i % 5), "set": "idle"}},
+			Name: fmt.Sprintf("pod-%03d", i), Labels: map[string]string{"app": fmt.Sprint(i % 5), "set": "idle"},
 			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "registry.test/app:1", Resources: corev1.ResourceRequirements{
 				Requests: corev1.ResourceList{"cpu": resource.MustParse(fmt.Sprintf("%dm", 50+i%3*100)), "memory": resource.MustParse("64Mi")}}}}},
 		}

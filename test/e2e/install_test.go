@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -46,9 +47,7 @@ func (w *world) install(values map[string]any) *installed {
 		"state":    map[string]any{"namespace": w.state()},
 		"profiles": []any{map[string]any{"schedulerName": w.name}},
 	}
-	for key, value := range values {
-		all[key] = value
-	}
+	maps.Copy(all, values)
 	manifests, err := render.Manifests(chart, render.Release{Name: w.name, Namespace: w.policies()}, all)
 	w.check(err)
 	w.apply(manifests)
@@ -121,7 +120,7 @@ func (i *installed) container(args []string, config, kubeconfig string) *lab.Sch
 // value, a pod. The scheduler has its service account's own rights, and misses none.
 func TestInstall(t *testing.T) {
 	w := newWorld(t)
-	module := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "module"}, BinaryData: map[string][]byte{"policy.wasm.gz": gzipped(t, modules[v1])}}
+	module := &corev1.ConfigMap{Name: "module", BinaryData: map[string][]byte{"policy.wasm.gz": gzipped(t, modules[v1])}}
 	_, err := cluster.Client.CoreV1().ConfigMaps(w.policies()).Create(w.ctx, module, metav1.CreateOptions{})
 	w.check(err)
 	var policy struct{ Spec map[string]any }

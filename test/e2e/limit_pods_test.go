@@ -42,8 +42,8 @@ var podLimits = map[string]struct {
 	}},
 	volumeEntries: {most: 128, first: 5, add: func(p *corev1.Pod, name string) {
 		if p.Spec.Volumes == nil {
-			p.Spec.Volumes = []corev1.Volume{{Name: "rbd", VolumeSource: corev1.VolumeSource{RBD: &corev1.RBDVolumeSource{RBDImage: "i", CephMonitors: []string{"a", "b"}}}}}
-			p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: "projected", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{{}}}}})
+			p.Spec.Volumes = []corev1.Volume{{Name: "rbd", RBD: &corev1.RBDVolumeSource{RBDImage: "i", CephMonitors: []string{"a", "b"}}}}
+			p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: "projected", Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{{}}}})
 		}
 		p.Spec.Volumes = append(p.Spec.Volumes, corev1.Volume{Name: name})
 	}},
@@ -97,7 +97,7 @@ func TestLimitPods(t *testing.T) {
 	w.install(map[string]any{"limitPods": map[string]any{"enabled": true}})
 	pods := cluster.Client.CoreV1().Pods(w.name)
 	create := func(name, kind string, over int, dryRun ...string) error {
-		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{
+		p := &corev1.Pod{Name: name, Spec: corev1.PodSpec{
 			SchedulerName: w.name, AutomountServiceAccountToken: new(false), SchedulingGates: []corev1.PodSchedulingGate{{Name: "changeable"}},
 			Containers: []corev1.Container{{Name: "main", Image: "x", Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{}}}},
 		}}
@@ -195,7 +195,7 @@ func (w *world) selecting(times int, expression string) []error {
 
 func (w *world) wantSelectorsLimited() {
 	w.until("the policy for claims", func() bool { return w.selecting(9, "true")[0] != nil })
-	_, err := cluster.Client.ResourceV1().ResourceClaims(w.name).Create(w.ctx, &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{Name: "no-requests"}}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	_, err := cluster.Client.ResourceV1().ResourceClaims(w.name).Create(w.ctx, &resourceapi.ResourceClaim{Name: "no-requests"}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	w.check(err)
 	const odd = "in ASCII without"
 	for _, c := range []struct {
@@ -257,7 +257,7 @@ func (w *world) wantVolumesLimited() {
 
 // serving creates a Service with some external IPs.
 func (w *world) serving(name string, ips ...string) error {
-	s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{ExternalIPs: ips, Ports: []corev1.ServicePort{{Port: 80}}}}
+	s := &corev1.Service{Name: name, Spec: corev1.ServiceSpec{ExternalIPs: ips, Ports: []corev1.ServicePort{{Port: 80}}}}
 	options := metav1.CreateOptions{}
 	if name == "new" {
 		options.DryRun = []string{metav1.DryRunAll}

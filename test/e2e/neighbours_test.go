@@ -28,7 +28,7 @@ func TestLostPlacements(t *testing.T) {
 		if strings.HasSuffix(r.URL.Path, "/pods/taken/binding") {
 			once.Do(func() { // the other scheduler is faster
 				err := cluster.Client.CoreV1().Pods(g.name).Bind(g.ctx, &corev1.Binding{
-					ObjectMeta: metav1.ObjectMeta{Name: "taken"}, Target: corev1.ObjectReference{Kind: "Node", Name: "node-029"},
+					Name: "taken", Target: corev1.ObjectReference{Kind: "Node", Name: "node-029"},
 				}, metav1.CreateOptions{})
 				if err != nil {
 					t.Error(err)

@@ -23,7 +23,7 @@ func TestPatchPreconditions(t *testing.T) {
 		return (&hostworld.Patch{Annotations: map[string]*string{"example.com/gpu": &gpu}}).Send(w.ctx, cluster.Client, pod)
 	}
 	w.check(patch("first"))
-	w.check(api.Bind(w.ctx, &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name}, Target: corev1.ObjectReference{Kind: "Node", Name: "node-000"}}, metav1.CreateOptions{}))
+	w.check(api.Bind(w.ctx, &corev1.Binding{Name: pod.Name, Target: corev1.ObjectReference{Kind: "Node", Name: "node-000"}}, metav1.CreateOptions{}))
 	if err := patch("second"); !errors.Is(err, hostworld.ErrBound) {
 		t.Errorf("want the patch of a bound pod refused, got %v", err)
 	}

@@ -21,7 +21,7 @@ func TestPodGroupCreatedLast(t *testing.T) {
 	const pods = 200
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("last", 2, cores("4")), Args: []string{"--feature-gates=GenericWorkload=true"}})
 	g.load("gang", nil)
-	group := &schedulingv1beta1.PodGroup{ObjectMeta: metav1.ObjectMeta{Name: "job"}}
+	group := &schedulingv1beta1.PodGroup{Name: "job"}
 	group.Spec.SchedulingPolicy.Gang = &schedulingv1beta1.GangSchedulingPolicy{MinCount: pods}
 	for i := range pods {
 		g.create(g.pod(fmt.Sprint("member-", i), "1m", func(p *corev1.Pod) {

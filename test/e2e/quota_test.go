@@ -21,7 +21,7 @@ func (g *gallery) quotas(least, most string) (other string) {
 	g.check(err)
 	g.apply(string(crd))
 	other = g.name + "-other"
-	_, err = cluster.Client.CoreV1().Namespaces().Create(g.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: other}}, metav1.CreateOptions{})
+	_, err = cluster.Client.CoreV1().Namespaces().Create(g.ctx, &corev1.Namespace{Name: other}, metav1.CreateOptions{})
 	g.check(err)
 	for _, namespace := range []string{g.name, other} {
 		g.apply(fmt.Sprintf(`

@@ -45,7 +45,7 @@ func TestRegistry(t *testing.T) {
 		return ref
 	}
 	_, err := cluster.Client.CoreV1().Secrets(w.policies()).Create(w.ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "registry"}, Type: corev1.SecretTypeDockerConfigJson,
+		Name: "registry", Type: corev1.SecretTypeDockerConfigJson,
 		StringData: map[string]string{corev1.DockerConfigJsonKey: fmt.Sprintf(`{"auths": {%q: {"username": "u", "password": "p"}}}`, host)},
 	}, metav1.CreateOptions{})
 	w.check(err)

@@ -40,7 +40,7 @@ func TestLongBudgetsOfOthers(t *testing.T) {
 	g.placeInOtherNamespace(g.pod("small", "0"))
 	key := strings.Repeat(strings.Repeat("a", 60)+".", 4) + "com/" + strings.Repeat("k", 60)
 	for i, terms := range []int{196, 256} {
-		budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("b", i)}}
+		budget := &policyv1.PodDisruptionBudget{Name: fmt.Sprint("b", i)}
 		budget.Spec.Selector = &metav1.LabelSelector{MatchExpressions: slices.Repeat([]metav1.LabelSelectorRequirement{{Key: key, Operator: "DoesNotExist"}}, terms)}
 		_, err := cluster.Client.PolicyV1().PodDisruptionBudgets(g.name+"-other").Create(g.ctx, budget, metav1.CreateOptions{})
 		g.check(err)

@@ -56,7 +56,7 @@ func (w *world) unreadable() {
 		},
 		"ancient": func(_, template *metav1.ObjectMeta) { template.CreationTimestamp = ancient },
 	} {
-		set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		set := &appsv1.ReplicaSet{Name: name}
 		set.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": name}}
 		set.Spec.Template.Labels = set.Spec.Selector.MatchLabels
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "a", Image: "a"}}

@@ -37,7 +37,7 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(cancel)
 	w := &world{t, ctx, strings.ToLower(strings.TrimPrefix(t.Name(), "Test"))}
 	for _, ns := range []string{w.name, w.policies(), w.state()} {
-		_, err := cluster.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}, metav1.CreateOptions{})
+		_, err := cluster.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{Name: ns}, metav1.CreateOptions{})
 		w.check(err)
 	}
 	t.Cleanup(func() { // leave the shared nodes empty
@@ -133,8 +133,8 @@ func poolsYAML(pools map[string]string) string {
 func (w *world) put(name, yaml string, module []byte) {
 	w.t.Helper()
 	cm := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"berth.dev/policy": ""}},
-		Data:       map[string]string{"policy.yaml": yaml},
+		Name: name, Labels: map[string]string{"berth.dev/policy": ""},
+		Data: map[string]string{"policy.yaml": yaml},
 	}
 	if module != nil {
 		cm.BinaryData = map[string][]byte{"policy.wasm.gz": gzipped(w.t, module)}
@@ -200,7 +200,7 @@ func (w *world) active(name, version string) {
 // pod builds a pod of a team for this world's scheduler.
 func (w *world) pod(name, team string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: w.name, Labels: map[string]string{"team": team}},
+		Name: name, Namespace: w.name, Labels: map[string]string{"team": team},
 		Spec: corev1.PodSpec{SchedulerName: w.name, Containers: []corev1.Container{{
 			Name: "main", Image: "registry.test/app:1",
 			Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{"cpu": resource.MustParse("10m")}},

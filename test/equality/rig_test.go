@@ -13,7 +13,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/informers"
@@ -135,9 +134,9 @@ func newRig(t *testing.T, s *subject) *rig {
 	r := &rig{ctx: quiet, logger: none, snapshot: &current{internalcache.NewEmptySnapshot()}, nominator: &nominator{}}
 	// Terms select namespaces by label; "gone" is one of pods only.
 	client := fake.NewClientset(
-		&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default", Labels: map[string]string{"team": "a", "stage": "prod"}}},
-		&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other", Labels: map[string]string{"team": "b"}}},
-		&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "third"}},
+		&v1.Namespace{Name: "default", Labels: map[string]string{"team": "a", "stage": "prod"}},
+		&v1.Namespace{Name: "other", Labels: map[string]string{"team": "b"}},
+		&v1.Namespace{Name: "third"},
 	)
 	factory := informers.NewSharedInformerFactory(client, 0)
 	make := func(name string, args runtime.Object) (_ framework.Framework, plugin fwk.Plugin) {

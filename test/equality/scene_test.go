@@ -121,7 +121,7 @@ func scenes(f focus) *rapid.Generator[*scene] {
 
 func (d dice) node(i int) *v1.Node {
 	name := fmt.Sprint("n", i)
-	n := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), Labels: map[string]string{}}}
+	n := &v1.Node{Name: name, UID: types.UID(name), Labels: map[string]string{}}
 	if d.chance(90) {
 		n.Labels[v1.LabelHostname] = name
 	}
@@ -155,7 +155,7 @@ func (d dice) node(i int) *v1.Node {
 }
 
 func (d dice) pod() *v1.Pod {
-	p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: one(d, "default", "default", "other", "gone"), Labels: map[string]string{}}}
+	p := &v1.Pod{Namespace: one(d, "default", "default", "other", "gone"), Labels: map[string]string{}}
 	p.Spec.SchedulerName = "Berth"
 	if d.chance(80) {
 		p.Labels["app"] = one(d, "web", "db")
@@ -172,7 +172,7 @@ func (d dice) pod() *v1.Pod {
 	}
 	d.resources(&p.Spec)
 	if d.chance(d.focus.images) && d.chance(30) {
-		p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: "image", VolumeSource: v1.VolumeSource{Image: &v1.ImageVolumeSource{Reference: one(d, imageNames...)}}})
+		p.Spec.Volumes = append(p.Spec.Volumes, v1.Volume{Name: "image", Image: &v1.ImageVolumeSource{Reference: one(d, imageNames...)}})
 	}
 	p.Spec.Affinity = d.affinity()
 	if d.chance(d.focus.selectors / 2) {

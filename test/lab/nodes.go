@@ -61,11 +61,11 @@ func Nodes(prefix string, n int, opts ...NodeOption) []*corev1.Node {
 	for i := range nodes {
 		name := fmt.Sprintf("%s-%03d", prefix, i)
 		node := &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{
+			Name: name, Labels: map[string]string{
 				corev1.LabelHostname:   name,
 				corev1.LabelOSStable:   "linux",
 				corev1.LabelArchStable: "amd64",
-			}},
+			},
 			Status: corev1.NodeStatus{
 				Capacity:    maps.Clone(capacity),
 				Allocatable: maps.Clone(capacity),

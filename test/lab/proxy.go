@@ -160,7 +160,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case a.Expire:
 		w.Header().Set("Content-Type", "application/json")
 		status := metav1.Status{
-			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure,
+			Kind: "Status", APIVersion: "v1", Status: metav1.StatusFailure,
 			Code: http.StatusGone, Reason: metav1.StatusReasonExpired, Message: "too old resource version",
 		}
 		_ = json.NewEncoder(w).Encode(map[string]any{"type": "ERROR", "object": status})
@@ -196,7 +196,7 @@ func writeStatus(w http.ResponseWriter, code int, reason metav1.StatusReason) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(metav1.Status{
-		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure,
+		Kind: "Status", APIVersion: "v1", Status: metav1.StatusFailure,
 		Code: int32(code), Reason: reason, Message: "told to fail by the lab's proxy",
 	})
 }

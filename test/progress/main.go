@@ -40,8 +40,7 @@ func main() {
 		os.Exit(2)
 	}
 	err := run(args[1], args[2:])
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		os.Exit(exit.ExitCode())
 	}
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // small is a made-up cluster of 40 nodes and 150 pods, of which some need all GPUs of a node.
@@ -92,7 +91,7 @@ func TestArrivals(t *testing.T) {
 func TestBooks(t *testing.T) {
 	machines := []machine{{name: "n", model: "A", cpu: 4000, memory: 100, gpus: 2}}
 	placed := func(index string) *v1.Pod {
-		return &v1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{gpuIndex: index}}, Spec: v1.PodSpec{NodeName: "n"}}
+		return &v1.Pod{Annotations: map[string]string{gpuIndex: index}, Spec: v1.PodSpec{NodeName: "n"}}
 	}
 	tests := []struct {
 		name  string

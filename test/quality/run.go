@@ -185,8 +185,8 @@ func (m *machine) node() *v1.Node {
 		v1.ResourcePods: resource.MustParse("1001"), gpuResource: *resource.NewQuantity(1000*m.gpus, resource.DecimalSI),
 	}
 	return &v1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: m.name, Labels: map[string]string{v1.LabelHostname: m.name, gpuModel: m.model}},
-		Status:     v1.NodeStatus{Allocatable: has, Capacity: has},
+		Name: m.name, Labels: map[string]string{v1.LabelHostname: m.name, gpuModel: m.model},
+		Status: v1.NodeStatus{Allocatable: has, Capacity: has},
 	}
 }
 
@@ -198,8 +198,8 @@ func (r *request) pod(schedulerName string) *v1.Pod {
 		wants[gpuResource] = *resource.NewQuantity(r.gpu, resource.DecimalSI)
 	}
 	p := &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: r.name, UID: types.UID(r.name)},
-		Spec:       v1.PodSpec{SchedulerName: schedulerName, Containers: []v1.Container{{Name: "main", Resources: v1.ResourceRequirements{Requests: wants}}}},
+		Namespace: metav1.NamespaceDefault, Name: r.name, UID: types.UID(r.name),
+		Spec: v1.PodSpec{SchedulerName: schedulerName, Containers: []v1.Container{{Name: "main", Resources: v1.ResourceRequirements{Requests: wants}}}},
 	}
 	if r.models != "" {
 		p.Spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &v1.NodeSelector{

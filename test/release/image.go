@@ -62,10 +62,10 @@ func (r *release) platformImage(all blobs, scheduler *binary) (v1.Descriptor, *v
 		return v1.Descriptor{}, nil, err
 	}
 	manifest := &v1.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2},
-		MediaType: v1.MediaTypeImageManifest,
-		Config:    config,
-		Layers:    []v1.Descriptor{all.add(v1.MediaTypeImageLayerGzip, small)},
+		SchemaVersion: 2,
+		MediaType:     v1.MediaTypeImageManifest,
+		Config:        config,
+		Layers:        []v1.Descriptor{all.add(v1.MediaTypeImageLayerGzip, small)},
 	}
 	d, err := all.addJSON(v1.MediaTypeImageManifest, manifest)
 	d.Platform = &platform
@@ -88,7 +88,7 @@ func (r *release) imageName() string { return r.image + ":" + r.version }
 
 // writeImages writes an archive for each platform, and one for all.
 func (r *release) writeImages(schedulers []*binary) error {
-	index, together := v1.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: v1.MediaTypeImageIndex}, blobs{}
+	index, together := v1.Index{SchemaVersion: 2, MediaType: v1.MediaTypeImageIndex}, blobs{}
 	for _, scheduler := range schedulers {
 		one := blobs{}
 		image, manifest, err := r.platformImage(one, scheduler)

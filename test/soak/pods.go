@@ -65,7 +65,7 @@ func (s *soak) pod(kind string) *corev1.Pod {
 
 func (*soak) podOf(name, namespace, kind string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace, Labels: map[string]string{kindLabel: kind}},
+		Name: name, Namespace: namespace, Labels: map[string]string{kindLabel: kind},
 		Spec: corev1.PodSpec{SchedulerName: "berth", Containers: []corev1.Container{{
 			Name: "main", Image: "registry.test/app:1",
 			Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{"cpu": resource.MustParse("5m")}},

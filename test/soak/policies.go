@@ -87,7 +87,7 @@ const gangYAML = policyHead + "spec:\n  match: {podSelector: {matchLabels: {" + 
 // put creates or updates the ConfigMap of a policy.
 func (s *soak) put(ctx context.Context, name, yaml string, module []byte) error {
 	cm := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"berth.dev/policy": ""}},
+		Name: name, Labels: map[string]string{"berth.dev/policy": ""},
 		Data:       map[string]string{"policy.yaml": yaml},
 		BinaryData: map[string][]byte{"policy.wasm.gz": module},
 	}

@@ -128,7 +128,7 @@ func (s *soak) close() {
 
 func (s *soak) prepare(ctx context.Context) error {
 	for _, name := range []string{namespace, tenant, policyNamespace, stateNamespace} {
-		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		ns := &corev1.Namespace{Name: name}
 		if _, err := s.cluster.Client.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{}); err != nil {
 			return err
 		}

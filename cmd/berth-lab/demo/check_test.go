@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/berth-scheduler/berth/test/lab"
@@ -50,8 +49,8 @@ func TestSwapRules(t *testing.T) {
 
 func podOn(part, name, team, node string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{partLabel: part, teamLabel: team}},
-		Spec:       corev1.PodSpec{NodeName: node},
+		Namespace: namespace, Name: name, Labels: map[string]string{partLabel: part, teamLabel: team},
+		Spec: corev1.PodSpec{NodeName: node},
 	}
 }
 

@@ -64,7 +64,7 @@ func startCluster(ctx context.Context, logDir string) (*lab.Cluster, error) {
 	if err := c.StartKubelet(lab.KubeletOptions{}); err != nil {
 		return c, err
 	}
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}
+	ns := &corev1.Namespace{Name: namespace}
 	_, err = c.Client.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{})
 	return c, err
 }

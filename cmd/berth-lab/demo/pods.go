@@ -40,7 +40,7 @@ func newPod(part string, i int, scheduler, cpu string) *corev1.Pod {
 		labels[overflowLabel] = "true"
 	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprintf("%s-%04d", part, i), Labels: labels},
+		Namespace: namespace, Name: fmt.Sprintf("%s-%04d", part, i), Labels: labels,
 		Spec: corev1.PodSpec{
 			SchedulerName: scheduler,
 			Containers: []corev1.Container{{

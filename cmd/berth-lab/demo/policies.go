@@ -81,11 +81,9 @@ func (f policyFile) load(dir string) (policy, error) {
 		return policy{}, err
 	}
 	return policy{name: f.name, digest: digest, configMap: &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: install.Namespace,
-			Name:      f.name,
-			Labels:    map[string]string{"berth.dev/policy": ""},
-		},
+		Namespace:  install.Namespace,
+		Name:       f.name,
+		Labels:     map[string]string{"berth.dev/policy": ""},
 		Data:       map[string]string{"policy.yaml": config},
 		BinaryData: map[string][]byte{"policy.wasm.gz": packed.Bytes()},
 	}}, nil

@@ -9,13 +9,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	hostpolicy "github.com/berth-scheduler/berth/host/policy"
 )
 
 func nodeIn(pool string) *corev1.Node {
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: pool + "-000", Labels: map[string]string{poolLabel: pool}}}
+	return &corev1.Node{Name: pool + "-000", Labels: map[string]string{poolLabel: pool}}
 }
 
 func TestAllows(t *testing.T) {

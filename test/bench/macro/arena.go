@@ -169,7 +169,7 @@ type configured struct {
 // berthOf is berth for policies of other configurations.
 func (a *arena) berthOf(ctx context.Context, name string, policies []configured) (*contestant, error) {
 	for _, ns := range []string{name + "-policies", name + "-state"} {
-		if _, err := a.client.CoreV1().Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}, metav1.CreateOptions{}); err != nil {
+		if _, err := a.client.CoreV1().Namespaces().Create(ctx, &v1.Namespace{Name: ns}, metav1.CreateOptions{}); err != nil {
 			return nil, err
 		}
 	}
@@ -185,7 +185,7 @@ func (a *arena) berthOf(ctx context.Context, name string, policies []configured)
 			}
 		}
 		cm := &v1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: p.name, Labels: map[string]string{"berth.dev/policy": ""}},
+			Name: p.name, Labels: map[string]string{"berth.dev/policy": ""},
 			Data:       map[string]string{"policy.yaml": p.yaml},
 			BinaryData: map[string][]byte{"policy.wasm.gz": gzipped},
 		}

@@ -264,7 +264,7 @@ func pod(name, scheduler, label string, i int) *v1.Pod {
 		delete(labels, twin.SpotLabel)
 	}
 	return &v1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: podsNamespace, Labels: labels},
+		Name: name, Namespace: podsNamespace, Labels: labels,
 		Spec: v1.PodSpec{SchedulerName: scheduler, Containers: []v1.Container{{
 			Name: "main", Image: "registry.test/app:1",
 			Resources: v1.ResourceRequirements{Requests: v1.ResourceList{

@@ -61,7 +61,7 @@ func New(ctx context.Context, client clientset.Interface, informerFactory inform
 		args += "policyDir: " + filepath.Join(dir, "policies") + "\n"
 	}
 	for _, ns := range []string{"berth-system", "berth-state"} {
-		_, err := client.CoreV1().Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}, metav1.CreateOptions{})
+		_, err := client.CoreV1().Namespaces().Create(ctx, &v1.Namespace{Name: ns}, metav1.CreateOptions{})
 		if err != nil && !apierrors.IsAlreadyExists(err) { // an API server may have several schedulers
 			return nil, fmt.Errorf("create namespace %s: %w", ns, err)
 		}
@@ -101,7 +101,7 @@ func ready(ctx context.Context, plugin *host.Berth) error {
 	if plugin == nil {
 		return errors.New("no profile has the plugin " + host.Name)
 	}
-	probe := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "probe", UID: "probe"}}
+	probe := &v1.Pod{Name: "probe", UID: "probe"}
 	end := time.Now().Add(time.Minute)
 	for s := plugin.PreEnqueue(ctx, probe); !s.IsSuccess(); s = plugin.PreEnqueue(ctx, probe) {
 		if time.Now().After(end) {

@@ -6,6 +6,8 @@
 // and as an extender.
 package main
 
+import "slices"
+
 import "github.com/berth-scheduler/berth/guest-sdk/berth"
 
 func main() {}
@@ -81,12 +83,7 @@ func (p *pools) Filter(_ *berth.Cycle, pod berth.Pod, node berth.Node) *berth.St
 }
 
 func contains(ids []berth.ID, id berth.ID) bool {
-	for _, other := range ids {
-		if other == id {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(ids, id)
 }
 
 func isSpot(node berth.Node) bool {

@@ -5,6 +5,7 @@ package twin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http/httptest"
 	"os"
@@ -256,9 +257,7 @@ func extended(t *testing.T, url string, capable bool, pod *v1.Pod, nodes []fwk.N
 	if err != nil || len(failed) > 0 {
 		t.Fatal(err, failed)
 	}
-	for name, reason := range refused {
-		d[name] = reason
-	}
+	maps.Copy(d, refused)
 	if len(feasible) == 0 {
 		return d
 	}

@@ -113,7 +113,7 @@ func (b *binder) state(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if !b.keeps {
 		return nil
 	}
-	if k, ok := berth.StateOf[*kept](c); !ok || k.name != pod.Name() {
+	if k, ok := c.State[*kept](); !ok || k.name != pod.Name() {
 		return berth.Error("not the pod's state")
 	}
 	return nil
@@ -241,7 +241,7 @@ func (b *binder) PreBind(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.
 		c.RemoveLabels("remove")
 	}
 	if b.notes {
-		noted, _ := berth.StateOf[*kept](c)
+		noted, _ := c.State[*kept]()
 		zone, _ := node.Label(berth.Zone)
 		c.PatchAnnotations("zone", noted.name+", "+zone.String())
 	}

@@ -33,14 +33,14 @@ func (b *brittle) GeneratePlacementsBegin(c *berth.Cycle, _ berth.Group) *berth.
 }
 
 func (b *brittle) GeneratePlacementsNode(c *berth.Cycle, g berth.Group, n berth.Node) *berth.Status {
-	p, _ := berth.StateOf[*placements](c)
+	p, _ := c.State[*placements]()
 	name := strings.Clone(n.Name())
 	p.list = append(p.list, berth.Placement{Name: name, Nodes: []string{name}})
 	return b.atGroup("generate_placements", g)
 }
 
 func (b *brittle) GeneratePlacementsEnd(c *berth.Cycle, _ berth.Group) ([]berth.Placement, *berth.Status) {
-	p, _ := berth.StateOf[*placements](c)
+	p, _ := c.State[*placements]()
 	return p.list, nil
 }
 

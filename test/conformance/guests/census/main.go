@@ -61,7 +61,7 @@ func (*census) PreFilterEnd(*berth.Cycle, berth.Pod) *berth.Status { return nil 
 
 // Filter implements berth.FilterPlugin.
 func (p *census) Filter(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	if s, ok := berth.StateOf[state](c); ok {
+	if s, ok := c.State[state](); ok {
 		p.work(s.texts)
 	}
 	for other := range node.Pods().All() {

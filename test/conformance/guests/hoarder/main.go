@@ -46,6 +46,6 @@ func (hoarder) Filter(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status {
 }
 
 func of(c *berth.Cycle) *state {
-	s, _ := berth.StateOf[*state](c)
+	s, _ := c.State[*state]()
 	return s
 }

@@ -120,7 +120,7 @@ func (p *placer) ScorePlacementBegin(c *berth.Cycle, group berth.Group, trial be
 	case do == "panic for b" && trial.Placement() == "b":
 		panic("told to panic")
 	case do == "state":
-		z, _ := berth.StateOf[*zones](c)
+		z, _ := c.State[*zones]()
 		p.free = int64(z.n) * 1000
 		c.SetState(&zones{z.n + 10}) // of this placement alone
 	}
@@ -185,7 +185,7 @@ func (p *placer) NormalizePlacementScore(c *berth.Cycle, group berth.Group, scor
 	case "error in normalize":
 		return berth.Error("told to fail")
 	case "state":
-		z, _ := berth.StateOf[*zones](c)
+		z, _ := c.State[*zones]()
 		for i := range scores {
 			scores[i] = int64(z.n)
 		}
@@ -199,7 +199,7 @@ func (p *placer) Filter(c *berth.Cycle, _ berth.Pod, _ berth.Node) *berth.Status
 	case p.reject:
 		return rejected
 	case p.zones > 0:
-		z, _ := berth.GroupStateOf[*zones](c)
+		z, _ := c.GroupState[*zones]()
 		if int64(z.n) != p.zones {
 			return berth.Error("want the state of the pod's own group")
 		}

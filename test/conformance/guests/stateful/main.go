@@ -140,7 +140,7 @@ func (p *stateful) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node)
 	if p.stray {
 		return nil
 	}
-	st, _ := berth.StateOf[*counts](c)
+	st, _ := c.State[*counts]()
 	for other := range node.Pods().All() {
 		if id, ok := other.Label(group); ok && id == st.group {
 			st.add(zone, 1)
@@ -168,7 +168,7 @@ func (p *stateful) RemovePod(c *berth.Cycle, pod, other berth.Pod, node berth.No
 }
 
 func change(c *berth.Cycle, other berth.Pod, node berth.Node, by int64) *berth.Status {
-	st, ok := berth.StateOf[*counts](c)
+	st, ok := c.State[*counts]()
 	if !ok {
 		return stateless
 	}
@@ -182,7 +182,7 @@ func change(c *berth.Cycle, other berth.Pod, node berth.Node, by int64) *berth.S
 // Filter implements berth.FilterPlugin.
 func (p *stateful) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
 	p.check("filter", pod)
-	st, ok := berth.StateOf[*counts](c)
+	st, ok := c.State[*counts]()
 	if !ok {
 		return stateless
 	}
@@ -202,7 +202,7 @@ func (p *stateful) PreScore(_ *berth.Cycle, pod berth.Pod) *berth.Status {
 // Score implements berth.ScorePlugin: the more of the group, the higher.
 func (p *stateful) Score(c *berth.Cycle, pod berth.Pod, node berth.Node) (int64, *berth.Status) {
 	p.check("score", pod)
-	st, _ := berth.StateOf[*counts](c)
+	st, _ := c.State[*counts]()
 	zone, _ := node.Label(berth.Zone)
 	return st.pods(zone) * 1000, nil
 }

@@ -101,7 +101,7 @@ func (w *witness) PreFilterBegin(c *berth.Cycle, p berth.Pod) *berth.Status {
 
 // PreFilterNode implements berth.PreFilterNodesPlugin.
 func (w *witness) PreFilterNode(c *berth.Cycle, _ berth.Pod, n berth.Node) *berth.Status {
-	k, _ := berth.StateOf[*counted](c)
+	k, _ := c.State[*counted]()
 	k.pods += w.node(n)
 	return nil
 }
@@ -122,7 +122,7 @@ func (w *witness) RemovePod(c *berth.Cycle, p, other berth.Pod, n berth.Node) *b
 func (w *witness) change(c *berth.Cycle, p, other berth.Pod, n berth.Node, by int) *berth.Status {
 	w.pod(other)
 	w.node(n)
-	k, _ := berth.StateOf[*counted](c)
+	k, _ := c.State[*counted]()
 	k.pods += by
 	return w.read(c, p)
 }

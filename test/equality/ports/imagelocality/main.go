@@ -58,7 +58,7 @@ func normalized(image berth.ID) berth.ID {
 
 // Score implements berth.ScorePlugin.
 func (plugin) Score(c *berth.Cycle, _ berth.Pod, node berth.Node) (int64, *berth.Status) {
-	all, _ := berth.StateOf[images](c)
+	all, _ := c.State[images]()
 	var sum int64
 	for _, name := range all {
 		if image, ok := node.Image(name); ok {

@@ -188,7 +188,7 @@ func labelsOf(object berth.Object) map[string]string {
 // PreFilterNode implements berth.PreFilterNodesPlugin. It scores, too: pods on
 // nodes that Filter rejects count as well.
 func (p *plugin) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	s, _ := berth.StateOf[*state](c)
+	s, _ := c.State[*state]()
 	for t := range node.PodAffinity().All() {
 		if !s.concerns(t, pod) {
 			continue
@@ -219,7 +219,7 @@ func (p *plugin) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *
 
 // PreFilterEnd implements berth.PreFilterNodesPlugin.
 func (p *plugin) PreFilterEnd(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	s, _ := berth.StateOf[*state](c)
+	s, _ := c.State[*state]()
 	if required, _ := terms(pod); !required && len(s.existing) == 0 {
 		return berth.Skip()
 	}
@@ -245,7 +245,7 @@ func (p *plugin) RemovePod(c *berth.Cycle, pod, other berth.Pod, node berth.Node
 }
 
 func (p *plugin) change(c *berth.Cycle, pod, other berth.Pod, node berth.Node, n int64) *berth.Status {
-	s, _ := berth.StateOf[*state](c)
+	s, _ := c.State[*state]()
 	for t := range other.PodAffinity().All() {
 		if t.Required() && t.Anti() && s.concerns(t, pod) {
 			s.existing.add(node, t.TopologyKey(), n)
@@ -257,7 +257,7 @@ func (p *plugin) change(c *berth.Cycle, pod, other berth.Pod, node berth.Node, n
 
 // Filter implements berth.FilterPlugin.
 func (p *plugin) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	s, _ := berth.StateOf[*state](c)
+	s, _ := c.State[*state]()
 	switch {
 	case !s.allows(pod, node):
 		return berth.UnschedulableAndUnresolvable("node(s) didn't match pod affinity rules")
@@ -308,7 +308,7 @@ func (s *state) isAvoided(node berth.Node) bool {
 
 // PreScore implements berth.PreScorePlugin.
 func (p *plugin) PreScore(c *berth.Cycle, pod berth.Pod) *berth.Status {
-	s, _ := berth.StateOf[*state](c)
+	s, _ := c.State[*state]()
 	if _, preferred := terms(pod); len(s.scores) == 0 || p.ignore && !preferred {
 		return berth.Skip()
 	}
@@ -317,7 +317,7 @@ func (p *plugin) PreScore(c *berth.Cycle, pod berth.Pod) *berth.Status {
 
 // Score implements berth.ScorePlugin.
 func (p *plugin) Score(c *berth.Cycle, _ berth.Pod, node berth.Node) (sum int64, _ *berth.Status) {
-	s, _ := berth.StateOf[*state](c)
+	s, _ := c.State[*state]()
 	for l := range node.Labels().All() {
 		sum += s.scores[domain{l.Key(), l.Value()}]
 	}

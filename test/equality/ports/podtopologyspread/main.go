@@ -162,7 +162,7 @@ func (plugin) PreFilterBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 // PreFilterNode implements berth.PreFilterNodesPlugin. It counts for PreScore,
 // too, which sees only the nodes that passed.
 func (plugin) PreFilterNode(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	count(s.hard, pod, node)
 	count(s.soft, pod, node)
 	return nil
@@ -185,7 +185,7 @@ func count(list []domains, pod berth.Pod, node berth.Node) {
 
 // PreFilterEnd implements berth.PreFilterNodesPlugin.
 func (plugin) PreFilterEnd(c *berth.Cycle, _ berth.Pod) *berth.Status {
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	for i := range s.hard {
 		s.hard[i].update()
 	}
@@ -203,7 +203,7 @@ func (p plugin) RemovePod(c *berth.Cycle, pod, other berth.Pod, node berth.Node)
 }
 
 func (plugin) change(c *berth.Cycle, pod, other berth.Pod, node berth.Node, by int) *berth.Status {
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	if other.Namespace() != pod.Namespace() || !inAll(s.hard, node) {
 		return nil
 	}
@@ -221,7 +221,7 @@ func (plugin) change(c *berth.Cycle, pod, other berth.Pod, node berth.Node, by i
 
 // Filter implements berth.FilterPlugin.
 func (plugin) Filter(c *berth.Cycle, pod berth.Pod, node berth.Node) *berth.Status {
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	for i := range s.hard {
 		d := &s.hard[i]
 		domain, ok := node.Label(d.key)
@@ -249,7 +249,7 @@ func (plugin) PreScoreBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 	if pod.SpreadConstraints().Len() == 0 {
 		return berth.Skip()
 	}
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	if len(s.soft) == 0 {
 		return berth.Skip()
 	}
@@ -262,7 +262,7 @@ func (plugin) PreScoreBegin(c *berth.Cycle, pod berth.Pod) *berth.Status {
 
 // PreScoreNode implements berth.PreScoreNodesPlugin.
 func (plugin) PreScoreNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	ignored := !inAll(s.soft, node)
 	s.ignored = append(s.ignored, ignored)
 	for i := 0; i < len(s.soft) && !ignored; i++ {
@@ -275,7 +275,7 @@ func (plugin) PreScoreNode(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.
 
 // PreScoreEnd implements berth.PreScoreNodesPlugin.
 func (plugin) PreScoreEnd(c *berth.Cycle, _ berth.Pod) *berth.Status {
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	scored := 0
 	for _, ignored := range s.ignored {
 		if !ignored {
@@ -295,7 +295,7 @@ func (plugin) PreScoreEnd(c *berth.Cycle, _ berth.Pod) *berth.Status {
 
 // Score implements berth.ScorePlugin: the more pods, the worse.
 func (plugin) Score(c *berth.Cycle, pod berth.Pod, node berth.Node) (int64, *berth.Status) {
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	if !inAll(s.soft, node) {
 		return 0, nil
 	}
@@ -318,7 +318,7 @@ func (plugin) Score(c *berth.Cycle, pod berth.Pod, node berth.Node) (int64, *ber
 // NormalizeScore implements berth.NormalizeScorePlugin. The scores are in the
 // order of PreScoreNode.
 func (plugin) NormalizeScore(c *berth.Cycle, _ berth.Pod, scores []int64) *berth.Status {
-	s, _ := berth.StateOf[*spread](c)
+	s, _ := c.State[*spread]()
 	if len(scores) != len(s.ignored) {
 		return berth.Error("the nodes to score aren't those that pre_score saw")
 	}

@@ -73,7 +73,7 @@ func (s *stamper) stamp(c *berth.Cycle, point string, pod berth.Pod) *berth.Stat
 		}
 		return nil
 	}
-	st, _ := berth.StateOf[*stamps](c)
+	st, _ := c.State[*stamps]()
 	if st.pod != pod.UID() {
 		return berth.Error("another pod's state")
 	}
@@ -170,7 +170,7 @@ func (s *stamper) PreBind(c *berth.Cycle, pod berth.Pod, _ berth.Node) *berth.St
 	if status := s.stamp(c, "pre_bind", pod); status != nil || s.trouble != "" {
 		return status
 	}
-	st, _ := berth.StateOf[*stamps](c)
+	st, _ := c.State[*stamps]()
 	c.PatchAnnotations("soak.example.com/stamps", st.text[1:])
 	return nil
 }
