@@ -4,6 +4,7 @@ package host
 
 import (
 	"cmp"
+	"errors"
 
 	"k8s.io/klog/v2"
 
@@ -33,7 +34,7 @@ func (o *Options) compiler(logger klog.Logger) (engine.Engine, error) {
 	switch {
 	case err == nil && cache.InProcess():
 		logger.Info(unbounded)
-	case err != nil && o.CacheDir == "":
+	case err != nil && o.CacheDir == "" && !errors.Is(err, engine.ErrShortage):
 		logger.Error(err, unbounded) // a file system without a place for temporary files
 		return chosen, nil
 	case err != nil:

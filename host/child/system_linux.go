@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"syscall"
 	"time"
+
+	"github.com/berth-scheduler/berth/host/container"
 )
 
 // executable is the program that runs, also after its file was replaced.
@@ -18,8 +20,10 @@ func executable() (string, error) { return "/proc/self/exe", nil }
 // of any size pass, because Go maps it over address space that it has reserved.
 func LimitMemory(bytes uint64) error {
 	debug.SetMemoryLimit(int64(bytes / 4 * 3)) // the collector works harder before the kernel says no
-	// Where memory runs out in spite of the limit, the child goes first.
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // not in every sandbox
+	// Where memory runs out in spite of the limit, the child goes first, unless the scheduler would go with it.
+	if !container.KilledTogether(os.DirFS("/")) {
+		_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // not in every sandbox
+	}
 	statm, err := os.ReadFile("/proc/self/statm")
 	var pages uint64
 	if err == nil {

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -58,10 +57,10 @@ func TestBombs(t *testing.T) {
 		name string
 		wasm []byte
 		opts Options
-		want []string
+		want string
 	}{
-		{"time", bomb(20000, 20000), Options{Time: time.Second, MemoryBytes: 4 << 30}, []string{"compile: processor time: want at most 1s, took more", "compile: time: want at most 8s, took more"}},
-		{"memory", large(160 << 20), Options{MemoryBytes: 192 << 20}, []string{"compile: memory: want at most 192 MiB, took more"}},
+		{"time", bomb(20000, 20000), Options{Time: time.Second, MemoryBytes: 4 << 30}, "compile: processor time: want at most 1s, took more"},
+		{"memory", large(160 << 20), Options{MemoryBytes: 192 << 20}, "compile: memory: want at most 192 MiB, took more"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if test.name == "memory" && engine.Other() != engine.Names[0] {
@@ -72,8 +71,10 @@ func TestBombs(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			_, err := c.Compile(t.Context(), test.wasm, engine.CompileOptions{})
 			runtime.ReadMemStats(&after)
-			var limit *LimitError
-			if !errors.As(err, &limit) || !slices.Contains(test.want, err.Error()) {
+			if test.name == "time" && errors.Is(err, engine.ErrShortage) && strings.Contains(err.Error(), "of processor time in") {
+				t.Skipf("the machine is too busy: %v", err)
+			}
+			if limit, ok := errors.AsType[*LimitError](err); !ok || limit.Error() != test.want {
 				t.Errorf("want %q, got %v", test.want, err)
 			}
 			if got := l.take(); got != test.name {

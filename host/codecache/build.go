@@ -163,12 +163,14 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 	switch said := stderr.String(); {
 	case ctx.Err() != nil:
 		return took, memory, fmt.Errorf("compile: %w", ctx.Err())
+	case limited.Err() != nil && took < c.opts.Time:
+		return took, memory, fmt.Errorf("%w: the compiler got %s of processor time in %s", engine.ErrShortage, took.Round(time.Millisecond), wall)
 	case limited.Err() != nil:
 		return took, memory, &LimitError{Limit: "time", Want: wall.String(), result: TooLong}
 	case cmd.ProcessState == nil:
 		return took, memory, fmt.Errorf("compile: start a child process: %w", err)
 	case cmd.ProcessState.ExitCode() == exitShortage:
-		return took, memory, fmt.Errorf("%w: %s", engine.ErrShortage, strings.TrimSpace(stdout.String()))
+		return took, memory, fmt.Errorf("%w: %s", engine.ErrShortage, strings.TrimPrefix(strings.TrimSpace(stdout.String()), engine.ErrShortage.Error()+": "))
 	case noThreads.MatchString(said):
 		return took, memory, fmt.Errorf("%w: the compiler's process couldn't start a thread", engine.ErrShortage)
 	case cmd.ProcessState.ExitCode() == exitError && strings.Contains(stdout.String(), "file too large"):
@@ -179,6 +181,8 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 		return took, memory, errors.New(strings.TrimSpace(stdout.String()))
 	case killed(cmd.ProcessState) && took >= c.opts.Time/2: // the kernel counts whole ticks, which is more on a busy machine
 		return took, memory, c.timeError()
+	case killed(cmd.ProcessState): // the child's own limit on memory doesn't kill it
+		return took, memory, fmt.Errorf("%w: the compiler's process was killed", engine.ErrShortage)
 	case memory >= most*3/4: // where memory is refused to a thread's start, the process just crashes
 		return took, memory, c.memoryError()
 	default:

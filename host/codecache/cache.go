@@ -98,7 +98,7 @@ type Cache struct {
 }
 
 // Open returns a cache. The error says why the folder can't be trusted or
-// written to.
+// written to, and can be an engine.ErrShortage.
 func Open(opts Options) (*Cache, error) {
 	if opts.MaxBytes == 0 {
 		opts.MaxBytes = DefaultMaxBytes
@@ -117,7 +117,7 @@ func Open(opts Options) (*Cache, error) {
 	}
 	c := &Cache{Storer: opts.Engine, opts: opts, memory: semaphore.NewWeighted(opts.MemoryBytes), busy: map[string]*sync.Mutex{}, kept: map[string]int{}, open: map[string]int{}}
 	if err := c.openDir(); err != nil {
-		return nil, fmt.Errorf("compile cache: %w", err)
+		return nil, fmt.Errorf("compile cache: %w", marked(err))
 	}
 	scratch, err := c.scratch()
 	if err == nil {
@@ -126,7 +126,7 @@ func Open(opts Options) (*Cache, error) {
 	}
 	if err != nil {
 		_ = c.removeTemp() // the error at hand says more
-		return nil, fmt.Errorf("compile cache: %w", err)
+		return nil, fmt.Errorf("compile cache: %w", marked(err))
 	}
 	return c, nil
 }
@@ -155,12 +155,12 @@ func (c *Cache) Compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 // shortage reports whether the machine has run out of something that other programs may give back.
 func shortage(err error) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
-	return slices.Contains([]syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN}, errno)
+	return errors.Is(err, engine.ErrShortage) || slices.Contains([]syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN}, errno)
 }
 
 // marked adds engine.ErrShortage to an error that is one.
 func marked(err error) error {
-	if shortage(err) {
+	if shortage(err) && !errors.Is(err, engine.ErrShortage) {
 		return fmt.Errorf("%w: %w", engine.ErrShortage, err)
 	}
 	return err

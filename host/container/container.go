@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -16,21 +17,30 @@ import (
 // version; math.MaxInt64 where there is none. A group can't have more than those
 // above it. system is the root of all files.
 func MemoryBytes(system fs.FS) int64 {
-	least := int64(math.MaxInt64)
+	return slices.Min(append(settings(system, "memory.limit_in_bytes", "memory.max"), math.MaxInt64))
+}
+
+// KilledTogether reports whether the kernel ends all processes of the container if it ends one for lack of memory.
+// The kubelet sets that with version 2 of control groups.
+func KilledTogether(system fs.FS) bool { return len(settings(system, "", "memory.oom.group")) > 0 }
+
+// settings are the positive numbers in a file of this process's control groups for memory, and of those above them.
+// v1 and v2 are the file's names in the two versions.
+func settings(system fs.FS, v1, v2 string) (found []int64) {
 	groups, err := fs.ReadFile(system, "proc/self/cgroup")
 	if err != nil {
-		return least
+		return nil
 	}
 	for line := range strings.Lines(string(groups)) {
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3) // number:controllers:path
 		if len(parts) != 3 {
 			continue
 		}
-		mount, file := "sys/fs/cgroup", "memory.max"
+		mount, file := "sys/fs/cgroup", v2
 		switch {
 		case parts[1] == "":
-		case strings.Contains(","+parts[1]+",", ",memory,"):
-			mount, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+		case v1 != "" && strings.Contains(","+parts[1]+",", ",memory,"):
+			mount, file = "sys/fs/cgroup/memory", v1
 		default:
 			continue
 		}
@@ -38,12 +48,12 @@ func MemoryBytes(system fs.FS) int64 {
 		for group := path.Clean("/" + parts[2]); ; group = path.Dir(group) {
 			text, err := fs.ReadFile(system, path.Join(mount, group, file))
 			if n, bad := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64); err == nil && bad == nil && n > 0 { // not "max"
-				least = min(least, n)
+				found = append(found, n)
 			}
 			if group == "/" {
 				break
 			}
 		}
 	}
-	return least
+	return found
 }

@@ -176,7 +176,7 @@ var (
 	// Rester.Instantiate.
 	ErrCode = errors.New("stored code can't be used")
 	// ErrShortage is returned by a Compile or Instantiate that may work later, and says nothing about the module.
-	ErrShortage = errors.New("the machine is short of disk space, files or processes")
+	ErrShortage = errors.New("the machine is short of resources")
 	// ErrBusy is returned by calls of an instance that is in a call.
 	ErrBusy = errors.New("instance is in a call")
 )

@@ -35,7 +35,7 @@ func (e *Wazero) Store(ctx context.Context, wasm []byte, opts CompileOptions, di
 	}
 	cache, err := wazero.NewCompilationCacheWithDir(dir)
 	if err != nil {
-		return fmt.Errorf("compile: %w", err)
+		return fmt.Errorf("%w: %w", ErrShortage, err) // wazero couldn't make a folder, and drops the errno
 	}
 	m, err := compile(experimental.WithCompilationWorkers(context.Background(), opts.Workers), cache, wasm, opts)
 	if err != nil {

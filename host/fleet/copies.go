@@ -10,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/module"
 	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
@@ -74,16 +73,18 @@ func (m *Manager) lastGood(d *source.Document, fresh bool, err error) (*run.Vers
 		if good.Retired {
 			return nil, err
 		}
-		if v, problem = m.build(m.Ctx, good.Key, good.Module, good.ModuleDigest, good.Policy); errors.Is(problem, errExcluded) {
+		if v, problem = m.build(m.Ctx, attempt{key: good.Key, stored: true}, good.Module, good.ModuleDigest, good.Policy); errors.Is(problem, errExcluded) {
 			return nil, problem
 		}
 	}
 	if problem != nil {
 		m.Logger.Error(problem, "Use last-good copy", "policy", d.Name, "source", d.Key)
-		if good == nil && d.Policy == nil { // the next try costs no compiling
+		switch {
+		case mayPass(err): // there is another try anyway
+		case good == nil && (d.Policy == nil || !apierrors.IsNotFound(problem)):
 			err = fmt.Errorf("%w; %w: %w", err, source.ErrUnread, problem)
-		} else if errors.Is(problem, engine.ErrShortage) && !errors.Is(err, engine.ErrShortage) {
-			err = fmt.Errorf("%w; last working version: %w", err, engine.ErrShortage)
+		case mayPass(problem):
+			err = fmt.Errorf("%w; last working version: %w", err, problem)
 		}
 	}
 	return v, err

@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/engine"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/locked"
@@ -107,12 +109,12 @@ func TestLostCodeFindsNewerCopy(t *testing.T) {
 	}
 }
 
-// A policy whose newest or last working version finds the disk full is tried again by itself.
+// A policy whose newest or last working version finds the disk full, or waits for a list, is tried again by itself.
 func TestShortagePasses(t *testing.T) {
 	module := []byte("module")
 	stored := store.Copy{Key: "p", UID: "1", Name: "p", PolicyYAML: []byte(head + "spec: {}"), Module: module, ModuleDigest: source.Digest(module)}
 	broken := errors.New("broken")
-	for _, c := range []struct{ newest, last error }{{engine.ErrShortage, broken}, {broken, engine.ErrShortage}, {broken, broken}} {
+	for _, c := range []struct{ newest, last error }{{engine.ErrShortage, broken}, {broken, engine.ErrShortage}, {broken, &data.Unready{}}, {broken, broken}} {
 		synctest.Test(t, func(t *testing.T) {
 			m, _ := standby(t, 0, func(s *store.Store) { s.Save(stored) })
 			d := source.Document{Key: "p", UID: "1", Name: "p", Ref: &v1.ObjectReference{}}
@@ -123,6 +125,18 @@ func TestShortagePasses(t *testing.T) {
 			}
 		})
 	}
+}
+
+// One failed request doesn't lose the last working version, also if the newest policy.yaml can be read.
+func TestCopyUnanswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := standby(t, time.Second, func(s *store.Store) { s.Save(store.Copy{Key: "p", UID: "1", PolicyYAML: []byte(head + "spec: {}")}) })
+		d := source.Document{Key: "p", UID: "1", Name: "p", Ref: &v1.ObjectReference{}, Policy: hosttest.Policy(t, "p", "")}
+		m.peek().add(&d)
+		if _, err := m.lastGood(&d, true, errors.New("broken")); !mayPass(err) {
+			t.Errorf("want another try, got %v", err)
+		}
+	})
 }
 
 func TestLostCodeWithoutCopy(t *testing.T) {

@@ -54,7 +54,7 @@ func (m *Manager) postpone(key string) bool {
 
 // provide gets a version what it reads. That may take long, and tenants decide how long: other
 // policies have the loader's turn meanwhile. A newer document may exclude the version before or during that.
-func (m *Manager) provide(ctx context.Context, v *run.Version, shared *SharedModule) (err error) {
+func (m *Manager) provide(ctx context.Context, a attempt, v *run.Version, shared *SharedModule) (err error) {
 	if err := m.supervise(v); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (m *Manager) provide(ctx context.Context, v *run.Version, shared *SharedMod
 	}
 	err = v.World.Provide(ctx, &v.Client, func() { m.Report(v) })
 	if unready, ok := errors.AsType[*data.Unready](err); ok {
-		m.Mods.linger(v.Key, shared, unready.Release)
+		m.Mods.linger(a, shared, unready.Release)
 	}
 	return err
 }
@@ -124,7 +124,7 @@ func (m *Manager) apply(d *source.Document) {
 			err = fmt.Errorf("%w: want digest %s, got another module or none", source.ErrUnread, d.ModuleDigest)
 		}
 		if err == nil {
-			next, err = m.build(m.Ctx, d.Key, wasm, d.ModuleDigest, d.Policy)
+			next, err = m.build(m.Ctx, attempt{key: d.Key}, wasm, d.ModuleDigest, d.Policy)
 		}
 	}
 	if m.Ctx.Err() != nil {

@@ -40,7 +40,7 @@ func TestSlowListTakesNoTurn(t *testing.T) {
 		cancel()
 		<-m.turns
 	}()
-	if err := m.provide(ctx, v, &SharedModule{Refs: 1}); !errors.Is(err, context.Canceled) || len(m.turns) != 1 {
+	if err := m.provide(ctx, attempt{key: v.Key}, v, &SharedModule{Refs: 1}); !errors.Is(err, context.Canceled) || len(m.turns) != 1 {
 		t.Errorf("want the wait ended by the other policy, and the turn taken again, got %v and %d turns", err, len(m.turns))
 	}
 }
@@ -71,7 +71,7 @@ func TestExcludedWhileLoading(t *testing.T) {
 		if m.turns <- struct{}{}; c.early {
 			exclude()
 		}
-		if err := m.provide(t.Context(), v, &SharedModule{Refs: 1}); !errors.Is(err, errExcluded) || asked.Load() == c.early {
+		if err := m.provide(t.Context(), attempt{key: v.Key}, v, &SharedModule{Refs: 1}); !errors.Is(err, errExcluded) || asked.Load() == c.early {
 			t.Errorf("%s: want it excluded, got %v after a request: %t", name, err, asked.Load())
 		}
 		if !c.early && !v.Stopped() {

@@ -36,7 +36,7 @@ type moduleCache struct {
 	mu     sync.Mutex
 	Mods   map[ModuleKey]*SharedModule
 
-	lingering map[string]*time.Timer // by the key of a policy
+	lingering map[attempt]*time.Timer
 }
 
 // get loads a module and asks it what it is, or takes it from the cache. The
@@ -101,13 +101,13 @@ func (c *moduleCache) forget(s *SharedModule) {
 }
 
 // linger keeps a module for a while though no version uses it: one will be tried soon. Then it calls release. It
-// takes the place of the policy's last one, or each update would add its code and what it lists.
-func (c *moduleCache) linger(key string, s *SharedModule, release func()) {
+// takes the place of the same attempt's last one, or each update would add its code and what it lists.
+func (c *moduleCache) linger(key attempt, s *SharedModule, release func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.Refs++
 	if c.lingering == nil {
-		c.lingering = map[string]*time.Timer{}
+		c.lingering = map[attempt]*time.Timer{}
 	}
 	if last := c.lingering[key]; last != nil && last.Stop() {
 		last.Reset(0)

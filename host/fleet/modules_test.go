@@ -15,7 +15,7 @@ import (
 	"github.com/berth-scheduler/berth/host/policy"
 )
 
-// A policy has one module at most that waits for its next try.
+// Besides its last working version, a policy has one module at most that waits for its next try.
 func TestOneModuleLingers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c moduleCache
@@ -31,10 +31,10 @@ func TestOneModuleLingers(t *testing.T) {
 				t.Errorf("want references, timers and releases %v, got %v", refs, got)
 			}
 		}
-		c.linger("other", other, release)
-		c.linger("p", older, release)
-		c.linger("p", newer, release)
-		c.linger("p", newer, release)
+		c.linger(attempt{key: "p", stored: true}, other, release)
+		c.linger(attempt{key: "p"}, older, release)
+		c.linger(attempt{key: "p"}, newer, release)
+		c.linger(attempt{key: "p"}, newer, release)
 		want(1, 2, 2, 2, 2)
 		time.Sleep(2 * lastReload)
 		want(1, 1, 1, 0, 4)

@@ -103,9 +103,13 @@ const (
 	lastReload  = 30 * time.Second
 )
 
+func mayPass(err error) bool {
+	return errors.As(err, new(*data.Unready)) || errors.Is(err, source.ErrUnread) || errors.Is(err, engine.ErrShortage)
+}
+
 // retryIn is how long to wait before the next try, 0 if what is wrong won't pass.
 func (s *standing) retryIn(err error) time.Duration {
-	if !errors.As(err, new(*data.Unready)) && !errors.Is(err, source.ErrUnread) && !errors.Is(err, engine.ErrShortage) {
+	if !mayPass(err) {
 		s.tries = 0
 		return 0
 	}

@@ -15,20 +15,27 @@ import (
 	"github.com/berth-scheduler/berth/host/run"
 )
 
+// attempt says which version of a policy is loaded: the newest, or the last working one.
+// They are tried in turns, and neither may end the other's first list.
+type attempt struct {
+	key    string
+	stored bool
+}
+
 // build makes a version: load, describe, and what module.Admit asks. Nothing of it is
 // on the scheduling path. It takes place within a loader's turn.
-func (m *Manager) build(ctx context.Context, key string, wasm []byte, digest string, p *policy.Policy) (*run.Version, error) {
+func (m *Manager) build(ctx context.Context, a attempt, wasm []byte, digest string, p *policy.Policy) (*run.Version, error) {
 	shared, err := m.Mods.get(ctx, wasm, digest, p)
 	if err != nil {
 		return nil, err
 	}
 	for _, w := range shared.Module.Warnings {
-		m.Logger.Info("Policy warning", "policy", p.Name, "source", key, "warning", w)
+		m.Logger.Info("Policy warning", "policy", p.Name, "source", a.key, "warning", w)
 	}
 	var v *run.Version
 	err = module.Admit(shared.Desc, p, func(config []byte) (*guest.Instance, *intern.Table, error) {
-		v = m.newVersion(key, shared, p, config)
-		if err := m.provide(ctx, v, shared); err != nil {
+		v = m.newVersion(a.key, shared, p, config)
+		if err := m.provide(ctx, a, v, shared); err != nil {
 			return nil, nil, err
 		}
 		return v.First(ctx)

@@ -44,8 +44,9 @@ const rescan = 10 * time.Second
 // that a volume of a ConfigMap, or a tree that is swapped by moving a link,
 // works.
 type Directory struct {
-	root   string
-	rescan time.Duration
+	root       string
+	rescan     time.Duration
+	newWatcher func(buffer uint) (*fsnotify.Watcher, error)
 	firstList
 	once sync.Once
 
@@ -64,7 +65,7 @@ var _ Source = (*Directory)(nil)
 
 // NewDirectory returns the source of the policies in root.
 func NewDirectory(root string) *Directory {
-	return &Directory{root: filepath.Clean(root), rescan: rescan, firstList: make(firstList), known: map[string]folder{}}
+	return &Directory{root: filepath.Clean(root), rescan: rescan, newWatcher: fsnotify.NewBufferedWatcher, firstList: make(firstList), known: map[string]folder{}}
 }
 
 // Run reads the directory and then follows its changes until ctx ends. It is an
@@ -73,25 +74,29 @@ func NewDirectory(root string) *Directory {
 // are gone, a missing one says nothing.
 func (s *Directory) Run(ctx context.Context, sink Sink) error {
 	logger := klog.FromContext(ctx).WithValues("source", "directory", "path", s.root)
-	watcher, err := fsnotify.NewBufferedWatcher(64)
-	if err != nil {
-		return fmt.Errorf("watch %s: %w", s.root, err)
-	}
-	defer watcher.Close()
-	failures := listen(watcher)
-
 	root, err := filepath.Abs(s.root)
 	if err != nil {
 		return fmt.Errorf("watch %s: %w", s.root, err)
 	}
-	// Watches come before reading, so that no change falls between.
-	var watched watchlist
-	watch := func() {
-		if watched, err = watchPolicies(watcher, root); err != nil && !s.missing {
-			logger.Error(err, "Changes of policies may be noticed late")
+	const late = "Changes of policies may be noticed late"
+	var (
+		watched  watchlist
+		events   <-chan fsnotify.Event
+		failures <-chan error
+		watch    = func() {}
+	)
+	if watcher, err := s.newWatcher(64); err != nil {
+		logger.Error(err, late) // other pods on the node can use up the watchers
+	} else {
+		defer watcher.Close()
+		events, failures = watcher.Events, listen(watcher)
+		watch = func() {
+			if watched, err = watchPolicies(watcher, root); err != nil && !s.missing {
+				logger.Error(err, late)
+			}
 		}
 	}
-	watch()
+	watch() // before reading, so that no change falls between
 	if err := s.scan(sink, logger); err != nil {
 		return err
 	}
@@ -116,7 +121,7 @@ func (s *Directory) Run(ctx context.Context, sink Sink) error {
 			if s.look() != s.looked {
 				changed()
 			}
-		case event, ok := <-watcher.Events:
+		case event, ok := <-events:
 			if ok && watched.matters(event) {
 				changed()
 			}

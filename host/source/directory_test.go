@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fsnotify/fsnotify"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/klog/v2/ktesting"
 )
@@ -200,6 +201,23 @@ func TestDirectoryReadAgain(t *testing.T) {
 	write(t, module("b"), dir, "other")
 	if d := sink.wantSet("file/p"); !has("b")(d) {
 		t.Fatalf("want module b, got %v", d.Err)
+	}
+}
+
+// Pods on the scheduler's node can take all of the system's watchers.
+func TestDirectoryUnwatched(t *testing.T) {
+	root := t.TempDir()
+	write(t, []byte(policyHead), root, "p", PolicyFile)
+	write(t, module("a"), root, "p", ModuleFile)
+	s := NewDirectory(root)
+	s.rescan, s.newWatcher = 20*time.Millisecond, func(uint) (*fsnotify.Watcher, error) { return nil, errors.New("too many open files") }
+	sink := run(t, s)
+	if d := sink.wantSet("file/p"); !has("a")(d) {
+		t.Fatalf("want module a, got %v", d.Err)
+	}
+	write(t, module("longer"), root, "p", ModuleFile)
+	if d := sink.wantSet("file/p"); !has("longer")(d) {
+		t.Fatalf("want the new module, got %v", d.Err)
 	}
 }
 
