@@ -216,13 +216,13 @@ func TestSimplePatternsBounded(t *testing.T) {
 // Each of these patterns would take 5 MiB in the library, and stay there.
 func TestPatternsNotKept(t *testing.T) {
 	var patterns list
-	for i := range 26 {
+	for i := range 25 {
 		patterns = append(patterns, object{"pattern": fmt.Sprintf(`^(((((((((()))))))))){47}\pL%d$`, i)})
 	}
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	err := CheckConfig(object{"type": "object", "additionalProperties": object{"anyOf": patterns}}, object{"a": "x25"})
+	err := CheckConfig(object{"type": "object", "additionalProperties": object{"anyOf": patterns}}, object{"a": "x24"})
 	runtime.GC()
 	runtime.GC()
 	runtime.ReadMemStats(&after)

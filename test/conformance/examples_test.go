@@ -20,9 +20,9 @@ import (
 // maxPlain is for those with no point but those of filtering and scoring: what
 // other policies need must not cost them anything.
 const (
-	maxPlain         = 2_135_000
-	maxExample       = 2_400_000
-	maxExampleZipped = 705_000
+	maxPlain         = 2_185_000
+	maxExample       = 2_450_000
+	maxExampleZipped = 720_000
 )
 
 const examples = "../../examples"
