@@ -19,7 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/dynamic/dynamicinformer"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -293,7 +292,10 @@ func (in *Informers) own(s *set) cache.SharedIndexInformer {
 			return builtIn.Informer()
 		}
 	}
-	return dynamicinformer.NewFilteredDynamicInformer(in.client, s.gvr, metav1.NamespaceAll, 0, cache.Indexers{}, selected).Informer()
+	source := &customSource{api: in.client.Resource(s.gvr), selector: s.key.selector, keep: s.transform()}
+	both := &cache.ListWatch{ListWithContextFunc: source.list, WatchFuncWithContext: source.watch}
+	return cache.NewSharedIndexInformerWithOptions(cache.ToListWatcherWithWatchListSemantics(both, in.client), &unstructured.Unstructured{},
+		cache.SharedIndexInformerOptions{ObjectDescription: s.gvr.String()})
 }
 
 // try asks for a watch of nothing.

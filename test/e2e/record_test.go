@@ -36,7 +36,7 @@ func TestRecord(t *testing.T) {
 	}
 	file := filepath.Join(c.dir, "record.gz")
 	w.unreadable()
-	const leftOut = "left out 2 of the replicasets"
+	const leftOut = "left out 3 of the replicasets"
 	if _, stderr, ok := c.run(nil, c.berth, "record", "-f", file, "--config", config, "--scheduler", scheduler.URL); !ok || !strings.Contains(stderr, leftOut) {
 		t.Fatalf("berth record: want %q, got %s", leftOut, stderr)
 	}

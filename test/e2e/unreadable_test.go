@@ -27,7 +27,7 @@ import (
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// nested is JSON of so many levels. Go decodes 10,000.
+// nested is JSON of so many levels. Go encodes and decodes 10,000.
 func nested(levels int) string {
 	return strings.Repeat(`{"f:a":`, levels-1) + "{}" + strings.Repeat("}", levels-1)
 }
@@ -49,8 +49,9 @@ func (w *world) unreadable() {
 		return []metav1.ManagedFieldsEntry{{Manager: "m", Operation: "Update", APIVersion: "apps/v1", FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(fields)}}
 	}
 	for name, change := range map[string]func(own, template *metav1.ObjectMeta){
-		"deep":          func(own, _ *metav1.ObjectMeta) { own.ManagedFields = managed(nested(10_000)) },
-		"deep-template": func(_, template *metav1.ObjectMeta) { template.ManagedFields = managed(nested(9_999)) },
+		"deep":            func(own, _ *metav1.ObjectMeta) { own.ManagedFields = managed(nested(10_000)) },
+		"deep-template":   func(_, template *metav1.ObjectMeta) { template.ManagedFields = managed(nested(9_994)) },
+		"deeper-template": func(_, template *metav1.ObjectMeta) { template.ManagedFields = managed(nested(9_999)) },
 		"slow": func(_, template *metav1.ObjectMeta) {
 			template.ManagedFields = managed(`{"a":[` + strings.Repeat("5e-324,", 1000) + `0]}`)
 		},
@@ -90,7 +91,7 @@ func TestUnreadableObjects(t *testing.T) {
 	}
 	slices.Sort(watched)
 	slices.Sort(listed)
-	want := []string{"", "", "deep", "deep-template"} // the ancient and the slow one have only their names
+	want := []string{"", "", "", "deep", "deep-template"} // the ancient, the deeper and the slow one have only their names
 	if diff := cmp.Diff(want, listed) + cmp.Diff(want, watched); diff != "" {
 		t.Errorf("labels of the objects' templates (-want +got):\n%s", diff)
 	}
@@ -106,7 +107,7 @@ func TestUnreadableObjects(t *testing.T) {
 		w.check(err)
 		read = append(read, app(&unstructured.Unstructured{Object: tree.(map[string]any)}))
 	}
-	if diff := cmp.Diff([]string{"ancient", "deep", "deep-template", "slow"}, read); diff != "" {
+	if diff := cmp.Diff([]string{"ancient", "deep", "deep-template", "deeper-template", "slow"}, read); diff != "" {
 		t.Errorf("labels that a policy reads (-want +got):\n%s", diff)
 	}
 }

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package data
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/cache"
+)
+
+// smallPage is how many objects are decoded at once. Each can take over 30 MB until it is trimmed.
+const smallPage = 10
+
+// customSource lists and watches a custom resource for an informer.
+//
+// An informer begins with a stream, which is a watch that first sends all objects. An API server that is built
+// with Go 1.27 ends each watch at an object of the greatest depth that it takes, and the informer would ask for
+// new streams for ever. Only a list gets past such an object.
+type customSource struct {
+	api      dynamic.ResourceInterface
+	selector string
+	keep     cache.TransformFunc
+
+	streams    atomic.Bool // the server has them
+	streamLast atomic.Bool // the last request began one
+}
+
+func (c *customSource) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+	stream := o.SendInitialEvents != nil && *o.SendInitialEvents
+	if c.streamLast.Swap(false) && stream {
+		return nil, errors.New("the last stream has ended") // so the informer lists
+	}
+	o.LabelSelector = c.selector
+	w, err := c.api.Watch(ctx, o)
+	if stream && err == nil {
+		c.streams.Store(true)
+		c.streamLast.Store(true)
+	}
+	return w, err
+}
+
+// list takes about as little memory as the stream that it replaces.
+func (c *customSource) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+	if o.LabelSelector = c.selector; !c.streams.Load() {
+		return c.api.List(ctx, o)
+	}
+	var all []unstructured.Unstructured
+	for o = (metav1.ListOptions{LabelSelector: c.selector, Limit: smallPage}); ; {
+		page, err := c.api.List(ctx, o)
+		if err != nil {
+			return nil, err
+		}
+		for i := range page.Items {
+			kept, err := c.keep(&page.Items[i])
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, *kept.(*unstructured.Unstructured))
+		}
+		if o.Continue = page.GetContinue(); o.Continue == "" {
+			page.Items = all
+			return page, nil
+		}
+	}
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package data
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/berth-scheduler/berth/abi"
+)
+
+// If streams end early, at once or after an object, all objects are read in small pages.
+func TestBrokenStream(t *testing.T) {
+	const things, count = "example.com/v1/things", 2*smallPage + 1
+	thing := func(i int) string {
+		return fmt.Sprintf(`{"apiVersion":"example.com/v1","kind":"Thing","metadata":{"namespace":"a","name":"t%d","resourceVersion":"1"}}`, i)
+	}
+	for _, streamed := range []string{"", `{"type":"ADDED","object":` + thing(0) + "}"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			switch q := r.URL.Query(); {
+			case q.Has("sendInitialEvents"):
+				fmt.Fprint(w, streamed)
+			case q.Has("watch"):
+				w.(http.Flusher).Flush()
+				<-r.Context().Done()
+			case q.Get("limit") != strconv.Itoa(smallPage) || q.Has("resourceVersion") || q.Get("labelSelector") != "!a":
+				t.Errorf("want a small page of the selected objects, got a request for %s", r.URL.RawQuery)
+			default:
+				from, _ := strconv.Atoi(q.Get("continue")) // 0 for the first
+				var items []string
+				for i := from; i < min(from+smallPage, count); i++ {
+					items = append(items, thing(i))
+				}
+				next := ""
+				if from+smallPage < count {
+					next = strconv.Itoa(from + smallPage)
+				}
+				fmt.Fprintf(w, `{"apiVersion":"example.com/v1","kind":"ThingList","metadata":{"resourceVersion":"1","continue":%q},"items":[%s]}`, next, strings.Join(items, ","))
+			}
+		}))
+		t.Cleanup(server.Close)
+		client, err := NewClient(&rest.Config{Host: server.URL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		lease, err := NewInformers(t.Context(), client, nil).Acquire(t.Context(), []abi.Resource{{Name: things, Selector: "!a"}}, func(string, *Object, *Object) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := len(lease.List(things, "a")); got != count {
+			t.Errorf("want %d objects, got %d", count, got)
+		}
+		lease.Release()
+	}
+}
