@@ -97,7 +97,7 @@ func (f *ownFlags) addTo(sections *cliflag.NamedFlagSets) {
 	fs.Var(&f.cacheSize, "berth-cache-size",
 		"Maximum size of all compiled modules. Those that weren't used for longest are removed first. One module can use a quarter.")
 	fs.DurationVar(&f.compileTime, "berth-compile-time", codecache.DefaultTime,
-		"Maximum processor time for compiling one module. It can take eight times as long by the clock. A policy that needs more fails.")
+		"Maximum processor time for compiling one module. A policy that needs more fails. After eight times as long by the clock, compiling stops and is tried again.")
 	fs.Var(&f.compileMemory, "berth-compile-memory",
 		"Maximum memory for checking and compiling modules, all together. A policy that needs more fails. The default is half of the container's memory limit, and at most 1Gi.")
 	fs.BoolVar(&f.compileInProcess, "berth-compile-in-process", false,

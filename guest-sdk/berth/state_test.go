@@ -46,7 +46,7 @@ func (p *islands) Unreserve(c *berth.Cycle, _ berth.Pod, node berth.Node) {
 }
 
 func (*islands) PreBind(c *berth.Cycle, _ berth.Pod, node berth.Node) *berth.Status {
-	i, _ := c.State[*island]()
+	i, _ := berth.StateOf[*island](c) // as older policies do
 	if label, _ := node.Label(islandsLabel); label.String() != i.name {
 		return berth.Error("another node")
 	}

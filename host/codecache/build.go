@@ -164,7 +164,7 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 	case ctx.Err() != nil:
 		return took, memory, fmt.Errorf("compile: %w", ctx.Err())
 	case limited.Err() != nil && took < c.opts.Time:
-		return took, memory, fmt.Errorf("%w: the compiler got %s of processor time in %s", engine.ErrShortage, took.Round(time.Millisecond), wall)
+		return took, memory, fmt.Errorf("%w: the compiler got %s of processor time in %s", errDisturbed, took.Round(time.Millisecond), wall)
 	case limited.Err() != nil:
 		return took, memory, &LimitError{Limit: "time", Want: wall.String(), result: TooLong}
 	case cmd.ProcessState == nil:
@@ -182,7 +182,7 @@ func (c *Cache) runChild(ctx context.Context, wasm []byte, opts engine.CompileOp
 	case killed(cmd.ProcessState) && took >= c.opts.Time/2: // the kernel counts whole ticks, which is more on a busy machine
 		return took, memory, c.timeError()
 	case killed(cmd.ProcessState): // the child's own limit on memory doesn't kill it
-		return took, memory, fmt.Errorf("%w: the compiler's process was killed", engine.ErrShortage)
+		return took, memory, fmt.Errorf("%w: the compiler's process was killed", errDisturbed)
 	case memory >= most*3/4: // where memory is refused to a thread's start, the process just crashes
 		return took, memory, c.memoryError()
 	default:

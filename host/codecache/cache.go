@@ -91,10 +91,11 @@ type Cache struct {
 
 	discarded atomic.Int64 // see Discarded
 
-	mu   sync.Mutex
-	busy map[string]*sync.Mutex // by entry; they stay: one a module
-	kept map[string]int         // entries whose code is nowhere else, and of how many modules
-	open map[string]int         // modules, by entry
+	mu     sync.Mutex
+	busy   map[string]*sync.Mutex // by entry; they stay: one a module
+	kept   map[string]int         // entries whose code is nowhere else, and of how many modules
+	open   map[string]int         // modules, by entry
+	failed map[string]failure     // by entry
 }
 
 // Open returns a cache. The error says why the folder can't be trusted or
@@ -115,7 +116,7 @@ func Open(opts Options) (*Cache, error) {
 	if !children.Load() {
 		opts.InProcess = true
 	}
-	c := &Cache{Storer: opts.Engine, opts: opts, memory: semaphore.NewWeighted(opts.MemoryBytes), busy: map[string]*sync.Mutex{}, kept: map[string]int{}, open: map[string]int{}}
+	c := &Cache{Storer: opts.Engine, opts: opts, memory: semaphore.NewWeighted(opts.MemoryBytes), busy: map[string]*sync.Mutex{}, kept: map[string]int{}, open: map[string]int{}, failed: map[string]failure{}}
 	if err := c.openDir(); err != nil {
 		return nil, fmt.Errorf("compile cache: %w", marked(err))
 	}
@@ -201,7 +202,7 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 		c.observe(Event{Result: Refused})
 		return nil, 0, err
 	}
-	e.Took, e.Memory, err = c.build(ctx, wasm, opts, entry)
+	e.Took, e.Memory, err = c.buildOnce(ctx, wasm, opts, entry)
 	if err == nil {
 		m, size, err = c.load(ctx, wasm, opts, entry)
 	}

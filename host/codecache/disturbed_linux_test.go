@@ -41,3 +41,16 @@ func TestDisturbedChild(t *testing.T) {
 		}
 	}
 }
+
+// A module that gets its child killed each time isn't tried for ever.
+func TestDisturbedTooOften(t *testing.T) {
+	c, _ := open(t, Options{Time: time.Minute, MemoryBytes: 4 << 30})
+	wasm := bomb(20000, 20000)
+	c.failed[c.entry(wasm, engine.CompileOptions{})] = failure{wasted: time.Minute}
+	for _, passes := range []bool{false, true} {
+		go signalChild(t, c, syscall.SIGKILL)
+		if _, err := c.Compile(t.Context(), wasm, engine.CompileOptions{}); err == nil || errors.Is(err, engine.ErrShortage) != passes {
+			t.Errorf("want a shortage: %t, got %v", passes, err)
+		}
+	}
+}
