@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -30,18 +31,36 @@ type customSource struct {
 
 	streams    atomic.Bool // the server has them
 	streamLast atomic.Bool // the last request began one
+	last       atomic.Pointer[watched]
 }
+
+// watched is a watch that began.
+type watched struct {
+	version string
+	at      time.Time
+}
+
+// shortWatch is less than a watch lasts unless it breaks.
+const shortWatch = time.Minute
 
 func (c *customSource) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	stream := o.SendInitialEvents != nil && *o.SendInitialEvents
 	if c.streamLast.Swap(false) && stream {
 		return nil, errors.New("the last stream has ended") // so the informer lists
 	}
+	// The informer notices this by itself only if the watch took less than a second.
+	if last := c.last.Swap(nil); last != nil && !stream && last.version == o.ResourceVersion && time.Since(last.at) < shortWatch {
+		return nil, errors.New("the last watch has ended without an event")
+	}
 	o.LabelSelector = c.selector
 	w, err := c.api.Watch(ctx, o)
-	if stream && err == nil {
+	switch {
+	case err != nil:
+	case stream:
 		c.streams.Store(true)
 		c.streamLast.Store(true)
+	case c.streams.Load():
+		c.last.Store(&watched{o.ResourceVersion, time.Now()})
 	}
 	return w, err
 }

@@ -9,7 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/rest"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -59,4 +65,22 @@ func TestBrokenStream(t *testing.T) {
 		}
 		lease.Release()
 	}
+}
+
+// A watch that gets nowhere is followed by a list, also if it took some seconds.
+func TestBrokenWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &customSource{api: dynamicfake.NewSimpleDynamicClient(runtime.NewScheme()).Resource(schema.GroupVersionResource{Resource: "things"})}
+		c.streams.Store(true)
+		for i, step := range []struct {
+			after   time.Duration
+			version string
+			refused bool
+		}{{0, "1", false}, {time.Second, "2", false}, {shortWatch, "2", false}, {5 * time.Second, "2", true}, {0, "2", false}} {
+			time.Sleep(step.after)
+			if _, err := c.watch(t.Context(), metav1.ListOptions{ResourceVersion: step.version}); (err != nil) != step.refused {
+				t.Errorf("watch %d: want it refused: %t, got %v", i, step.refused, err)
+			}
+		}
+	})
 }

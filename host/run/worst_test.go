@@ -213,6 +213,8 @@ func newArena(tb testing.TB, objects int) *arena {
 	for i, number := range []string{"5e-324", "0." + strings.Repeat("0", 323) + "5", "2.4703282292062327208e-90", "1.7976931348623158079e308", strings.Repeat("7", 300) + "e-615"} {
 		add(fmt.Sprint("numbers-", i), `{"a": [`+strings.Repeat(number+",", 3)+`1]}`)
 	}
+	add("small-values", `{"a":[`+strings.Repeat("[[[[[[0]]]]]],", 140)+`0]}`)
+	add("deep", `{"a":`+strings.Repeat("[", 1000)+strings.Repeat("]", 1000)+`}`)
 	add("cbor", "\xd9\xd9\xf7\xa1\x61a\x83"+strings.Repeat("\xfb\x00\x00\x00\x00\x00\x00\x00\x01", 3))
 
 	v := testVersion(tb, "worst", "")
@@ -732,7 +734,7 @@ func newLoop(tb testing.TB) func(units int64) {
 // random is any deed.
 func random(r *rand.Rand) deed {
 	size := func() uint32 { return uint32(1)<<r.IntN(22) + uint32(r.IntN(3)) - 1 }
-	return deed{What: r.IntN(len(deeds)), Size: size(), Other: size(), Text: r.IntN(len(texts)), Key: r.IntN(60), Fresh: r.IntN(2) == 0}
+	return deed{What: r.IntN(len(deeds)), Size: size(), Other: size(), Text: r.IntN(len(texts)), Key: r.IntN(80), Fresh: r.IntN(2) == 0}
 }
 
 // alike is a deed that differs in one thing.
