@@ -86,8 +86,8 @@ func TestBombs(t *testing.T) {
 			if files, err := os.ReadDir(c.opts.Dir); err != nil || len(files) != 0 {
 				t.Errorf("want nothing left, got %v, %v", files, err)
 			}
-			if took, _, again := c.buildOnce(t.Context(), test.wasm, engine.CompileOptions{}, c.entry(test.wasm, engine.CompileOptions{})); took != 0 || !errors.Is(again, err) {
-				t.Errorf("want the same error without a second child, got %v after %v", again, took)
+			if f := c.failed[c.entry(test.wasm, engine.CompileOptions{})]; f.spent == 0 {
+				t.Error("want a pause for the module")
 			}
 			number(t, c, 1)
 		})

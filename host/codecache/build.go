@@ -24,6 +24,9 @@ import (
 // nice, and gives way to scheduling.
 const wallFactor = 8
 
+// errDisturbed is the shortage of a child that was starved or killed. Its module may still be to blame.
+var errDisturbed = fmt.Errorf("%w", engine.ErrShortage)
+
 // LimitError says that a module was refused because compiling it takes too much.
 type LimitError struct {
 	Limit string // the limit's name, such as "processor time"

@@ -202,7 +202,7 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 		c.observe(Event{Result: Refused})
 		return nil, 0, err
 	}
-	e.Took, e.Memory, err = c.buildOnce(ctx, wasm, opts, entry)
+	e.Took, e.Memory, err = c.buildPaced(ctx, wasm, opts, entry)
 	if err == nil {
 		m, size, err = c.load(ctx, wasm, opts, entry)
 	}

@@ -42,15 +42,21 @@ func TestDisturbedChild(t *testing.T) {
 	}
 }
 
-// A module that gets its child killed each time isn't tried for ever.
-func TestDisturbedTooOften(t *testing.T) {
-	c, _ := open(t, Options{Time: time.Minute, MemoryBytes: 4 << 30})
-	wasm := bomb(20000, 20000)
-	c.failed[c.entry(wasm, engine.CompileOptions{})] = failure{wasted: time.Minute}
-	for _, passes := range []bool{false, true} {
-		go signalChild(t, c, syscall.SIGKILL)
-		if _, err := c.Compile(t.Context(), wasm, engine.CompileOptions{}); err == nil || errors.Is(err, engine.ErrShortage) != passes {
-			t.Errorf("want a shortage: %t, got %v", passes, err)
+// A module that gets its child killed each time is tried ever more rarely, and no failure is final.
+func TestPauseAfterFailure(t *testing.T) {
+	c, _ := open(t, Options{MemoryBytes: 4 << 30})
+	bad, good := bomb(20000, 20000), answering(1)
+	entry := c.entry(bad, engine.CompileOptions{})
+	c.failed[entry] = failure{spent: 30 * time.Second}
+	go signalChild(t, c, syscall.SIGKILL)
+	for try := range 2 { // nobody kills a second child
+		_, err := c.Compile(t.Context(), bad, engine.CompileOptions{})
+		if f := c.failed[entry]; !errors.Is(err, engine.ErrShortage) || f.spent <= 30*time.Second || time.Until(f.until) < 4*time.Minute {
+			t.Fatalf("try %d: want a shortage and a longer pause, got %v and %+v", try, err, f)
 		}
+	}
+	c.failed[c.entry(good, engine.CompileOptions{})] = failure{err: c.timeError(), spent: time.Hour, until: time.Now()}
+	if number(t, c, 1); len(c.failed) != 1 {
+		t.Errorf("want a module's failures forgotten when it compiles, got %v", c.failed)
 	}
 }

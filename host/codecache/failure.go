@@ -5,41 +5,41 @@ package codecache
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/berth-scheduler/berth/host/engine"
 )
 
-// errDisturbed is the shortage of a child that was starved or killed. Its module may still be to blame.
-var errDisturbed = fmt.Errorf("%w", engine.ErrShortage)
+// After a failure, a module waits pauseFactor times the processor time of all its failures.
+// No failure is final, because a machine in trouble can make a good module look bad.
+const (
+	pauseFactor  = 10
+	longestPause = 10 * time.Minute
+)
 
 // failure is what is known of a module that didn't compile.
 type failure struct {
-	limit  error         // that it exceeds
-	wasted time.Duration // by disturbed children
+	err   error
+	spent time.Duration
+	until time.Time
 }
 
-// buildOnce is build for callers that try again and again. A module that has exceeded a limit isn't compiled
-// again, and disturbed children share the processor time of one.
-func (c *Cache) buildOnce(ctx context.Context, wasm []byte, opts engine.CompileOptions, entry string) (took time.Duration, memory int64, err error) {
+// buildPaced is build for callers that try again and again. During a module's pause, it returns the last error.
+func (c *Cache) buildPaced(ctx context.Context, wasm []byte, opts engine.CompileOptions, entry string) (took time.Duration, memory int64, err error) {
 	c.mu.Lock()
-	f := c.failed[entry]
+	last := c.failed[entry]
 	c.mu.Unlock()
-	if f.limit != nil {
-		return 0, 0, f.limit
+	if time.Now().Before(last.until) {
+		return 0, 0, last.err
 	}
 	took, memory, err = c.build(ctx, wasm, opts, entry)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.failed, entry)
-	if _, exceeded := errors.AsType[*LimitError](err); exceeded {
-		c.failed[entry] = failure{limit: err}
-	} else if errors.Is(err, errDisturbed) {
-		if f.wasted += took; f.wasted >= c.opts.Time {
-			return took, memory, c.timeError() // which isn't remembered: an operator can have it tried again
-		}
-		c.failed[entry] = f
+	if _, exceeded := errors.AsType[*LimitError](err); exceeded || errors.Is(err, errDisturbed) {
+		spent := last.spent + took
+		c.failed[entry] = failure{err, spent, time.Now().Add(min(pauseFactor*spent, longestPause))}
+	} else if err == nil {
+		delete(c.failed, entry)
 	}
 	return took, memory, err
 }

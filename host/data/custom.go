@@ -5,6 +5,7 @@ package data
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -38,19 +39,26 @@ type customSource struct {
 type watched struct {
 	version string
 	at      time.Time
+	tries   int // in a row, from this version
 }
 
-// shortWatch is less than a watch lasts unless it breaks.
-const shortWatch = time.Minute
+// A watch is stuck if so many in a row end this soon without an event. A single one can be a lost connection.
+const (
+	stuckWatches = 3
+	shortWatch   = 20 * time.Second
+)
 
 func (c *customSource) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	stream := o.SendInitialEvents != nil && *o.SendInitialEvents
 	if c.streamLast.Swap(false) && stream {
 		return nil, errors.New("the last stream has ended") // so the informer lists
 	}
-	// The informer notices this by itself only if the watch took less than a second.
+	tries := 0
 	if last := c.last.Swap(nil); last != nil && !stream && last.version == o.ResourceVersion && time.Since(last.at) < shortWatch {
-		return nil, errors.New("the last watch has ended without an event")
+		tries = last.tries
+	}
+	if tries == stuckWatches { // the informer notices this by itself only if a watch takes less than a second
+		return nil, fmt.Errorf("want events, got %d watches that ended without one", tries)
 	}
 	o.LabelSelector = c.selector
 	w, err := c.api.Watch(ctx, o)
@@ -60,7 +68,7 @@ func (c *customSource) watch(ctx context.Context, o metav1.ListOptions) (watch.I
 		c.streams.Store(true)
 		c.streamLast.Store(true)
 	case c.streams.Load():
-		c.last.Store(&watched{o.ResourceVersion, time.Now()})
+		c.last.Store(&watched{o.ResourceVersion, time.Now(), tries + 1})
 	}
 	return w, err
 }

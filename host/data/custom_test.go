@@ -76,7 +76,12 @@ func TestBrokenWatch(t *testing.T) {
 			after   time.Duration
 			version string
 			refused bool
-		}{{0, "1", false}, {time.Second, "2", false}, {shortWatch, "2", false}, {5 * time.Second, "2", true}, {0, "2", false}} {
+		}{
+			{0, "1", false}, {0, "1", false}, {0, "1", false},
+			{0, "2", false}, {0, "2", false}, {0, "2", false},
+			{shortWatch, "2", false}, {5 * time.Second, "2", false}, {5 * time.Second, "2", false}, {5 * time.Second, "2", true},
+			{0, "2", false},
+		} {
 			time.Sleep(step.after)
 			if _, err := c.watch(t.Context(), metav1.ListOptions{ResourceVersion: step.version}); (err != nil) != step.refused {
 				t.Errorf("watch %d: want it refused: %t, got %v", i, step.refused, err)
