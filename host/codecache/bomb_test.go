@@ -86,8 +86,15 @@ func TestBombs(t *testing.T) {
 			if files, err := os.ReadDir(c.opts.Dir); err != nil || len(files) != 0 {
 				t.Errorf("want nothing left, got %v, %v", files, err)
 			}
-			if f := c.failed[c.entry(test.wasm, engine.CompileOptions{})]; f.spent == 0 {
+			entry := c.entry(test.wasm, engine.CompileOptions{})
+			f := c.failed[entry]
+			if f.spent == 0 {
 				t.Error("want a pause for the module")
+			}
+			f.until = f.until.Add(time.Hour) // the real pause can end while the machine is busy
+			c.failed[entry] = f
+			if took, _, again := c.buildPaced(t.Context(), test.wasm, engine.CompileOptions{}, entry); took != 0 || !errors.Is(again, err) {
+				t.Errorf("want the same error without a second child, got %v after %v", again, took)
 			}
 			number(t, c, 1)
 		})

@@ -30,13 +30,13 @@ type customSource struct {
 	selector string
 	keep     cache.TransformFunc
 
-	streams    atomic.Bool // the server has them
-	streamLast atomic.Bool // the last request began one
-	last       atomic.Pointer[watched]
+	streams atomic.Bool // the server has them
+	last    atomic.Pointer[watched]
 }
 
 // watched is a watch that began.
 type watched struct {
+	stream  bool
 	version string
 	at      time.Time
 	tries   int // in a row, from this version
@@ -50,11 +50,12 @@ const (
 
 func (c *customSource) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	stream := o.SendInitialEvents != nil && *o.SendInitialEvents
-	if c.streamLast.Swap(false) && stream {
-		return nil, errors.New("the last stream has ended") // so the informer lists
-	}
 	tries := 0
-	if last := c.last.Swap(nil); last != nil && !stream && last.version == o.ResourceVersion && time.Since(last.at) < shortWatch {
+	switch last := c.last.Swap(nil); {
+	case last == nil || last.stream != stream:
+	case stream:
+		return nil, errors.New("the last stream has ended") // so the informer lists
+	case last.version == o.ResourceVersion && time.Since(last.at) < shortWatch:
 		tries = last.tries
 	}
 	if tries == stuckWatches { // the informer notices this by itself only if a watch takes less than a second
@@ -62,13 +63,9 @@ func (c *customSource) watch(ctx context.Context, o metav1.ListOptions) (watch.I
 	}
 	o.LabelSelector = c.selector
 	w, err := c.api.Watch(ctx, o)
-	switch {
-	case err != nil:
-	case stream:
+	if err == nil && (stream || c.streams.Load()) {
 		c.streams.Store(true)
-		c.streamLast.Store(true)
-	case c.streams.Load():
-		c.last.Store(&watched{o.ResourceVersion, time.Now(), tries + 1})
+		c.last.Store(&watched{stream, o.ResourceVersion, time.Now(), tries + 1})
 	}
 	return w, err
 }
