@@ -13,6 +13,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
@@ -88,4 +89,34 @@ func TestBrokenWatch(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A list that outlasts its version goes on, and the watch after it begins at its first page.
+func TestLongList(t *testing.T) {
+	page := func(version, next string) string {
+		return fmt.Sprintf(`{"apiVersion":"a/v1","kind":"ThingList","metadata":{"resourceVersion":%q,"continue":%q},"items":[{"apiVersion":"a/v1","kind":"Thing"}]}`, version, next)
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch r.URL.Query().Get("continue") {
+		case "":
+			fmt.Fprint(w, page("1", "old"))
+		case "old":
+			w.WriteHeader(http.StatusGone)
+			fmt.Fprint(w, `{"apiVersion":"v1","kind":"Status","status":"Failure","reason":"Expired","code":410,"metadata":{"continue":"new"}}`)
+		case "new":
+			fmt.Fprint(w, page("2", ""))
+		}
+	}))
+	t.Cleanup(server.Close)
+	client, err := NewClient(&rest.Config{Host: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &customSource{api: client.Resource(schema.GroupVersionResource{Group: "a", Version: "v1", Resource: "things"}), keep: func(o any) (any, error) { return o, nil }}
+	c.streams.Store(true)
+	got, err := c.list(t.Context(), metav1.ListOptions{})
+	if l, _ := got.(*unstructured.UnstructuredList); err != nil || len(l.Items) != 2 || l.GetResourceVersion() != "1" {
+		t.Errorf("want 2 objects at version 1, got %v, %v", got, err)
+	}
 }

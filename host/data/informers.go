@@ -260,7 +260,6 @@ func (in *Informers) feed(ctx context.Context, s *set) {
 		return
 	}
 	informer := in.own(s)
-	_ = informer.SetTransform(s.transform())
 	var stuckAt string // the informer's version at the last error
 	var stuckSince time.Time
 	_ = informer.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) {
@@ -289,13 +288,11 @@ func (in *Informers) own(s *set) cache.SharedIndexInformer {
 	selected := func(o *metav1.ListOptions) { o.LabelSelector = s.key.selector }
 	if c, ok := in.client.(client); ok {
 		if builtIn, err := informers.NewSharedInformerFactoryWithOptions(c.typed, 0, informers.WithTweakListOptions(selected)).ForResource(s.gvr); err == nil {
+			_ = builtIn.Informer().SetTransform(s.transform()) // it hasn't started
 			return builtIn.Informer()
 		}
 	}
-	source := &customSource{api: in.client.Resource(s.gvr), selector: s.key.selector, keep: s.transform()}
-	both := &cache.ListWatch{ListWithContextFunc: source.list, WatchFuncWithContext: source.watch}
-	return cache.NewSharedIndexInformerWithOptions(cache.ToListWatcherWithWatchListSemantics(both, in.client), &unstructured.Unstructured{},
-		cache.SharedIndexInformerOptions{ObjectDescription: s.gvr.String()})
+	return NewCustomInformer(in.client, s.gvr, metav1.NamespaceAll, s.key.selector, s.transform())
 }
 
 // try asks for a watch of nothing.

@@ -12,9 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/dynamic/dynamicinformer"
-	"k8s.io/client-go/tools/cache"
 
+	"github.com/berth-scheduler/berth/host/data"
 	"github.com/berth-scheduler/berth/host/policy"
 )
 
@@ -50,14 +49,8 @@ func NewResources(client dynamic.Interface, server discovery.ServerResourcesInte
 		content: func(obj metav1.Object) string { // a status that the scheduler writes is no news
 			return fmt.Sprint(obj.GetGeneration(), obj.GetLabels(), obj.GetAnnotations())
 		},
-	}, dynamicinformer.NewFilteredDynamicInformer(listing{client}, policy.Resource, namespace, 0, cache.Indexers{}, nil).Informer())
+	}, data.NewCustomInformer(client, policy.Resource, namespace, "", func(whole any) (any, error) { return whole, nil }))
 }
-
-// listing has an informer begin with a list. It would otherwise begin with a watch, which an API
-// server that is built with Go 1.27 ends at a very deep object, again and again.
-type listing struct{ dynamic.Interface }
-
-func (listing) IsWatchListSemanticsUnSupported() bool { return true }
 
 // FromResource makes the document of a custom resource. Its module is always Away.
 func FromResource(obj *unstructured.Unstructured) Document {

@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/discovery"
-	"k8s.io/client-go/dynamic"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/klog/v2/ktesting"
@@ -63,7 +62,7 @@ func TestResources(t *testing.T) {
 		w := watch.NewRaceFreeFake()
 		client.PrependWatchReactor("*", func(clienttesting.Action) (bool, watch.Interface, error) { return true, w, nil })
 		server := &kinds{}
-		s := NewResources(struct{ dynamic.Interface }{client}, server, "ns") // like a real client, it would begin with a watch
+		s := NewResources(client, server, "ns")
 		_, ctx := ktesting.NewTestContext(t)
 		ctx, cancel := context.WithCancel(ctx)
 		sink := &calls{t: t, c: make(chan call, 10)}

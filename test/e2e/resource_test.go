@@ -125,6 +125,12 @@ func TestCustomResource(t *testing.T) {
 	g.pending("waits-000")
 	kubectl("patch", name, "--type=merge", "-p", `{"spec":{"suspend":true}}`)
 	g.running("waits", 1)
-	kubectl("delete", name)
+
+	// A policy that is nested too deeply for a watch hides no later change.
+	policies := cluster.Client.CoreV1().RESTClient().Post().AbsPath("/apis", policy.APIVersion, "namespaces", g.policies(), policy.Resource.Resource).SetHeader("Content-Type", "application/json")
+	g.check(policies.Body([]byte(`{"apiVersion":"` + policy.APIVersion + `","kind":"SchedulerPolicy","spec":{"suspend":true,"module":{"configMap":{"name":"none"}}},"metadata":{"name":"very-deep","managedFields":[` +
+		`{"manager":"m","operation":"Update","apiVersion":"` + policy.APIVersion + `","fieldsType":"FieldsV1","fieldsV1":` + nested(9996) + `}]}}`)).Do(g.ctx).Error())
+	defer kubectl("delete", "--wait=false", "schedulerpolicy/very-deep")
+	kubectl("delete", "--wait=false", name)
 	g.until("the status entry to go", func() bool { _, ok := g.status("team-pools"); return !ok })
 }
