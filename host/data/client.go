@@ -60,12 +60,17 @@ func (c client) Resource(gvr schema.GroupVersionResource) dynamic.NamespaceableR
 
 // listTyped lists a built-in resource in its Go type.
 func (c client) listTyped(ctx context.Context, gvr schema.GroupVersionResource, namespace string, o metav1.ListOptions) (runtime.Object, error) {
+	return c.get(gvr, namespace).VersionedParams(&o, scheme.ParameterCodec).Do(ctx).Get()
+}
+
+// get is a request for the objects of a resource.
+func (c client) get(gvr schema.GroupVersionResource, namespace string) *rest.Request {
 	root := "/apis"
 	if gvr.Group == "" {
 		root = "/api"
 	}
 	request := c.typed.CoreV1().RESTClient().Get().AbsPath(root, gvr.Group, gvr.Version) // it decodes all groups
-	return request.NamespaceIfScoped(namespace, namespace != "").Resource(gvr.Resource).VersionedParams(&o, scheme.ParameterCodec).Do(ctx).Get()
+	return request.NamespaceIfScoped(namespace, namespace != "").Resource(gvr.Resource)
 }
 
 // isBuiltIn says whether a resource has a Go type.

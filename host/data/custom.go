@@ -4,8 +4,11 @@ package data
 
 import (
 	"context"
+	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,12 +17,15 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 )
 
-// smallPage is how many objects are decoded at once. Each can take over 30 MB until it is trimmed.
+// smallPage is how many objects are fetched at once. Each can be 3 MB of JSON, and 100 MB when it is decoded.
 const smallPage = 10
 
 // NewCustomInformer is a dynamic informer that no single object can hold up. keep is its transform.
@@ -27,10 +33,13 @@ const smallPage = 10
 // An informer begins with a stream, which is a watch that first sends all objects. An API server that is built
 // with Go 1.27 ends each watch at an object of the greatest depth that it takes, and a plain informer would ask for
 // new streams for ever. Only a list gets past such an object.
-func NewCustomInformer(client dynamic.Interface, resource schema.GroupVersionResource, namespace, selector string, keep cache.TransformFunc) cache.SharedIndexInformer {
-	source := &customSource{api: client.Resource(resource).Namespace(namespace), selector: selector, keep: keep}
+func NewCustomInformer(server dynamic.Interface, resource schema.GroupVersionResource, namespace, selector string, keep cache.TransformFunc) cache.SharedIndexInformer {
+	source := &customSource{api: server.Resource(resource).Namespace(namespace), selector: selector, keep: keep}
+	if c, ok := server.(client); ok {
+		source.request = func() *rest.Request { return c.get(resource, namespace) }
+	}
 	both := &cache.ListWatch{ListWithContextFunc: source.list, WatchFuncWithContext: source.watch}
-	informer := cache.NewSharedIndexInformerWithOptions(cache.ToListWatcherWithWatchListSemantics(both, client), &unstructured.Unstructured{},
+	informer := cache.NewSharedIndexInformerWithOptions(cache.ToListWatcherWithWatchListSemantics(both, server), &unstructured.Unstructured{},
 		cache.SharedIndexInformerOptions{ObjectDescription: resource.String()})
 	_ = informer.SetTransform(keep) // it hasn't started
 	return informer
@@ -41,9 +50,9 @@ type customSource struct {
 	api      dynamic.ResourceInterface
 	selector string
 	keep     cache.TransformFunc
+	request  func() *rest.Request // for a list that isn't decoded; nil unless the client is NewClient's
 
-	streams atomic.Bool // the server has them
-	last    atomic.Pointer[watched]
+	last atomic.Pointer[watched]
 }
 
 // watched is a watch that began.
@@ -75,41 +84,64 @@ func (c *customSource) watch(ctx context.Context, o metav1.ListOptions) (watch.I
 	}
 	o.LabelSelector = c.selector
 	w, err := c.api.Watch(ctx, o)
-	if err == nil && (stream || c.streams.Load()) {
-		c.streams.Store(true)
+	if err == nil {
 		c.last.Store(&watched{stream, o.ResourceVersion, time.Now(), tries + 1})
 	}
 	return w, err
 }
 
-// list takes about as little memory as the stream that it replaces.
+// page is a part of a list.
+type page struct {
+	metav1.TypeMeta
+	Metadata metav1.ListMeta  `json:"metadata"`
+	Items    []jsontext.Value `json:"items"`
+}
+
+// list decodes and trims one object at a time, as a stream does.
 func (c *customSource) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-	if o.LabelSelector = c.selector; !c.streams.Load() {
+	if o.LabelSelector = c.selector; c.request == nil {
 		return c.api.List(ctx, o)
 	}
-	var all *unstructured.UnstructuredList // has the version of the first page, so that the watch misses no change
+	all := &unstructured.UnstructuredList{}
 	for o = (metav1.ListOptions{LabelSelector: c.selector, Limit: smallPage}); ; {
-		page, err := c.api.List(ctx, o)
-		if expired, ok := errors.AsType[*apierrors.StatusError](err); ok && all != nil && apierrors.IsResourceExpired(err) && expired.ErrStatus.Continue != "" {
+		p, err := c.page(ctx, o)
+		if expired, ok := errors.AsType[*apierrors.StatusError](err); ok && apierrors.IsResourceExpired(err) && expired.ErrStatus.Continue != "" {
 			o.Continue = expired.ErrStatus.Continue // goes on with newer objects. A new list would take too long again
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		if all == nil {
-			all = &unstructured.UnstructuredList{}
-			all.SetResourceVersion(page.GetResourceVersion())
+		if o.Continue == "" { // the watch begins at the first page, so that it misses no change
+			all.SetResourceVersion(p.Metadata.ResourceVersion)
 		}
-		for i := range page.Items {
-			kept, err := c.keep(&page.Items[i])
+		for _, text := range p.Items {
+			item := &unstructured.Unstructured{}
+			if err := utiljson.Unmarshal(text, &item.Object); err != nil {
+				return nil, err
+			}
+			if item.GetKind() == "" { // only custom resources have it in lists
+				item.SetAPIVersion(p.APIVersion)
+				item.SetKind(strings.TrimSuffix(p.Kind, "List"))
+			}
+			kept, err := c.keep(item)
 			if err != nil {
 				return nil, err
 			}
 			all.Items = append(all.Items, *kept.(*unstructured.Unstructured))
 		}
-		if o.Continue = page.GetContinue(); o.Continue == "" {
+		if o.Continue = p.Metadata.Continue; o.Continue == "" {
 			return all, nil
 		}
 	}
+}
+
+func (c *customSource) page(ctx context.Context, o metav1.ListOptions) (p page, err error) {
+	answer := c.request().SetHeader("Accept", runtime.ContentTypeJSON).VersionedParams(&o, scheme.ParameterCodec).Do(ctx)
+	if err := answer.Error(); err != nil { // has the server's whole status, unlike Raw's
+		return p, err
+	}
+	text, _ := answer.Raw()
+	err = json.Unmarshal(text, &p)
+	return p, err
 }

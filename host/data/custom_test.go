@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	goruntime "runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/berth-scheduler/berth/abi"
 )
@@ -72,7 +75,6 @@ func TestBrokenStream(t *testing.T) {
 func TestBrokenWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &customSource{api: dynamicfake.NewSimpleDynamicClient(runtime.NewScheme()).Resource(schema.GroupVersionResource{Resource: "things"})}
-		c.streams.Store(true)
 		for i, step := range []struct {
 			after   time.Duration
 			version string
@@ -94,7 +96,7 @@ func TestBrokenWatch(t *testing.T) {
 // A list that outlasts its version goes on, and the watch after it begins at its first page.
 func TestLongList(t *testing.T) {
 	page := func(version, next string) string {
-		return fmt.Sprintf(`{"apiVersion":"a/v1","kind":"ThingList","metadata":{"resourceVersion":%q,"continue":%q},"items":[{"apiVersion":"a/v1","kind":"Thing"}]}`, version, next)
+		return fmt.Sprintf(`{"apiVersion":"a/v1","kind":"ThingList","metadata":{"resourceVersion":%q,"continue":%q},"items":[{}]}`, version, next)
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -109,14 +111,46 @@ func TestLongList(t *testing.T) {
 		}
 	}))
 	t.Cleanup(server.Close)
-	client, err := NewClient(&rest.Config{Host: server.URL})
+	got, err := thingSource(t, server.URL, func(o any) (any, error) { return o, nil }).list(t.Context(), metav1.ListOptions{})
+	if l, _ := got.(*unstructured.UnstructuredList); err != nil || len(l.Items) != 2 || l.GetResourceVersion() != "1" || l.Items[1].GetKind() != "Thing" {
+		t.Errorf("want 2 things at version 1, got %v, %v", got, err)
+	}
+}
+
+func thingSource(t *testing.T, server string, keep cache.TransformFunc) *customSource {
+	t.Helper()
+	c, err := NewClient(&rest.Config{Host: server})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &customSource{api: client.Resource(schema.GroupVersionResource{Group: "a", Version: "v1", Resource: "things"}), keep: func(o any) (any, error) { return o, nil }}
-	c.streams.Store(true)
-	got, err := c.list(t.Context(), metav1.ListOptions{})
-	if l, _ := got.(*unstructured.UnstructuredList); err != nil || len(l.Items) != 2 || l.GetResourceVersion() != "1" {
-		t.Errorf("want 2 objects at version 1, got %v, %v", got, err)
+	return &customSource{keep: keep, request: func() *rest.Request {
+		return c.(client).get(schema.GroupVersionResource{Group: "a", Version: "v1", Resource: "things"}, "")
+	}}
+}
+
+// A page's objects aren't all decoded before the first is trimmed. Small maps take 70 times the size of their JSON.
+func TestListMemory(t *testing.T) {
+	chain := strings.Repeat(`{"":`, 200) + "0" + strings.Repeat("}", 200)
+	thing := `{"junk":[` + strings.Repeat(chain+",", 100) + `0]}`
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"apiVersion":"a/v1","kind":"ThingList","items":[%s]}`, strings.Join(slices.Repeat([]string{thing}, smallPage), ","))
+	}))
+	t.Cleanup(server.Close)
+	heap := func() int64 {
+		var m goruntime.MemStats
+		goruntime.GC()
+		goruntime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before, peak := heap(), int64(0)
+	trim := func(o any) (any, error) {
+		peak = max(peak, heap())
+		delete(o.(*unstructured.Unstructured).Object, "junk")
+		return o, nil
+	}
+	_, err := thingSource(t, server.URL, trim).list(t.Context(), metav1.ListOptions{})
+	if most := int64(3 * 70 * len(thing)); err != nil || peak == 0 || peak-before > most {
+		t.Errorf("want at most %d bytes in use, got %d, %v", most, peak-before, err)
 	}
 }
