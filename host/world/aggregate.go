@@ -174,17 +174,17 @@ func (a *aggregates) changed(w *World) {
 	}
 }
 
-// firstCount is how long a new version waits for the pods to be counted. It can
-// do without: reads say not ready then.
+// firstCount is how long new versions wait for the pods to be counted, all together: each holds a loader meanwhile.
+// They can do without: reads say not ready then.
 const firstCount = 10 * time.Second
 
 // wait returns when the pods are counted, or it has taken too long.
 func (a *aggregates) wait(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, firstCount)
-	defer cancel()
 	for _, x := range []*watch{&a.pods, &a.nodes, &a.offers} {
 		if handler := x.handler.Load(); handler != nil {
-			cache.WaitForCacheSync(ctx.Done(), (*handler).HasSynced)
+			limited, cancel := context.WithDeadline(ctx, x.began.Load().Add(firstCount))
+			cache.WaitForCacheSync(limited.Done(), (*handler).HasSynced)
+			cancel()
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -21,6 +22,7 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -394,4 +396,27 @@ func TestFirstCountAfterSums(t *testing.T) {
 	if got := a.tally.domains.pods[byZone][podKind{"a", "x"}].all(); got["z"] != 1 {
 		t.Errorf("want one pod in zone z, got %v", got)
 	}
+}
+
+// neverSynced is a handler of an informer whose first list doesn't end.
+type neverSynced struct {
+	cache.ResourceEventHandlerRegistration
+}
+
+func (neverSynced) HasSynced() bool { return false }
+
+// However many policies wait for a slow list of pods, they hold the loaders for one firstCount.
+func TestFirstCountShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var a aggregates
+		begun := time.Now()
+		a.pods.began.Store(&begun)
+		a.pods.handler.Store(new(cache.ResourceEventHandlerRegistration(neverSynced{})))
+		for range 3 {
+			a.wait(t.Context())
+		}
+		if took := time.Since(begun); took != firstCount {
+			t.Errorf("want %v, got %v", firstCount, took)
+		}
+	})
 }

@@ -5,6 +5,7 @@ package world
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
@@ -13,6 +14,7 @@ import (
 // watch is a handler that one of the scheduler's informers has only while it is needed.
 type watch struct {
 	handler atomic.Pointer[cache.ResourceEventHandlerRegistration]
+	began   atomic.Pointer[time.Time] // is set before handler
 
 	mu    sync.Mutex  // held while seen is called
 	store cache.Store // of the informer
@@ -43,6 +45,7 @@ func (x *watch) set(on bool, informer func() cache.SharedIndexInformer, seen fun
 		},
 	})
 	if err == nil {
+		x.began.Store(new(time.Now()))
 		x.handler.Store(&handler)
 	}
 	return err
