@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	apiversion "k8s.io/apimachinery/pkg/version"
 	"k8s.io/client-go/discovery"
+	clientfeatures "k8s.io/client-go/features"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	basecompatibility "k8s.io/component-base/compatibility"
@@ -96,6 +97,16 @@ func emulate(server apiversion.Info, opts *options.Options) error {
 	}
 	klog.InfoS("The API server is older than this scheduler, which emulates its version", "server", server.String(), "emulated", want.String(), "scheduler", own.String())
 	return nil
+}
+
+// streamLists has informers trim each object as it arrives, instead of decoding whole lists. API servers can
+// stream since 1.34, but a scheduler that emulates 1.34 wouldn't ask for it.
+func streamLists(gate featuregate.MutableVersionedFeatureGate) error {
+	const streams = featuregate.Feature(clientfeatures.WatchListClient)
+	if gate.ExplicitlySet(streams) || gate.Enabled(streams) {
+		return nil
+	}
+	return gate.SetFromMap(map[string]bool{string(streams): true})
 }
 
 // versionFor is the version to emulate for an API server. binary is the scheduler's own

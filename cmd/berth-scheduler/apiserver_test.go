@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,7 @@ import (
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 	apiversion "k8s.io/apimachinery/pkg/version"
 	"k8s.io/apiserver/pkg/util/compatibility"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/kubernetes/cmd/kube-scheduler/app/options"
@@ -122,6 +124,19 @@ func TestServerNotReady(t *testing.T) {
 		}
 		if err := <-ended; !strings.Contains(err.Error(), version) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: want it named and %q, got %v", version, want, err)
+		}
+	}
+}
+
+// A scheduler that emulates 1.34 streams its lists too, unless the operator says otherwise.
+func TestStreamLists(t *testing.T) {
+	for given, want := range map[string]bool{"": true, "WatchListClient=false": false} {
+		gate := utilfeature.DefaultMutableFeatureGate.DeepCopyAndReset()
+		if err := errors.Join(gate.SetEmulationVersion(utilversion.MajorMinor(1, 34)), gate.Set(given), streamLists(gate)); err != nil {
+			t.Fatal(err)
+		}
+		if got := gate.Enabled("WatchListClient"); got != want {
+			t.Errorf("--feature-gates=%s: want streams: %t", given, want)
 		}
 	}
 }

@@ -193,6 +193,9 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 		if err := matchServer(ctx, client, opts, fail); err != nil {
 			return err
 		}
+		if err := streamLists(gate.(featuregate.MutableVersionedFeatureGate)); err != nil {
+			return err
+		}
 	}
 	cliflag.PrintFlags(cmd.Flags())
 
