@@ -67,6 +67,7 @@ type way struct {
 
 	putBacks sync.RWMutex // is read by each, so that none overlaps with the queue's Delete or sees an incomplete stand-in
 
+	takeover  *takeover
 	leftovers *leftovers
 	largePods *largePods
 	large     largeClaims
@@ -96,9 +97,9 @@ func newWay(h *Host, q upstream.SchedulingQueue) *way {
 	slow := ranking{Slow: pace.Slow{Most: slowAttempts, Share: slowShare}}
 	w := &way{
 		queue: q, world: &h.world, cycles: &h.cycles, desk: &h.desk, places: &h.places, keys: &h.keys, leftovers: &h.leftovers, recalls: &h.recalls,
-		largePods: &h.largePods,
-		writes:    statusWrites{groups: locked.New(map[string]*groupWrites{})},
-		times:     locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
+		largePods: &h.largePods, takeover: &h.takeover,
+		writes: statusWrites{groups: locked.New(map[string]*groupWrites{})},
+		times:  locked.New(attemptTimes{namespaces: slow, cohorts: slow, wasted: pace.Shares{Most: mostWasted, Share: slowShare}}),
 
 		highest: cache.NewExpiring(), delays: cache.NewExpiring(), wasters: cache.NewExpiring(), stallers: cache.NewExpiring(), bulky: cache.NewExpiring(),
 	}
@@ -115,6 +116,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 	w.end(w.times.Lock())
 	w.times.Unlock()
 	w.lead.wait()
+	w.noteTakeover()
 	handedBack := map[string]int{} // pods, by namespace
 	for {
 		w.group.returned()
@@ -134,7 +136,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			return true
 		})
 		switch {
-		case slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
+		case w.enterAgain(pods), slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
 		case w.writes.full(entity.GetNamespace()):
 			w.tell(pods, "the API server is slow to update pods of this namespace")
 		case w.piledUp(pods):

@@ -103,6 +103,7 @@ type Host struct {
 	searches   sync.Map     // unfinished, by the UID of the pod
 	keys       sortKeys
 	places     places
+	takeover   takeover
 	largePods  largePods
 	leftovers  leftovers
 	recalls    recalls
@@ -374,7 +375,7 @@ func matchedBy(p *policy.Policy, pods []*v1.Pod) []*v1.Pod {
 // becomes the leader calls it before its first cycle: its watch may be behind what
 // the leader before it has decided by. It returns when each policy is Active or
 // Failed, or when ctx ends: then those known so far decide, as they do before the
-// start gate is open.
+// start gate is open. Pods that are in the queue by then must pass pre_enqueue again.
 func (h *Host) CatchUp(ctx context.Context) {
 	h.mu.Lock()
 	m := h.manager
@@ -382,6 +383,7 @@ func (h *Host) CatchUp(ctx context.Context) {
 	if m != nil {
 		m.CatchUp(ctx)
 	}
+	h.takeover.due.Store(true)
 }
 
 // Observing are the policies in mode Shadow that match a pod.

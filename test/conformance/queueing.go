@@ -3,8 +3,10 @@
 package conformance
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -95,6 +97,31 @@ func testQueueing(t *testing.T, e Engine) {
 		w.relabel("n1", "open", "yes")
 		w.Bound(p) // a wake-up too many, rather than one too few
 	})
+}
+
+// testGateAfterTakeover has a standby queue pods before their policy exists. As the leader it asks that policy first.
+func testGateAfterTakeover(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Watch: true, Objects: objects(node("n1", "a", 64))})
+	w.relabel("n1", "open", "yes")
+	gated, free := pod("gated").Label("gated", "").Obj(), pod("free").Obj()
+	w.Create(gated, free)
+	w.Eventually("the pods are queued", func() bool { return len(w.Scheduler.SchedulingQueue.PodsInActiveQ()) == 2 })
+	gate := func(config string) Policy { return Policy{Name: "gate", Module: goGuest(t, queueing), Config: config} }
+	w.Load(gate("{gate: true}"))
+	w.Host.CatchUp(w.ctx)
+	ctx, stop := context.WithCancel(w.ctx)
+	var running sync.WaitGroup
+	running.Go(func() { w.Scheduler.Run(ctx) })
+	defer running.Wait()
+	defer stop()
+	w.Bound(free)
+	bound := func() bool { return w.boundTo(gated.Namespace, gated.Name) != "" }
+	w.Eventually("the policy is asked about both pods", func() bool { return bound() || w.calls(w.Named("gate"), "pre_enqueue") >= 2 })
+	if bound() {
+		t.Error("want the pod gated, it has a node")
+	}
+	w.Load(gate("{gate: false}"))
+	w.Bound(gated)
 }
 
 // testQueueFaults has policies fail in all ways where they hold up the queue: at the

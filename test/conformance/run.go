@@ -60,6 +60,7 @@ var cases = []testCase{
 	{"Labels of namespaces", testNamespaceLabels},
 	{"C8 waits without end", testWaits},
 	{"Queueing", testQueueing},
+	{"A gate after a takeover", testGateAfterTakeover},
 	{"Faults that hold up the queue", testQueueFaults},
 	{"Permit", testPermit},
 	{"Changes while a pod waits", testPremises},
