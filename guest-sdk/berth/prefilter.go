@@ -40,7 +40,8 @@ type PreFilterExtensions interface {
 }
 
 // NodeSet is a set of nodes, by name. The empty set is no node: the pod is then
-// unschedulable. A nil *NodeSet is every node.
+// unschedulable. A nil *NodeSet is every node. Each name costs fuel: for more than
+// about 4,000, raise limits.fuel.base or decide in Filter.
 type NodeSet struct{ names []string }
 
 // NewNodeSet returns the set of the named nodes. Names of nodes that don't exist

@@ -40,7 +40,7 @@ const (
 	Missing    = 6000  // of an object that isn't there
 	Refusal    = 50000 // of a read, which the log says
 	Reason     = 1500  // of a verdict
-	Name       = 400   // of a node that pre_filter lists
+	Name       = 700   // of a node that pre_filter lists
 	NameByte   = 4     // of it
 	Payload    = 25    // a byte of an answer's payload
 	Intent     = 8000  // what is asked for in it

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -102,7 +103,10 @@ func StatusTree(s *fwk.Status) map[string]any {
 	reasons := []string{}
 	if s != nil {
 		for _, r := range s.Reasons()[:min(len(s.Reasons()), ShownReasons)] {
-			reasons = append(reasons, strings.ToValidUTF8(clip.Head(r, ShownReason), "?"))
+			if r = clip.Head(r, ShownReason); !utf8.ValidString(r) { // which is quicker than the repair's own check
+				r = strings.ToValidUTF8(r, "?")
+			}
+			reasons = append(reasons, r)
 		}
 	}
 	return map[string]any{"code": int(s.Code()), "reasons": reasons}
