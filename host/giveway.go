@@ -136,7 +136,10 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			return true
 		})
 		switch {
-		case w.enterAgain(pods), slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
+		case w.mustEnterAgain(pods):
+			w.enterAgain(logger, entity, pods)
+			continue
+		case slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
 		case w.writes.full(entity.GetNamespace()):
 			w.tell(pods, "the API server is slow to update pods of this namespace")
 		case w.piledUp(pods):

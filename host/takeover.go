@@ -8,6 +8,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 )
 
 // takeover has the pods that a standby let into its queue. It makes no attempts, so they passed
@@ -23,13 +25,13 @@ func (w *way) noteTakeover() {
 		return
 	}
 	w.takeover.queued = sets.New[types.UID]()
-	for _, pod := range append(w.queue.PodsInActiveQ(), w.queue.PodsInBackoffQ()...) {
+	for _, pod := range w.queue.PodsInActiveQ() { // without attempts, none backs off
 		w.takeover.queued.Insert(pod.UID)
 	}
 }
 
-// enterAgain says, once for each pod, whether a policy must be asked again before the first attempt.
-func (w *way) enterAgain(pods []*v1.Pod) (again bool) {
+// mustEnterAgain says, once for each pod, whether a policy must be asked again before the first attempt.
+func (w *way) mustEnterAgain(pods []*v1.Pod) (again bool) {
 	for _, pod := range pods {
 		if w.takeover.queued.Has(pod.UID) {
 			w.takeover.queued.Delete(pod.UID)
@@ -37,4 +39,10 @@ func (w *way) enterAgain(pods []*v1.Pod) (again bool) {
 		}
 	}
 	return again
+}
+
+// enterAgain skips the back-off, during which pods of a lower priority would take the room. A group rests all the same.
+func (w *way) enterAgain(logger klog.Logger, entity framework.QueuedEntityInfo, pods []*v1.Pod) {
+	w.handBack(logger, entity, 0)
+	w.queue.Activate(logger, map[string]*v1.Pod{"": pods[0]})
 }

@@ -102,7 +102,7 @@ func (c *customSource) list(ctx context.Context, o metav1.ListOptions) (runtime.
 	if o.LabelSelector = c.selector; c.request == nil {
 		return c.api.List(ctx, o)
 	}
-	all := &unstructured.UnstructuredList{}
+	all := &metav1.List{}
 	for o = (metav1.ListOptions{LabelSelector: c.selector, Limit: smallPage}); ; {
 		p, err := c.page(ctx, o)
 		if expired, ok := errors.AsType[*apierrors.StatusError](err); ok && apierrors.IsResourceExpired(err) && expired.ErrStatus.Continue != "" {
@@ -128,7 +128,7 @@ func (c *customSource) list(ctx context.Context, o metav1.ListOptions) (runtime.
 			if err != nil {
 				return nil, err
 			}
-			all.Items = append(all.Items, *kept.(*unstructured.Unstructured))
+			all.Items = append(all.Items, runtime.RawExtension{Object: kept.(runtime.Object)})
 		}
 		if o.Continue = p.Metadata.Continue; o.Continue == "" {
 			return all, nil

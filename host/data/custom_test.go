@@ -112,7 +112,7 @@ func TestLongList(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	got, err := thingSource(t, server.URL, func(o any) (any, error) { return o, nil }).list(t.Context(), metav1.ListOptions{})
-	if l, _ := got.(*unstructured.UnstructuredList); err != nil || len(l.Items) != 2 || l.GetResourceVersion() != "1" || l.Items[1].GetKind() != "Thing" {
+	if l, _ := got.(*metav1.List); err != nil || len(l.Items) != 2 || l.GetResourceVersion() != "1" || l.Items[1].Object.GetObjectKind().GroupVersionKind().Kind != "Thing" {
 		t.Errorf("want 2 things at version 1, got %v, %v", got, err)
 	}
 }

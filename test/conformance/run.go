@@ -59,6 +59,7 @@ var cases = []testCase{
 	{"C7 requeue", testRequeue},
 	{"Labels of namespaces", testNamespaceLabels},
 	{"C8 waits without end", testWaits},
+	{"A large set of nodes", testLargeNodeSet},
 	{"Queueing", testQueueing},
 	{"A gate after a takeover", testGateAfterTakeover},
 	{"Faults that hold up the queue", testQueueFaults},

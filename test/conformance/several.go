@@ -3,6 +3,8 @@
 package conformance
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -164,5 +166,21 @@ func severalMatch(t *testing.T, w *World) {
 		if rejected != c.want {
 			t.Errorf("%+v: want rejected %t, got %t", c, c.want, rejected)
 		}
+	}
+}
+
+// testLargeNodeSet has pre_filter name as many nodes as docs/limits.md promises, with names as long as a cloud's.
+func testLargeNodeSet(t *testing.T, e Engine) {
+	names := make([]string, 4000)
+	for i := range names {
+		names[i] = fmt.Sprintf("ip-10-0-%d-%d.eu-central-1.compute.internal", i/250, i%250)
+	}
+	last := names[len(names)-1]
+	w := e.NewWorld(t, Setting{Run: true, Objects: objects(node("other", "a", 64), node(last, "a", 1))})
+	w.Load(Policy{Name: "many", Module: goGuest(t, nodesets), Config: "{nodes: [" + strings.Join(names, ",") + "]}", Fields: "failurePolicy: Fail"})
+	p := pod("p").Obj()
+	w.Create(p)
+	if got := w.Bound(p); got != last {
+		t.Errorf("want the pod on %s, got %s", last, got)
 	}
 }
