@@ -25,8 +25,8 @@ LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(KUBERNETES)
 # What runs concurrently and doesn't import Kubernetes, which -race would build anew.
 RACE_PKGS ?= ./host/answers ./host/engine/... ./host/guest/... ./host/weave/...
 
-# Tests that give the compiler's process less memory than the race detector takes by itself.
-NOT_RACE := ^TestCompileMemory$$|^TestShare$$|^TestBombs$$/^memory$$
+# Tests that give the compiler's process less memory than the race detector takes by itself, or that count allocations.
+NOT_RACE := ^TestSketchOfLargePods$$|^TestCompileMemory$$|^TestShare$$|^TestBombs$$/^memory$$
 
 # Tests that take minutes under the race detector. `make test` runs them without it, and `make race` with it.
 SLOW_RACE := ^(TestWeavingMemory|TestCollectorGetsIn|TestMutatedGoModule|FuzzRegisters)$$

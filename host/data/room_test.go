@@ -199,19 +199,18 @@ func TestGoneObjectsReadOnce(t *testing.T) {
 	}
 }
 
-// An object is deleted between a streamed list that breaks and the next one. Another one is still on its way to the store.
+// An object is deleted between a stream that breaks and the list after it. Another one is still on its way to the store.
 func TestBrokenListFreesRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		kept, deleted, coming, end := quota("honest", "kept", 1, nil), quota("tenant", "deleted", 1, nil), quota("honest", "coming", 1, nil), quota("", "", 1, nil)
+		kept, deleted, coming := quota("honest", "kept", 1, nil), quota("tenant", "deleted", 1, nil), quota("honest", "coming", 1, nil)
 		coming.SetResourceVersion("3")
-		end.SetResourceVersion("2")
-		end.SetAnnotations(map[string]string{metav1.InitialEventsAnnotationKey: "true"})
-		trial, broken, whole := watch.NewRaceFreeFake(), watch.NewRaceFreeFake(), watch.NewRaceFreeFake()
+		list := &unstructured.UnstructuredList{Items: []unstructured.Unstructured{*kept}}
+		list.SetResourceVersion("2")
+		trial, broken, quiet := watch.NewRaceFreeFake(), watch.NewRaceFreeFake(), watch.NewRaceFreeFake()
 		broken.Add(deleted)
 		broken.Stop()
-		whole.Add(kept)
-		whole.Action(watch.Bookmark, end)
-		client, watches := newClient(), []watch.Interface{trial, broken, whole}
+		client, watches := newClient(), []watch.Interface{trial, broken, quiet}
+		client.PrependReactor("list", "quotas", func(clienttesting.Action) (bool, runtime.Object, error) { return true, list, nil })
 		client.PrependWatchReactor("quotas", func(clienttesting.Action) (_ bool, next watch.Interface, _ error) {
 			next, watches = watches[0], watches[1:]
 			return true, next, nil

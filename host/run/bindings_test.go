@@ -153,6 +153,7 @@ func TestBindingsHandOn(t *testing.T) {
 		synctest.Wait()
 		first.unlock()
 		begun := time.Now()
+		time.Sleep(50 * time.Millisecond) // or a try could fall between two calls
 		for v.tryLock() == nil {
 			time.Sleep(100 * time.Millisecond)
 		}

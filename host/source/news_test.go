@@ -140,16 +140,20 @@ func TestWatchAfterCatchUp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				client, w := watched()
 				listed := &v1.ConfigMapList{ResourceVersion: "10"}
-				client.PrependReactor("list", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) { return true, listed.DeepCopy(), nil })
+				var served atomic.Pointer[v1.ConfigMapList]
+				served.Store(listed.DeepCopy())
+				client.PrependReactor("list", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) { return true, served.Load().DeepCopy(), nil })
 				s := NewConfigMaps(client, "ns")
 				sink := run(t, s)
 				synctest.Wait()
 				listed.ResourceVersion, listed.Items = "20", []v1.ConfigMap{*configMap("p", "13", "a")}
+				served.Store(listed.DeepCopy())
 				if err := s.CatchUp(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 				sink.next()
 				c.then(w, listed)
+				served.Store(listed)
 				if time.Sleep(3 * recheckEvery); (len(sink.c) == 0) != c.stays {
 					t.Errorf("want it to stay: %t, got %d more calls", c.stays, len(sink.c))
 				}
