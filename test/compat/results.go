@@ -54,6 +54,7 @@ func readResults(events io.Reader, log io.Writer) (map[string]string, error) {
 		case e.Action == "output":
 			output[name] += e.Output
 		case name != e.Test || e.Action != "pass" && e.Action != "fail" && e.Action != "skip":
+		case e.Action == "skip" && strings.Contains(output[name], lab.TooOld):
 		case e.Action == "fail":
 			fmt.Fprint(log, output[name])
 			fallthrough

@@ -4,12 +4,15 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/berth-scheduler/berth/test/lab"
 )
 
 const events = `{"Action":"start"}
@@ -65,5 +68,14 @@ func TestPage(t *testing.T) {
 		if strings.Contains(row, "; not ") || !strings.Contains(row, " pass ") {
 			t.Errorf("%s: want all to pass, got %s", page, row)
 		}
+	}
+}
+
+// Only a test that needs a newer API server isn't counted.
+func TestSkipped(t *testing.T) {
+	skipped := `{"Action":"output","Test":"TestNew","Output":"` + lab.TooOld + `"} {"Action":"skip","Test":"TestNew"} {"Action":"skip","Test":"TestOther"}`
+	got, err := readResults(strings.NewReader(skipped), io.Discard)
+	if diff := cmp.Diff(map[string]string{"TestOther": "skip"}, got); err != nil || diff != "" {
+		t.Errorf("results (-want +got):\n%s%v", diff, err)
 	}
 }

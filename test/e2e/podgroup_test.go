@@ -16,7 +16,7 @@ import (
 // A PodGroup is created after its pods. The queue checks each pod a few times, not once for each other pod, and the gang starts.
 func TestPodGroupCreatedLast(t *testing.T) {
 	if !cluster.Workloads {
-		t.Skip("this API server has no PodGroups")
+		t.Skip(lab.TooOld + " for PodGroups")
 	}
 	const pods = 200
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("last", 2, cores("4")), Args: []string{"--feature-gates=GenericWorkload=true"}})

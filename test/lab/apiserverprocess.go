@@ -17,6 +17,9 @@ import (
 // whatever version, that all clusters run. See Options.APIServer.
 const APIServerVariable = "BERTH_LAB_APISERVER"
 
+// TooOld begins the reason of a test that is skipped because the API server's version lacks an API. make compat counts each other skip as a failure.
+const TooOld = "the API server is too old"
+
 // workloadsSince is the first version of Kubernetes with the APIs of Options.Workloads.
 var workloadsSince = utilversion.MajorMinor(1, 37)
 
