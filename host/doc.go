@@ -36,6 +36,7 @@
 //     in run/cycle.go. record/watch.go notes all this, and why/explanation.go and why/text.go show it.
 //   - Limits: those of policy.yaml have field, default and range in policy/policy.go, parse.go and check.go.
 //     Others are constants beside their use. The rows in limits_test.go make docs/limits.md.
+//     run/memory.go bounds the memory of all instances together.
 //   - Time for calls: run/aside.go and queue/late.go bound it under the queue's lock, and run/large.go for large
 //     pods and trials. A call is refused without blaming the policy by Unfit of guest/fault.go, which is
 //     reported as too large. Rates of events and logs: pace/rates.go.

@@ -60,6 +60,8 @@ type Options struct {
 	CompileBytes int64
 	// CompileInProcess compiles without a child process, and so without bounds.
 	CompileInProcess bool
+	// PolicyBytes bounds the memory of all policies' instances together; 0 doesn't. See run.Memory.
+	PolicyBytes int64
 	// Engine is what runs modules, one of engine.Names. The default is wazero.
 	Engine string
 	// Dynamic is what declared resources and nodeMetrics are read with. The
@@ -134,6 +136,7 @@ func New(options Options) *Host {
 	if options.Clock != nil {
 		h.world.Clock = options.Clock
 	}
+	h.awake.Memory.Limit = options.PolicyBytes
 	h.world.Sampling = 64 - run.SamplingBits
 	h.ungated = ungated{world: &h.world}
 	h.ended = newEndings(&h.world, h.schedules)
@@ -385,6 +388,9 @@ func (h *Host) CatchUp(ctx context.Context) {
 	}
 	h.takeover.due.Store(true)
 }
+
+// PolicyBytes is the memory that all policies' instances take now.
+func (h *Host) PolicyBytes() int64 { return h.awake.Memory.Taken() }
 
 // Observing are the policies in mode Shadow that match a pod.
 func (h *Host) Observing(pod *v1.Pod) []string {

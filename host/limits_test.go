@@ -123,6 +123,7 @@ var callLimits = []limit{
 	{"memory of one instance, bytes", int64(policy.DefaultMemory), "spec.limits.memory", trapFault, "out of memory", "test/conformance/faults.go testLeak"},
 	{"memory that wazero keeps for all call stacks of one instance, bytes", engine.KeptStacks, "", trapFault, "ReasonStack", "host/weave/frames_test.go TestKeptStacks"},
 	{"part of these call stacks that doesn't count as memory of the instance, bytes. A memory limit below 48 MiB counts as 48 MiB for this.", engine.FreeStacks, "", trapFault, "ReasonStack", "host/weave/frames_test.go TestStacksCountAsMemory"},
+	{"memory and call stacks of all instances of all policies. Above it, [the largest policy restarts](engines.md#memory).", "half of the container's memory limit", "--berth-policy-memory", `berth_limits_total{limit="memory"}`, "want at most 64 MiB for all policies", "test/conformance/appetite.go testAppetite"},
 	{"instances of a policy's replaced versions that stay for waiting pods, usually one per version. The newest always stays. Pods of older versions are tried again.", fleet.MaxEarlier, "", "", "updated too often", "test/conformance/earlier.go testEarlierVersions"},
 	{"compiled code of a policy's replaced versions, without the newest, bytes. Pods of older versions are tried again.", fleet.MaxEarlierCode, "", "", "MaxEarlierCode", "host/fleet/earlier_test.go TestRemains"},
 	{"call stack of one instance, bytes", weave.StackBytes, "spec.limits.stack", trapFault, "call stack", "test/conformance/hostile.go testEndless"},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apiserver/pkg/server"
 	"k8s.io/client-go/tools/cache"
 	cliflag "k8s.io/component-base/cli/flag"
@@ -82,6 +83,7 @@ type ownFlags struct {
 	compileTime             time.Duration
 	compileMemory           quantity
 	compileInProcess        bool
+	policyMemory            quantity
 }
 
 // addTo puts the flags into a section of their own.
@@ -102,6 +104,8 @@ func (f *ownFlags) addTo(sections *cliflag.NamedFlagSets) {
 		"Maximum memory for checking and compiling modules, all together. A policy that needs more fails. The default is half of the container's memory limit, and at most 1Gi.")
 	fs.BoolVar(&f.compileInProcess, "berth-compile-in-process", false,
 		"Compile modules in the scheduler's own process, without limits on time and memory. Set this only if the scheduler can't start a second process. A module can harm the scheduler while it is compiled.")
+	fs.Var(&f.policyMemory, "berth-policy-memory",
+		"Maximum memory for the running modules of all policies together. Above it, the scheduler restarts the policy that uses the most. The default is half of the container's memory limit, or no maximum without such a limit.")
 	fs.StringVar(&f.engine, "berth-engine", engine.Names[0],
 		fmt.Sprintf("Engine that runs the modules: %s. Only %s is in every binary.", strings.Join(engine.Names, " or "), engine.Names[0]))
 }
@@ -183,7 +187,8 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 	if err := chooseLease(opts, gate, own.allowKubeSchedulerLease); err != nil {
 		return err
 	}
-	limitHeap(os.DirFS("/"))
+	system := os.DirFS("/")
+	leaveRoom := limitHeap(system)
 	ctx := server.SetupSignalContext()
 	if opts.WriteConfigTo == "" { // which needs no API server
 		client, err := serverClient(opts)
@@ -212,8 +217,10 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 		CacheDir:   own.cacheDir, CacheBytes: int64(own.cacheSize),
 		CompileTime: own.compileTime, CompileBytes: int64(own.compileMemory),
 		CompileInProcess: own.compileInProcess,
+		PolicyBytes:      policyBytes(own.policyMemory, system),
 	})
 	defer h.Close()
+	go wait.Until(func() { leaveRoom(h.PolicyBytes()) }, time.Second, ctx.Done())
 	var plugins []app.Option
 	for name, factory := range h.Registry() {
 		plugins = append(plugins, app.WithPlugin(name, factory))

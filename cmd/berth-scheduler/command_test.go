@@ -95,7 +95,7 @@ func TestFlagsAreUpstreamsPlusOurs(t *testing.T) {
 		t.Error("want HTTP/2 off by default")
 	}
 	got := flagsOf(command)
-	ours := []string{"berth-allow-kube-scheduler-lease", "berth-cache-dir", "berth-cache-size", "berth-compile-in-process", "berth-compile-memory", "berth-compile-time", "berth-engine", "berth-suspend-all"}
+	ours := []string{"berth-allow-kube-scheduler-lease", "berth-cache-dir", "berth-cache-size", "berth-compile-in-process", "berth-compile-memory", "berth-compile-time", "berth-engine", "berth-policy-memory", "berth-suspend-all"}
 	for _, name := range ours {
 		facts, ok := got[name]
 		if !ok || facts.Usage == "" || !slices.Contains([]string{"", "0", "false", "wazero", "512Mi", "30s", "1Gi"}, facts.Default) {

@@ -141,6 +141,12 @@ type Instance interface {
 	Close() error
 }
 
+// Stacker is an Instance that keeps call stacks of its own between calls.
+type Stacker interface {
+	// StackBytes is by how much they have grown. It isn't called during a call.
+	StackBytes() int64
+}
+
 // Func is an exported function.
 type Func interface {
 	// Call passes the parameters in stack and leaves the results there; stack

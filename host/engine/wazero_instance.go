@@ -164,6 +164,9 @@ func (i *wazeroInstance) Data() any { return i.data }
 // Memory implements Instance.
 func (i *wazeroInstance) Memory() Memory { return &i.memory }
 
+// StackBytes implements Stacker.
+func (i *wazeroInstance) StackBytes() int64 { return int64(i.stacks) }
+
 // Global implements Instance.
 func (i *wazeroInstance) Global(name string) (Global, bool) {
 	g, ok := i.mod.ExportedGlobal(name).(api.MutableGlobal)

@@ -68,6 +68,9 @@ type Options struct {
 	// Dropped is told, once a call, that a part of its output was dropped: of a
 	// line that is too long, of what it printed, or of all. It may be nil.
 	Dropped func()
+	// Grown is told by how many bytes the instance's memory and call stacks have changed, after each
+	// call that has changed them. Close takes all of them back. It may be nil.
+	Grown func(bytes int64)
 }
 
 // Instance is one running copy of a module. It is not for concurrent use.
@@ -75,6 +78,7 @@ type Instance struct {
 	opts Options
 	inst engine.Instance
 	mem  engine.Memory
+	deep engine.Stacker // inst, if it is one
 	wasi *wasi.State
 
 	meter       weave.Meter
@@ -85,6 +89,7 @@ type Instance struct {
 
 	heap    heap
 	started uint64 // bytes of memory when it was ready for calls
+	weight  int64  // that Options.Grown knows of
 	dead    bool
 	failed  *Fault // why it is dead
 
@@ -145,6 +150,7 @@ func New(ctx context.Context, m engine.Module, opts Options) (_ *Instance, err e
 		}
 	}()
 	in.mem = in.inst.Memory()
+	in.deep, _ = in.inst.(engine.Stacker)
 	for _, g := range []struct {
 		name string
 		cell *weave.Cell
@@ -210,8 +216,21 @@ func (in *Instance) Close() error {
 		return nil
 	}
 	inst := in.inst
-	in.inst = nil
+	in.inst, in.deep = nil, nil
+	defer in.weigh()
 	return inst.Close()
+}
+
+// weigh tells Options.Grown what it doesn't know yet.
+func (in *Instance) weigh() {
+	now := int64(in.MemoryBytes())
+	if in.deep != nil {
+		now += in.deep.StackBytes()
+	}
+	if grown := now - in.weight; grown != 0 && in.opts.Grown != nil {
+		in.weight = now
+		in.opts.Grown(grown)
+	}
 }
 
 // WASI is the instance's side of the WASI shim, for its host functions.
@@ -301,6 +320,7 @@ func (in *Instance) run(f engine.Func, stack []uint64, budget uint64, p abi.Poin
 	memory := in.MemoryBytes()
 	err := f.Call(stack)
 	in.account()
+	in.weigh()
 	in.calls++
 	if err == nil {
 		return nil

@@ -3,6 +3,7 @@
 package guest
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -263,6 +264,36 @@ func TestHostBytes(t *testing.T) {
 		}
 		if most := in.opts.HostBytes; in.heap.total > most {
 			t.Errorf("%s: want at most %d bytes for the host, got %d", order, most, in.heap.total)
+		}
+	}
+}
+
+// deepGuest keeps call stacks.
+type deepGuest struct {
+	fakeGuest
+	stacks int64
+}
+
+func (g *deepGuest) StackBytes() int64 { return g.stacks }
+
+func TestGrown(t *testing.T) {
+	var told int64
+	g := &deepGuest{}
+	g.answer = func(*fakeGuest, []byte) uint32 {
+		g.memory, g.stacks, g.trap = append(g.memory, make([]byte, 100)...), 20, errors.New("a call that fails also counts")
+		return 0
+	}
+	in := fake(t, &g.fakeGuest, Options{Grown: func(bytes int64) { told += bytes }})
+	in.deep = g
+	if told != int64(len(g.memory)) {
+		t.Errorf("after the start: want %d bytes, got %d", len(g.memory), told)
+	}
+	if err := in.Call(&Call{Point: abi.PreFilter}, &Result{}); err == nil || told != int64(len(g.memory))+20 {
+		t.Errorf("after a call: want %d bytes, got %d and %v", len(g.memory)+20, told, err)
+	}
+	for range 2 {
+		if _ = in.Close(); told != 0 {
+			t.Errorf("after Close: want no bytes, got %d", told)
 		}
 	}
 }

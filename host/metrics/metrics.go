@@ -54,11 +54,12 @@ var (
 	Gauge            = gauge("custom_value", "Gauges that authors define in their policies, by policy and name.", "policy", "name")
 	BoundWithout     = counter("pods_bound_without_total", "Pods that were scheduled without a policy because it had failed or an object was too large for it, by policy.", "policy")
 	ShadowPods       = counter("shadow_pods_total", "Pods that got a node, by policy in mode Shadow and what it would have changed (same: nothing, without_node: the pod would have got no node, lost_node: not this node, not_compared).", "policy", "result")
-	Limits           = counter("limits_total", "Times that a policy reached a limit, by policy and limit (log, state, read, reasons, metrics, wait, queue, view, attempts). These aren't failures. Queue: an answer was delayed to keep the scheduling queue free. View: an object was too large for the policy. Attempts: other pods go first, because attempts for the policy's pods in a namespace were slow.", "policy", "limit")
+	Limits           = counter("limits_total", "Times that a policy reached a limit, by policy and limit (log, state, read, reasons, metrics, wait, queue, view, attempts, memory). These aren't failures. Queue: an answer was delayed to keep the scheduling queue free. View: an object was too large for the policy. Attempts: other pods go first, because attempts for the policy's pods in a namespace were slow. Memory: the policy was restarted, because all policies together exceeded --berth-policy-memory.", "policy", "limit")
 	QueueWait        = counter("queue_wait_seconds_total", "Time for which the scheduling queue was blocked while it waited for answers, by policy.", "policy")
 	ModuleLoads      = counter("module_loads_total", "Loaded modules by result. Hit: from the cache. Compiled. Rebuilt: the cached code was damaged. Time, memory: compiling exceeded the limit. Refused.", "result")
 	CompileSeconds   = metrics.NewHistogram(&metrics.HistogramOpts{Subsystem: subsystem, Name: "compile_cpu_seconds", Help: "Processor time for compiling one module.", Buckets: metrics.ExponentialBuckets(0.125, 2, 10), StabilityLevel: metrics.ALPHA})
 	CompileMemory    = metrics.NewHistogram(&metrics.HistogramOpts{Subsystem: subsystem, Name: "compile_memory_bytes", Help: "Peak memory for compiling one module.", Buckets: metrics.ExponentialBuckets(32<<20, 2, 8), StabilityLevel: metrics.ALPHA})
+	PolicyMemory     = metrics.NewGauge(&metrics.GaugeOpts{Subsystem: subsystem, Name: "policy_memory_bytes", Help: "Memory of all running copies of all policies' modules. --berth-policy-memory limits it.", StabilityLevel: metrics.ALPHA})
 	CodeBytes        = metrics.NewGauge(&metrics.GaugeOpts{Subsystem: subsystem, Name: "code_cache_bytes", Help: "Disk space that compiled modules use in the cache.", StabilityLevel: metrics.ALPHA})
 	CodeEvicted      = metrics.NewCounter(&metrics.CounterOpts{Subsystem: subsystem, Name: "code_cache_evicted_total", Help: "Compiled modules that were removed from the cache to make room.", StabilityLevel: metrics.ALPHA})
 	SwapWait         = metrics.NewHistogram(&metrics.HistogramOpts{Subsystem: subsystem, Name: "swap_wait_seconds", Help: "Delay of the first scheduling attempt after a policy changed.", Buckets: metrics.ExponentialBuckets(0.000001, 4, 12), StabilityLevel: metrics.ALPHA})
@@ -83,6 +84,7 @@ const (
 	LimitView    = "view"    // pods and nodes that were too large to be shown
 
 	LimitAttempts = "attempts" // times that a namespace with pods of the policy had to let others go first
+	LimitMemory   = "memory"   // times that the policy lost its instances, because all policies together took too much
 )
 
 // AlreadyBound is the reason in LostPlacements for a pod that another scheduler bound.
@@ -119,7 +121,7 @@ func Register() {
 		for _, v := range byPolicy {
 			legacyregistry.MustRegister(v)
 		}
-		legacyregistry.MustRegister(Waiting, LostPlacements, EventsDropped, ModuleLoads, CompileSeconds, CompileMemory, CodeBytes, CodeEvicted, SwapWait)
+		legacyregistry.MustRegister(Waiting, LostPlacements, EventsDropped, ModuleLoads, CompileSeconds, CompileMemory, PolicyMemory, CodeBytes, CodeEvicted, SwapWait)
 	})
 }
 

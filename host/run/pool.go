@@ -26,6 +26,7 @@ type pool struct {
 	made     int
 	starting bool
 	failed   time.Time // when a start or a worker did
+	paused   time.Time // when memory was short
 	idle     []*worker
 	closed   bool
 }
@@ -35,7 +36,10 @@ type pool struct {
 const poolRetry = time.Minute
 
 // worker is an instance of a pool. Who took it from the pool may use it.
-type worker struct{ session }
+type worker struct {
+	session
+	started time.Time
+}
 
 // take gives an idle worker that knows the cycle's pod; nil if there is none.
 // Having none, it starts one for the next time.
@@ -51,7 +55,7 @@ func (p *pool) take(v *Version, c *world.Scene) *worker {
 			w = nil
 		}
 	}
-	start := w == nil && !p.starting && !p.closed && p.made < p.size && time.Since(p.failed) > poolRetry
+	start := w == nil && !p.starting && !p.closed && p.made < p.size && time.Since(later(p.failed, p.paused)) > poolRetry && v.appetite.roomy()
 	p.starting = p.starting || start
 	p.mu.Unlock()
 	if start {
@@ -78,7 +82,7 @@ func (p *pool) start(v *Version) {
 	}
 	v.World.Closing.Go(func() {
 		defer v.Release()
-		w := &worker{session{Version: v, shown: &v.views}}
+		w := &worker{session{Version: v, shown: &v.views}, time.Now()}
 		inst, err := v.startInstance(context.Background(), guest.Options{Strings: v.views.table(), Log: v.logFor(&w.restarts.served), Dropped: v.dropped})
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -114,7 +118,7 @@ func (p *pool) lose(w *worker) {
 }
 
 func (p *pool) put(w *worker) {
-	if p.closed || w.inst.Dead() {
+	if p.closed || w.inst.Dead() || w.started.Before(p.paused) {
 		p.discard(w)
 		return
 	}
@@ -134,6 +138,14 @@ func (p *pool) rest() {
 		p.discard(w)
 	}
 	p.idle = nil
+}
+
+// pause is rest, also for the workers that are in use, once they are given back.
+func (p *pool) pause() {
+	p.mu.Lock()
+	p.paused = time.Now()
+	p.mu.Unlock()
+	p.rest()
 }
 
 // close is rest for good.

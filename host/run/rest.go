@@ -30,6 +30,8 @@ const (
 // Awake are the versions that may hold something to give back. It is safe for
 // concurrent use.
 type Awake struct {
+	Memory Memory // of their instances
+
 	mu       sync.Mutex
 	versions map[*Version]*idleness
 }
@@ -59,6 +61,7 @@ func (a *Awake) Add(v *Version) {
 		}
 	}
 	a.versions[v] = added
+	a.Memory.add(v)
 }
 
 // Remove forgets a version.
@@ -66,6 +69,7 @@ func (a *Awake) Remove(v *Version) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.versions, v)
+	a.Memory.remove(v)
 }
 
 // Run puts idle versions to rest until ctx ends.

@@ -49,6 +49,9 @@ type session struct {
 	epochs     epochs
 }
 
+// anyNamespace is the culprit if no namespace is to blame: all pods that have lost states are tried again.
+const anyNamespace = "any namespace"
+
 // newSession makes one without an instance. Generations count from first.
 func newSession(v *Version, shown *views, memoised bool, first uint64) session {
 	shown.records = records{meters: v.meters, memory: int64(v.Policy.Limits.Memory), memoised: memoised, versions: new(answers.Versions)}
@@ -151,8 +154,12 @@ const (
 // restarts are the starts of such instances.
 type restarts struct {
 	pace.Shares
-	served string // the namespace that the last instance worked for
+	served  string // the namespace that the last instance worked for
+	excused bool   // the next start is no namespace's doing
 }
+
+// excuse is called before an instance is ended that may have had no fault.
+func (r *restarts) excuse(in *guest.Instance) { r.excused = r.excused || !in.Dead() }
 
 func newRestarts() restarts {
 	return restarts{Shares: pace.Shares{Most: RestartBurst, Share: restartShare}}
@@ -163,6 +170,9 @@ func newRestarts() restarts {
 func (r *restarts) begin(namespace string) (done func(), _ error) {
 	begun, culprit := time.Now(), r.served
 	switch {
+	case r.excused:
+		r.excused = false
+		return func() {}, nil
 	case r.Wait(namespace, begun) == 0:
 		return func() { r.TookSince(culprit, begun) }, nil
 	case r.Spent(namespace):
@@ -230,7 +240,7 @@ func (s *session) startCycle(group uint64, namespace string) error {
 			s.Log("", abi.LogError, "gc: "+err.Error())
 			s.NoteFault(InCycles, "last fault: the module crashed in gc and was restarted; the log has the cause")
 			if !s.blameStates(HeavyText, "") {
-				s.culprit = "any namespace" // so all that lost states are tried again
+				s.culprit = anyNamespace
 			}
 			return s.live(namespace)
 		}

@@ -79,6 +79,8 @@ type Version struct {
 	audit  audit
 	pool   pool
 
+	appetite appetite
+
 	bindings      bindingLine
 	mu            sync.Mutex
 	own, isolated session          // of who has mu; reached by lock only
@@ -139,6 +141,7 @@ func NewVersion(w *world.World, k keeper, x Loaded) *Version {
 	v.meters = newMeters(v.Name)
 	v.own, v.isolated = newSession(v, &v.views, x.Memo > 0, 0), newSession(v, &v.isolatedViews, false, 1<<63)
 	v.memo.init(v.Name, x.Memo)
+	v.appetite.bytes.Store(new(atomic.Int64))
 	v.Refs.Store(1)
 	return v
 }
@@ -167,6 +170,7 @@ func (v *Version) Remarks(quarantined bool) (failing bool, list []string) {
 
 // startInstance starts an instance of the module and configures it.
 func (v *Version) startInstance(ctx context.Context, opts guest.Options) (*guest.Instance, error) {
+	opts.Grown = v.appetite.count()
 	return v.Module.Start(ctx, v.Policy, v.config, opts)
 }
 

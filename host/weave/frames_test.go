@@ -144,6 +144,14 @@ func TestKeptStacks(t *testing.T) {
 	}
 }
 
+func TestStackBytes(t *testing.T) {
+	i, _ := instanceOf(t, merging())
+	run, _ := i.Func("run")
+	if err := run.Call([]uint64{150}); err != nil || i.(engine.Stacker).StackBytes() <= engine.FreeStacks {
+		t.Errorf("want a deep call's stack counted, got %d bytes and %v", i.(engine.Stacker).StackBytes(), err)
+	}
+}
+
 func TestStacksCountAsMemory(t *testing.T) {
 	for pages, want := range map[string]bool{"\x01": false, "\x80\x08": true} { // one, or all 1,024
 		i, _ := instanceOf(t, merging().with(secMemory, vec("\x00"+pages)))

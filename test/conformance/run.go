@@ -85,6 +85,7 @@ var cases = []testCase{
 	{"Rights taken back over a restart", testRevokedRestart},
 	{"C12 a compile bomb", testBomb},
 	{"C13 leak", testLeak},
+	{"Memory of all policies", testAppetite},
 	{"Soak", testSoak},
 	{"Strings without end", testStrings},
 	{"Strings without end while binding", testStringsWhileBinding},

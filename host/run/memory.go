@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/policy"
+)
+
+// Memory keeps the instances of all policies together within a limit. Beyond it, the policy that has the most
+// loses instances, whichever has grown last. So a policy with no more than an equal part never does, unless it is in mode Shadow.
+// It is safe for concurrent use, also under a version's locks.
+type Memory struct {
+	Limit int64 // in bytes; 0 is none. It is set before the first version is added.
+
+	taken    atomic.Int64
+	mu       sync.Mutex
+	versions map[*Version]struct{}
+}
+
+// appetite is a version's part of a Memory.
+type appetite struct {
+	memory atomic.Pointer[Memory] // nil while the version is loaded: its instance is then used without the lock
+	// An instance counts where it began to. Those that are to be ended leave their count behind, so that no
+	// other policy pays while they finish a call.
+	bytes   atomic.Pointer[atomic.Int64]
+	yielded time.Time // last; under the version's lock
+}
+
+// count returns guest.Options.Grown for a new instance.
+func (a *appetite) count() func(bytes int64) {
+	sum := a.bytes.Load()
+	return func(bytes int64) {
+		sum.Add(bytes)
+		if m := a.memory.Load(); m != nil {
+			m.balance()
+		}
+	}
+}
+
+// roomy says whether there is room for instances that only save time.
+func (a *appetite) roomy() bool {
+	m := a.memory.Load()
+	return m == nil || m.Limit == 0 || m.Taken() <= m.Limit/2
+}
+
+// Taken is what all instances take, in bytes.
+func (m *Memory) Taken() int64 { return m.taken.Load() }
+
+func (m *Memory) add(v *Version) {
+	m.mu.Lock()
+	if m.versions == nil {
+		m.versions = map[*Version]struct{}{}
+	}
+	m.versions[v] = struct{}{}
+	v.appetite.memory.Store(m)
+	m.mu.Unlock()
+	m.balance()
+}
+
+// remove forgets a version whose instances are closed.
+func (m *Memory) remove(v *Version) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.versions, v)
+}
+
+// balance has versions yield until the rest is within the limit.
+func (m *Memory) balance() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	taken := m.sum()
+	for ; m.Limit > 0 && taken > m.Limit; taken = m.sum() {
+		v, has := m.largest()
+		if v == nil {
+			break
+		}
+		v.appetite.bytes.Store(new(atomic.Int64))
+		if v.World.Closed.Load() || !v.Retain() {
+			continue
+		}
+		why := fmt.Sprintf("memory: want at most %d MiB for all policies (--berth-policy-memory), got %d MiB; this policy had %d MiB and was restarted", m.Limit>>20, mebibytes(taken), mebibytes(has))
+		v.World.Closing.Go(func() {
+			defer v.Release()
+			v.yield(why)
+		})
+	}
+	m.taken.Store(taken)
+	metrics.PolicyMemory.Set(float64(taken))
+}
+
+func mebibytes(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
+
+func (m *Memory) sum() (bytes int64) {
+	for v := range m.versions {
+		bytes += v.appetite.bytes.Load().Load()
+	}
+	return bytes
+}
+
+// modestParts: a policy with no more than one part in so many of the limit is modest. It would be as large again
+// after its restart, so hundreds of them would restart in each attempt.
+const modestParts = 64
+
+// largest is the largest version of the largest policy, and what that policy has; nil if all are modest.
+// Versions in mode Shadow come first, since they must have no effect.
+func (m *Memory) largest() (*Version, int64) {
+	own, ofPolicy := map[*Version]int64{}, map[string]int64{}
+	for v := range m.versions {
+		own[v] = v.appetite.bytes.Load().Load()
+		ofPolicy[v.Name] += own[v]
+	}
+	if slices.Max(slices.Collect(maps.Values(ofPolicy))) <= m.Limit/modestParts {
+		return nil, 0
+	}
+	observed := func(v *Version) int64 {
+		if v.Policy.Mode == policy.Shadow {
+			return own[v]
+		}
+		return 0
+	}
+	v := slices.MaxFunc(slices.Collect(maps.Keys(own)), func(x, y *Version) int {
+		return cmp.Or(cmp.Compare(observed(x), observed(y)), cmp.Compare(ofPolicy[x.Name], ofPolicy[y.Name]), cmp.Compare(own[x], own[y]), cmp.Compare(y.stamp, x.stamp))
+	})
+	return v, ofPolicy[v.Name]
+}
+
+// yieldsAgain is how long after one restart for memory the next is left to the failure policy. Until then, pods that lose
+// their states are tried again. Without an end, a policy that never fits would stop its pods even if it is to be ignored.
+const yieldsAgain = time.Minute
+
+// yield ends the instances of a version, as a crash would. No namespace is blamed, and it doesn't count for the health.
+func (v *Version) yield(why string) {
+	v.Over(metrics.LimitMemory)
+	v.Log("", abi.LogError, why)
+	v.trouble.keep(v.World.Clock().Add(yieldsAgain))
+	v.NoteFault(InCycles, "last fault: "+why)
+	v.worked(InCycles) // the status needn't wait for a pod to forget it
+	v.pool.pause()
+	v.yieldCycles()
+	v.Aside.yield()
+}
+
+func (v *Version) yieldCycles() {
+	s := v.lock()
+	defer s.unlock()
+	now, culprit := v.World.Clock(), anyNamespace
+	if now.Sub(v.appetite.yielded) < yieldsAgain {
+		culprit = ""
+	}
+	v.appetite.yielded = now
+	for _, s := range s.both() {
+		if s.dismiss(true); s.inst != nil {
+			s.restarts.excuse(s.inst)
+			_ = s.inst.Close()
+		}
+		s.culprit = culprit
+	}
+	s.measure()
+}
+
+func (a *aside) yield() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, s := range a.both() {
+		if s.Inst != nil {
+			s.Restarts.excuse(s.Inst)
+		}
+		s.drop()
+	}
+}

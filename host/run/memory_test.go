@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/pace"
+)
+
+// squeeze lowers the limit to less than the policies take, and waits until they have yielded.
+func (x *cluster) squeeze() {
+	m := &x.host.awake.Memory
+	m.Limit = m.Taken() - 1
+	m.balance()
+	x.host.world.Closing.Wait()
+	m.Limit = 0
+}
+
+func TestWhoYields(t *testing.T) {
+	type version struct {
+		policy, spec string
+		bytes        int64
+	}
+	const shadow = "mode: Shadow"
+	for name, c := range map[string]struct {
+		versions []version // the last one has grown
+		want     []int
+	}{
+		"at the limit":             {[]version{{"a", "", 70}, {"b", "", 30}}, nil},
+		"the largest":              {[]version{{"a", "", 70}, {"b", "", 31}}, []int{0}},
+		"no more than needed":      {[]version{{"a", "", 40}, {"b", "", 41}, {"c", "", 39}}, []int{1}},
+		"a policy's versions":      {[]version{{"a", "", 20}, {"a", "", 30}, {"a", "", 10}, {"b", "", 45}}, []int{1}},
+		"in mode Shadow first":     {[]version{{"a", shadow, 5}, {"b", "", 96}}, []int{0}},
+		"if that isn't enough":     {[]version{{"a", shadow, 5}, {"b", shadow, 0}, {"c", "", 10}, {"d", "", 91}}, []int{0, 3}},
+		"more than there ever was": {[]version{{"a", "", 101}}, []int{0}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, versions := &Memory{Limit: 100}, []*Version(nil)
+			for _, x := range c.versions {
+				v := testVersion(t, x.policy, x.spec)
+				m.add(v)
+				v.appetite.count()(x.bytes)
+				versions = append(versions, v)
+			}
+			var got []int
+			for i, v := range versions {
+				if v.World.Closing.Wait(); v.trouble.said() != "" {
+					got = append(got, i)
+				}
+			}
+			if !slices.Equal(got, c.want) || m.Taken() > m.Limit {
+				t.Errorf("want the versions %v restarted, got %v and %d bytes taken", c.want, got, m.Taken())
+			}
+		})
+	}
+}
+
+func TestModestPoliciesStay(t *testing.T) {
+	m := &Memory{Limit: 10 * modestParts}
+	add := func(name string, bytes int64) (restarted bool) {
+		v := testVersion(t, name, "")
+		m.add(v)
+		v.appetite.count()(bytes)
+		v.World.Closing.Wait()
+		return v.trouble.said() != ""
+	}
+	for i := range 2 * modestParts {
+		add(fmt.Sprint("modest-", i), 10)
+	}
+	if !add("larger", 11) || m.Taken() != 2*m.Limit {
+		t.Errorf("want only the larger policy restarted, got %d bytes taken", m.Taken())
+	}
+}
+
+// No other policy pays while the largest one finishes a call.
+func TestYieldWaitsForCall(t *testing.T) {
+	m, large, small := &Memory{Limit: 100}, testVersion(t, "large", ""), testVersion(t, "small", "")
+	m.add(large)
+	m.add(small)
+	s, grow := large.lock(), large.appetite.count()
+	grow(101)
+	grow(50)
+	small.appetite.count()(60)
+	s.unlock()
+	large.World.Closing.Wait()
+	grow(-151)
+	if small.World.Closing.Wait(); small.trouble.said() != "" || m.Taken() != 60 {
+		t.Errorf("want the small policy left alone with 60 bytes, got %q and %d", small.trouble.said(), m.Taken())
+	}
+}
+
+// All instances count, and all of them end. The policy then answers as before.
+func TestYield(t *testing.T) {
+	const nodes = 20
+	x := newCluster(t, settings{nodes: nodes, wasm: purePools, memo: 8, most: 3, policies: 2})
+	large, small, m, pod := x.versions[0], x.versions[1], &x.host.awake.Memory, hosttest.ClusterPod("a", "a")
+	want := x.mustSchedule(pod, nodes, 1)
+	for range 2 {
+		large.pool.start(large)
+		x.host.world.Closing.Wait()
+	}
+	if err := large.Aside.Warm(); err != nil {
+		t.Fatal(err)
+	}
+	aside, _, _ := large.Aside.look()
+	kept := small.own.inst
+	if least := int64(large.own.memory() + large.pool.memory() + aside + kept.MemoryBytes()); m.Taken() < least {
+		t.Errorf("want at least %d bytes counted, got %d", least, m.Taken())
+	}
+	busy := large.pool.idle[0]
+	large.pool.idle = large.pool.idle[1:]
+
+	x.squeeze()
+	large.pool.give(busy)
+	if aside, _, _ := large.Aside.look(); large.own.memory()+aside > 0 || large.pool.made > 0 || kept.Dead() {
+		t.Errorf("want only the small policy's instance left, got %d and %d bytes, and %d workers", large.own.memory(), aside, large.pool.made)
+	}
+	if failing, said := large.Remarks(false); !failing || !strings.Contains(fmt.Sprint(said), "--berth-policy-memory") {
+		t.Errorf("want the limit named in the status, got %q", said)
+	}
+	pod.Labels["new"] = "so that no answer is known"
+	if diff := cmp.Diff(want, x.mustSchedule(pod, nodes, 4)); diff != "" {
+		t.Errorf("-before +after\n%s", diff)
+	}
+	if x.host.world.Closing.Wait(); large.pool.made > 0 || large.tenants() != "" || small.own.inst != kept {
+		t.Errorf("want no new worker, nobody blamed and the small policy undisturbed, got %d and %q", large.pool.made, large.tenants())
+	}
+	for _, v := range x.versions {
+		v.Close()
+	}
+	if m.Taken() != 0 {
+		t.Errorf("want nothing counted without instances, got %d bytes", m.Taken())
+	}
+}
+
+// The status forgets a restart by itself: no pod may come, or none at a point of the cycles.
+func TestYieldForgotten(t *testing.T) {
+	v := testVersion(t, "p", "", abi.PreEnqueue)
+	v.yield("why")
+	if v.trouble.settle(hosttest.Now.Add(yieldsAgain - 1)); v.trouble.said() == "" {
+		t.Error("want the restart in the status, got nothing")
+	}
+	if v.trouble.settle(hosttest.Now.Add(yieldsAgain)); v.trouble.said() != "" {
+		t.Errorf("want nothing in the status, got %q", v.trouble.said())
+	}
+}
+
+// Restarts for memory don't use up a namespace's time for restarts, which would end in a quarantine. Crashes still do.
+func TestYieldCostsNoNamespace(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, fields: "config: {remembers: crash}"})
+	v, pod := x.versions[0], hosttest.ClusterPod("a", "a")
+	if err := v.Aside.Warm(); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range []*restarts{&v.own.restarts, &v.Aside.session.Restarts} {
+		r.Shares, r.served = pace.Shares{Most: time.Microsecond, Share: 1e-9}, pod.Namespace
+	}
+	for range 3 {
+		x.squeeze()
+		if _, err := x.schedule(pod, 1, 1); err != nil || v.own.restarts.Spent(pod.Namespace) {
+			t.Fatalf("want a restart that costs nothing, got %v", err)
+		}
+		if err := v.Aside.Warm(); err != nil || v.Aside.session.Restarts.Spent(pod.Namespace) {
+			t.Fatalf("for the queue: want a restart that costs nothing, got %v", err)
+		}
+	}
+	bad := pod.DeepCopy()
+	bad.Spec.Priority = new(int32(-1))
+	_, _ = x.schedule(bad, 1, 1)
+	x.squeeze()
+	if _, _ = x.schedule(pod, 1, 1); !v.own.restarts.Spent(pod.Namespace) {
+		t.Error("want the restart after a crash counted")
+	}
+}
+
+func TestWorkersLeaveRoom(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: purePools, most: 2})
+	v, m := x.versions[0], &x.host.awake.Memory
+	for workers, limit := range []int64{2*m.Taken() - 2, 4 * m.Taken()} {
+		m.Limit = limit
+		v.pool.take(v, nil)
+		if x.host.world.Closing.Wait(); v.pool.made != workers {
+			t.Errorf("with a limit of %d: want %d workers, got %d", limit, workers, v.pool.made)
+		}
+	}
+}
+
+// A restart for memory is no way around a policy that is to be ignored, unless the policy never fits.
+func TestYieldLosesStates(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
+	now := hosttest.Now
+	x.host.world.Clock = func() time.Time { return now }
+	for i, c := range []struct {
+		after   time.Duration
+		ignored bool
+	}{{0, false}, {yieldsAgain - 1, true}, {yieldsAgain, false}} {
+		now = now.Add(c.after)
+		waiting := x.reserve(hosttest.ClusterPod("a", "a"))
+		x.squeeze()
+		s := waiting.Ask(0, abi.PreBind, func(t *Talk) (*fwk.Status, error) { return t.About(nil) })
+		if ignored := len(waiting.leftOut()) > 0; ignored != c.ignored || Foreign(s) == c.ignored {
+			t.Errorf("restart %d: want the policy ignored: %t, or else the pod tried again; got %t and %v", i, c.ignored, ignored, s)
+		}
+		waiting.End()
+	}
+	if v := x.versions[0]; len(v.Health.faults.spells) > 0 {
+		t.Errorf("want nothing counted for a quarantine, got %v", v.Health.faults.spells)
+	}
+}
