@@ -144,12 +144,13 @@ func (c *Cache) Close() error {
 // takes the compiler too long or too much memory, and can be an engine.ErrShortage. The end of ctx ends
 // the child. The module is an engine.Rester.
 func (c *Cache) Compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, error) {
-	code, size, err := c.compile(ctx, wasm, opts)
-	if err != nil {
-		return nil, marked(err)
-	}
 	entry := c.entry(wasm, opts)
 	c.count(c.open, entry, 1)
+	code, size, err := c.compile(ctx, wasm, opts, entry)
+	if err != nil {
+		c.count(c.open, entry, -1)
+		return nil, marked(err)
+	}
 	return &module{cache: c, entry: entry, opts: opts, code: code, bytes: size}, nil
 }
 
@@ -179,11 +180,10 @@ func (c *Cache) entry(wasm []byte, opts engine.CompileOptions) string {
 	return filepath.Join(c.opts.Dir, c.key(wasm, opts))
 }
 
-func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, int64, error) {
+func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOptions, entry string) (engine.Module, int64, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, 0, fmt.Errorf("compile: %w", err)
 	}
-	entry := c.entry(wasm, opts)
 	unlock := c.lock(entry)
 	defer unlock()
 
@@ -202,10 +202,15 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 		c.observe(Event{Result: Refused})
 		return nil, 0, err
 	}
+	c.count(c.kept, entry, 1) // or another loader could trim it before it is read
 	e.Took, e.Memory, err = c.buildPaced(ctx, wasm, opts, entry)
 	if err == nil {
 		m, size, err = c.load(ctx, wasm, opts, entry)
+		if _, gone := os.Lstat(filepath.Join(entry, sumsFile)); err != nil && gone != nil { // which says nothing about the module
+			err = fmt.Errorf("%w: another process has removed the compiled code from the cache folder", engine.ErrShortage)
+		}
 	}
+	c.count(c.kept, entry, -1)
 	if err != nil {
 		e.Result = Refused
 		if limit, ok := errors.AsType[*LimitError](err); ok {

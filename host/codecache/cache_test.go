@@ -186,6 +186,53 @@ func TestTrim(t *testing.T) {
 }
 
 // Two processes that share a folder are two caches.
+// meddled is an engine that has something happen just before it reads code.
+type meddled struct {
+	engine.Storer
+	once func()
+}
+
+func (e *meddled) Load(ctx context.Context, wasm []byte, opts engine.CompileOptions, dir string) (engine.Module, error) {
+	if do := e.once; do != nil {
+		e.once = nil
+		do()
+	}
+	return e.Storer.Load(ctx, wasm, opts, dir)
+}
+
+// Modules in use fill the cache, and another loader ends while an entry that was just built is read.
+func TestNewEntryStays(t *testing.T) {
+	const room = 4
+	sample, _ := open(t, Options{})
+	number(t, sample, 1)
+	e := &meddled{Storer: engine.NewWazero()}
+	c, err := Open(Options{Engine: e, Dir: filepath.Join(t.TempDir(), "cache"), MaxBytes: room * folderSize(sample.opts.Dir)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	use := func(n byte) error {
+		m, err := c.Compile(t.Context(), answering(n), engine.CompileOptions{})
+		if err == nil {
+			m.(engine.Rester).Rest() // so its entry must stay
+			t.Cleanup(func() { _ = m.Close() })
+		}
+		return err
+	}
+	var other error
+	for n := range byte(room + 1) {
+		if n == room {
+			e.once = func() { other = use(10) }
+		}
+		if err := errors.Join(use(n), other); err != nil {
+			t.Fatalf("module %d: want it loaded, got %v", n, err)
+		}
+	}
+	e.once = func() { _ = os.RemoveAll(c.entry(answering(20), engine.CompileOptions{})) }
+	if err := use(20); !errors.Is(err, engine.ErrShortage) {
+		t.Errorf("removed by another process: want an error that passes, got %v", err)
+	}
+}
+
 func TestConcurrent(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cache")
 	a, _ := open(t, Options{Dir: dir, MaxBytes: 20000, InProcess: true})
