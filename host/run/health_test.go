@@ -5,10 +5,13 @@ package run
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/guest"
@@ -263,5 +266,29 @@ func TestLongerQuarantineIsState(t *testing.T) {
 		if now = now.Add(time.Second); h.faultOf(InCycles, want.Namespace, "", false, now) != want {
 			t.Errorf("want %+v, got %+v", want, h.faults)
 		}
+	}
+}
+
+// Others decide how long the first count of pods takes. That neither quarantines a policy nor has it ignored.
+func TestUncounted(t *testing.T) {
+	counting := func() (*guestModule, error) {
+		g, err := impurePools()
+		if err != nil {
+			return nil, err
+		}
+		desc := *g.desc
+		desc.Reads = append(slices.Clone(desc.Reads), "pod.counts/"+abi.PodCount{Label: "app", By: "zone"}.String())
+		return &guestModule{g.module, &desc}, nil
+	}
+	x := newCluster(t, settings{nodes: 1, wasm: counting, fields: "failurePolicy: Ignore"})
+	for range 2 * QuarantineAfter {
+		state, pod := framework.NewCycleState(), hosttest.ClusterPod("a", "a")
+		x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+		if s := x.plugin.Filter(t.Context(), state, pod, x.nodes[0]); !Foreign(s) || !strings.Contains(s.Message(), "the pods aren't counted yet") {
+			t.Fatalf("want the pod tried again, got %v", s)
+		}
+	}
+	if v := x.versions[0]; v.Health.counted() > 0 || v.trouble.said() != "" {
+		t.Errorf("want no fault of the policy, got %q", v.trouble.said())
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/index"
+	"github.com/berth-scheduler/berth/host/guest"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -239,7 +240,7 @@ func (s *Scene) PodCounts(declared []abi.PodCount) ([]view.PodCount, error) {
 		n, ok := s.counts[d]
 		if !ok {
 			if n, ok = s.World.Aggregates.countFor(s.Pod, d); !ok {
-				return nil, errUncounted
+				return nil, &guest.Fault{Cause: guest.TooLarge, Foreign: true, Err: errUncounted}
 			}
 			s.Absent.subtract(n.Pods, s.Pod, d)
 		}
@@ -254,7 +255,8 @@ func (s *Scene) PodCounts(declared []abi.PodCount) ([]view.PodCount, error) {
 	return list, nil
 }
 
-// errUncounted is what a pod meets before all pods and nodes were seen.
+// errUncounted is what a pod meets before all pods and nodes were seen. The pods of others decide how long
+// that takes, so it is neither the policy's fault nor a reason to ignore it.
 var errUncounted = errors.New("the pods aren't counted yet")
 
 // Moves are by how much AddPod and RemovePod have changed each declared count of a policy, by domain; nil if they haven't.
