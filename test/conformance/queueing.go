@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -106,6 +107,17 @@ func testGateAfterTakeover(t *testing.T, e Engine) {
 	gated, free := pod("gated").Label("gated", "").Obj(), pod("free").Obj()
 	w.Create(gated, free)
 	w.Eventually("the pods are queued", func() bool { return len(w.Scheduler.SchedulingQueue.PodsInActiveQ()) == 2 })
+	place := func() (since time.Time) {
+		w.Eventually("the pod is in the queue", func() bool {
+			info, queued := w.Scheduler.SchedulingQueue.GetPod(gated.Name, gated.Namespace, nil)
+			if queued {
+				since = info.Timestamp
+			}
+			return queued
+		})
+		return since
+	}
+	before := place()
 	gate := func(config string) Policy { return Policy{Name: "gate", Module: goGuest(t, queueing), Config: config} }
 	w.Load(gate("{gate: true}"))
 	w.Host.CatchUp(w.ctx)
@@ -118,7 +130,10 @@ func testGateAfterTakeover(t *testing.T, e Engine) {
 	bound := func() bool { return w.boundTo(gated.Namespace, gated.Name) != "" }
 	w.Eventually("the policy is asked about both pods", func() bool { return bound() || w.calls(w.Named("gate"), "pre_enqueue") >= 2 })
 	if bound() {
-		t.Error("want the pod gated, it has a node")
+		t.Fatal("want the pod gated, it has a node")
+	}
+	if after := place(); !after.Equal(before) {
+		t.Errorf("want the pod to keep its place in the queue, got one %v later", after.Sub(before))
 	}
 	w.Load(gate("{gate: false}"))
 	w.Bound(gated)
