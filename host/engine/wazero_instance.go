@@ -156,7 +156,12 @@ func (i *wazeroInstance) Close() error {
 	}
 }
 
-func (i *wazeroInstance) free() error { return i.mod.Close(context.Background()) }
+func (i *wazeroInstance) free() error {
+	for _, f := range i.funcs { // whose stacks are on Go's heap for as long as the owner keeps them
+		f.use(nil)
+	}
+	return i.mod.Close(context.Background())
+}
 
 // Data implements Instance.
 func (i *wazeroInstance) Data() any { return i.data }

@@ -74,15 +74,16 @@ type CyclePolicy struct {
 
 // turn is how a policy's own instance stands with a cycle.
 type turn struct {
-	isolated bool // see isolationTime
-	started  bool
-	gen      uint64        // generation of the instance that holds the states
-	states   bool          // the guest holds states of this cycle
-	ranked   time.Duration // the time of score_placement
-	faults   int
-	split    bool // see blameChunk
-	charged  bool // a fault counts for the policy's health
-	keeps    *int // session.kept that it is counted in, which may be a former's by now
+	isolated  bool // see isolationTime
+	started   bool
+	gen       uint64        // generation of the instance that holds the states
+	states    bool          // the guest holds states of this cycle
+	ranked    time.Duration // the time of score_placement
+	faults    int
+	split     bool // see blameChunk
+	charged   bool // a fault counts for the policy's health
+	neverFits bool // its states were lost for memory, as they would be again: see yieldCycles
+	keeps     *int // session.kept that it is counted in, which may be a former's by now
 }
 
 // turn is for who has the session, since the same lock guards it.

@@ -81,7 +81,7 @@ func (t *Talk) note(err error) *guest.Fault {
 	}
 	f.Unprepared = t.point == abi.PostFilter && t.Points[abi.PreFilter] && !t.Cp.prepared
 	namespace := world.NamespaceOf(t.scene.About())
-	if own && (t.blameFiller(f, namespace) || t.turn.faults == 1 && t.blameNeighbour()) {
+	if own && !errors.Is(f.Err, errStateDied) && (t.blameFiller(f, namespace) || t.turn.faults == 1 && t.blameNeighbour()) {
 		f.Foreign, t.turn.charged = true, true
 		t.FaultedAt(InCycles, f, t.scene.Pod)
 		return t.Cp.giveUp(f)
@@ -120,15 +120,19 @@ func (t *Talk) fail(err error) *guest.Fault {
 	return f
 }
 
+// errStateDied is a fault in which no call has failed, so there is no cause to look for.
+var errStateDied = errors.New("the cycle state died with its instance")
+
 // lose is fail for a state that died with its instance. If that was in another cycle, it
 // was charged there: many cycles may be under way past Reserve, and one fault mustn't count
 // as often.
 func (t *Talk) lose() *guest.Fault {
-	f := &guest.Fault{Cause: guest.LostState, Err: fmt.Errorf("the cycle state died with its instance")}
+	f := &guest.Fault{Cause: guest.LostState, Err: errStateDied}
 	if t.turn.faults > 0 {
 		return t.fail(f)
 	}
-	f.Foreign = t.culprit != "" && t.culprit != world.NamespaceOf(t.scene.About())
+	neverFits := t.turn.neverFits || t.Cp.group != nil && t.Cp.group.cp.turn(t.session).neverFits
+	f.Foreign = !neverFits && t.culprit != "" && t.culprit != world.NamespaceOf(t.scene.About())
 	return t.Cp.giveUp(t.note(f))
 }
 

@@ -32,8 +32,7 @@ type appetite struct {
 	memory atomic.Pointer[Memory] // nil while the version is loaded: its instance is then used without the lock
 	// An instance counts where it began to. Those that are to be ended leave their count behind, so that no
 	// other policy pays while they finish a call.
-	bytes   atomic.Pointer[atomic.Int64]
-	yielded time.Time // last; under the version's lock
+	bytes atomic.Pointer[atomic.Int64]
 }
 
 // count returns guest.Options.Grown for a new instance.
@@ -134,15 +133,14 @@ func (m *Memory) largest() (*Version, int64) {
 	return v, ofPolicy[v.Name]
 }
 
-// yieldsAgain is how long after one restart for memory the next is left to the failure policy. Until then, pods that lose
-// their states are tried again. Without an end, a policy that never fits would stop its pods even if it is to be ignored.
-const yieldsAgain = time.Minute
+// yieldShown is how long the status tells of a restart for memory.
+const yieldShown = time.Minute
 
 // yield ends the instances of a version, as a crash would. No namespace is blamed, and it doesn't count for the health.
 func (v *Version) yield(why string) {
 	v.Over(metrics.LimitMemory)
 	v.Log("", abi.LogError, why)
-	v.trouble.keep(v.World.Clock().Add(yieldsAgain))
+	v.trouble.keep(v.World.Clock().Add(yieldShown))
 	v.NoteFault(InCycles, "last fault: "+why)
 	v.worked(InCycles) // the status needn't wait for a pod to forget it
 	v.pool.pause()
@@ -150,20 +148,22 @@ func (v *Version) yield(why string) {
 	v.Aside.yield()
 }
 
+// yieldCycles has the pods that lose states tried again, or whoever makes a policy grow could have it ignored for others.
+// The exception is an instance that didn't outlast the attempt that started it: the next attempt would end alike.
 func (v *Version) yieldCycles() {
 	s := v.lock()
 	defer s.unlock()
-	now, culprit := v.World.Clock(), anyNamespace
-	if now.Sub(v.appetite.yielded) < yieldsAgain {
-		culprit = ""
-	}
-	v.appetite.yielded = now
 	for _, s := range s.both() {
-		if s.dismiss(true); s.inst != nil {
-			s.restarts.excuse(s.inst)
+		s.dismiss(true)
+		if s.culprit = anyNamespace; s.inst != nil && !s.inst.Dead() {
+			s.restarts.excused = true
+			for turn := range s.users.states {
+				turn.neverFits = s.age == 0
+			}
+		}
+		if s.inst != nil {
 			_ = s.inst.Close()
 		}
-		s.culprit = culprit
 	}
 	s.measure()
 }
@@ -172,8 +172,8 @@ func (a *aside) yield() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range a.both() {
-		if s.Inst != nil {
-			s.Restarts.excuse(s.Inst)
+		if s.Inst != nil && !s.Inst.Dead() {
+			s.Restarts.excused = true
 		}
 		s.drop()
 	}

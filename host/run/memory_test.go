@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
@@ -147,10 +148,10 @@ func TestYield(t *testing.T) {
 func TestYieldForgotten(t *testing.T) {
 	v := testVersion(t, "p", "", abi.PreEnqueue)
 	v.yield("why")
-	if v.trouble.settle(hosttest.Now.Add(yieldsAgain - 1)); v.trouble.said() == "" {
+	if v.trouble.settle(hosttest.Now.Add(yieldShown - 1)); v.trouble.said() == "" {
 		t.Error("want the restart in the status, got nothing")
 	}
-	if v.trouble.settle(hosttest.Now.Add(yieldsAgain)); v.trouble.said() != "" {
+	if v.trouble.settle(hosttest.Now.Add(yieldShown)); v.trouble.said() != "" {
 		t.Errorf("want nothing in the status, got %q", v.trouble.said())
 	}
 }
@@ -195,25 +196,44 @@ func TestWorkersLeaveRoom(t *testing.T) {
 	}
 }
 
-// A restart for memory is no way around a policy that is to be ignored, unless the policy never fits.
+// A restart for memory is no way around a policy that is to be ignored, unless the policy doesn't fit for one attempt.
 func TestYieldLosesStates(t *testing.T) {
 	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
-	now := hosttest.Now
-	x.host.world.Clock = func() time.Time { return now }
-	for i, c := range []struct {
-		after   time.Duration
-		ignored bool
-	}{{0, false}, {yieldsAgain - 1, true}, {yieldsAgain, false}} {
-		now = now.Add(c.after)
-		waiting := x.reserve(hosttest.ClusterPod("a", "a"))
-		x.squeeze()
+	v, pod := x.versions[0], hosttest.ClusterPod("a", "a")
+	check := func(when string, waiting *CycleState, want bool) {
+		t.Helper()
+		defer waiting.End()
 		s := waiting.Ask(0, abi.PreBind, func(t *Talk) (*fwk.Status, error) { return t.About(nil) })
-		if ignored := len(waiting.leftOut()) > 0; ignored != c.ignored || Foreign(s) == c.ignored {
-			t.Errorf("restart %d: want the policy ignored: %t, or else the pod tried again; got %t and %v", i, c.ignored, ignored, s)
+		if ignored := len(waiting.leftOut()) > 0; ignored != want || Foreign(s) == want {
+			t.Errorf("%s: want the policy ignored: %t, or else the pod tried again; got %t and %v", when, want, ignored, s)
 		}
-		waiting.End()
 	}
-	if v := x.versions[0]; len(v.Health.faults.spells) > 0 {
+	var victims []*CycleState
+	for range 3 {
+		victims = append(victims, x.reserve(pod))
+		large := x.reserve(tolerantPod(1000))
+		x.squeeze()
+		large.End()
+	}
+	alone := x.reserve(pod)
+	x.squeeze()
+	check("the only attempt of its instance", alone, true)
+	for i, waiting := range victims {
+		check(fmt.Sprint("after another namespace's pod ", i), waiting, false)
+	}
+	if v.Health.counted() > 0 {
 		t.Errorf("want nothing counted for a quarantine, got %v", v.Health.faults.spells)
+	}
+}
+
+// No call has failed, so no instance is started to look for a cause. Its time would count for the pod's namespace.
+func TestLostStateHasNoInquest(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
+	v, pod, state := x.versions[0], hosttest.ClusterPod("a", "a"), framework.NewCycleState()
+	v.own.restarts.Shares = pace.Shares{Most: time.Nanosecond, Share: 1e-12}
+	x.plugin.PreFilter(t.Context(), state, pod, x.nodes)
+	x.squeeze()
+	if s := x.plugin.Filter(t.Context(), state, pod, x.nodes[0]); !Foreign(s) || v.own.restarts.Spent(pod.Namespace) {
+		t.Errorf("want the pod tried again at no cost for its namespace, got %v", s)
 	}
 }

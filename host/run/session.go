@@ -155,11 +155,8 @@ const (
 type restarts struct {
 	pace.Shares
 	served  string // the namespace that the last instance worked for
-	excused bool   // the next start is no namespace's doing
+	excused bool   // the last instance was ended for memory, which is no namespace's doing
 }
-
-// excuse is called before an instance is ended that may have had no fault.
-func (r *restarts) excuse(in *guest.Instance) { r.excused = r.excused || !in.Dead() }
 
 func newRestarts() restarts {
 	return restarts{Shares: pace.Shares{Most: RestartBurst, Share: restartShare}}

@@ -4,6 +4,7 @@ package weave
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -150,6 +151,17 @@ func TestStackBytes(t *testing.T) {
 	if err := run.Call([]uint64{150}); err != nil || i.(engine.Stacker).StackBytes() <= engine.FreeStacks {
 		t.Errorf("want a deep call's stack counted, got %d bytes and %v", i.(engine.Stacker).StackBytes(), err)
 	}
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heap()
+	if err := i.Close(); err != nil || before-heap() < engine.FreeStacks {
+		t.Errorf("want Close to free the stack, got %d bytes freed and %v", before-heap(), err)
+	}
+	runtime.KeepAlive(run)
 }
 
 func TestStacksCountAsMemory(t *testing.T) {
