@@ -145,7 +145,7 @@ func (c *Cache) Close() error {
 // the child. The module is an engine.Rester.
 func (c *Cache) Compile(ctx context.Context, wasm []byte, opts engine.CompileOptions) (engine.Module, error) {
 	entry := c.entry(wasm, opts)
-	c.count(c.open, entry, 1)
+	c.count(c.open, entry, 1) // from now on, other loaders trim it last
 	code, size, err := c.compile(ctx, wasm, opts, entry)
 	if err != nil {
 		c.count(c.open, entry, -1)
@@ -205,8 +205,7 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 	c.count(c.kept, entry, 1) // or another loader could trim it before it is read
 	e.Took, e.Memory, err = c.buildPaced(ctx, wasm, opts, entry)
 	if err == nil {
-		m, size, err = c.load(ctx, wasm, opts, entry)
-		if _, gone := os.Lstat(filepath.Join(entry, sumsFile)); err != nil && gone != nil { // which says nothing about the module
+		if m, size, err = c.load(ctx, wasm, opts, entry); err != nil && removed(entry) { // which says nothing about the module
 			err = fmt.Errorf("%w: another process has removed the compiled code from the cache folder", engine.ErrShortage)
 		}
 	}
@@ -220,6 +219,12 @@ func (c *Cache) compile(ctx context.Context, wasm []byte, opts engine.CompileOpt
 	e.Bytes, e.Evicted = c.trim(entry)
 	c.observe(e)
 	return m, size, err
+}
+
+// removed says whether an entry is gone. Its folder may be there all the same, because wazero makes the one that it reads.
+func removed(entry string) bool {
+	_, err := os.Lstat(filepath.Join(entry, sumsFile))
+	return errors.Is(err, os.ErrNotExist)
 }
 
 func (c *Cache) observe(e Event) {

@@ -185,7 +185,6 @@ func TestTrim(t *testing.T) {
 	}
 }
 
-// Two processes that share a folder are two caches.
 // meddled is an engine that has something happen just before it reads code.
 type meddled struct {
 	engine.Storer
@@ -233,6 +232,7 @@ func TestNewEntryStays(t *testing.T) {
 	}
 }
 
+// Two processes that share a folder are two caches.
 func TestConcurrent(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cache")
 	a, _ := open(t, Options{Dir: dir, MaxBytes: 20000, InProcess: true})

@@ -52,7 +52,7 @@ func (a *appetite) roomy() bool {
 	return m == nil || m.Limit == 0 || m.Taken() <= m.Limit/2
 }
 
-// Taken is what all instances take, in bytes.
+// Taken is what all instances take, in bytes, except for those that are to be ended.
 func (m *Memory) Taken() int64 { return m.taken.Load() }
 
 func (m *Memory) add(v *Version) {
@@ -141,7 +141,7 @@ func (v *Version) yield(why string) {
 	v.Over(metrics.LimitMemory)
 	v.Log("", abi.LogError, why)
 	v.trouble.keep(v.World.Clock().Add(yieldShown))
-	v.NoteFault(InCycles, "last fault: "+why)
+	v.NoteFault(InCycles, why)
 	v.worked(InCycles) // the status needn't wait for a pod to forget it
 	v.pool.pause()
 	v.yieldCycles()

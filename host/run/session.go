@@ -71,6 +71,7 @@ func (s *session) vacate() {
 	}
 	_ = s.inst.Close()
 	s.gen++ // states died with it
+	s.restarts.excused = false
 	s.shown.rest(s.Desc.Reads)
 	s.inst, s.Result, s.reading = nil, guest.Result{}, world.Reading{}
 	s.refBuf, s.pending, s.nodes = nil, nil, nil
