@@ -24,7 +24,7 @@ type Memory struct {
 
 	taken    atomic.Int64
 	mu       sync.Mutex
-	versions map[*Version]struct{}
+	versions map[*Version]struct{} // those of Awake, whose own lock comes before a version's
 }
 
 // appetite is a version's part of a Memory.
@@ -155,15 +155,17 @@ func (v *Version) yieldCycles() {
 	defer s.unlock()
 	for _, s := range s.both() {
 		s.dismiss(true)
-		if s.culprit = anyNamespace; s.inst != nil && !s.inst.Dead() {
+		s.culprit = anyNamespace
+		if s.inst == nil {
+			continue
+		}
+		if !s.inst.Dead() {
 			s.restarts.excused = true
 			for turn := range s.users.states {
 				turn.neverFits = s.age == 0
 			}
 		}
-		if s.inst != nil {
-			_ = s.inst.Close()
-		}
+		_ = s.inst.Close()
 	}
 	s.measure()
 }
