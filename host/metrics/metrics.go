@@ -42,7 +42,7 @@ var (
 	Swaps            = counter("swaps_total", "New versions of a policy, by policy and result (active, failed).", "policy", "result")
 	Instances        = counter("instances_total", "Module instances that were started, by policy.", "policy")
 	LiveVersions     = gauge("live_versions", "Loaded versions of a policy: the active one, and older ones that some pods still need.", "policy")
-	GuestMemory      = gauge("guest_memory_bytes", "Memory of a policy's module. It is 0 while the policy is idle and unloaded.", "policy")
+	GuestMemory      = gauge("guest_memory_bytes", "Memory of all running copies of a policy's module, in all its versions. It is 0 while the policy is idle and unloaded.", "policy")
 	ViewsEncoded     = counter("views_encoded_total", "Changes of the node data that a policy reads, by policy.", "policy")
 	ViewBytes        = counter("view_bytes_total", "Bytes of node data that were copied into a policy's module, by policy.", "policy")
 	State            = gauge("policy_state", "1 for the current state of the policy (Loading, Active, Outdated, Failed, Quarantined, Suspended). Outdated: the newest version was rejected, and the last working version is active. Failed: no version works.", "policy", "state")

@@ -35,12 +35,13 @@ type appetite struct {
 	bytes atomic.Pointer[atomic.Int64]
 }
 
-// count returns guest.Options.Grown for a new instance.
-func (a *appetite) count() func(bytes int64) {
-	sum := a.bytes.Load()
+// countMemory returns guest.Options.Grown for a new instance.
+func (v *Version) countMemory() func(bytes int64) {
+	sum := v.appetite.bytes.Load()
 	return func(bytes int64) {
 		sum.Add(bytes)
-		if m := a.memory.Load(); m != nil {
+		v.meters.memory.Add(float64(bytes))
+		if m := v.appetite.memory.Load(); m != nil {
 			m.balance()
 		}
 	}
@@ -167,7 +168,6 @@ func (v *Version) yieldCycles() {
 		}
 		_ = s.inst.Close()
 	}
-	s.measure()
 }
 
 func (a *aside) yield() {

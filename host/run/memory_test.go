@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/component-base/metrics/testutil"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/pace"
 )
 
@@ -50,7 +52,7 @@ func TestWhoYields(t *testing.T) {
 			for _, x := range c.versions {
 				v := testVersion(t, x.policy, x.spec)
 				m.add(v)
-				v.appetite.count()(x.bytes)
+				v.countMemory()(x.bytes)
 				versions = append(versions, v)
 			}
 			var got []int
@@ -71,7 +73,7 @@ func TestModestPoliciesStay(t *testing.T) {
 	add := func(name string, bytes int64) (restarted bool) {
 		v := testVersion(t, name, "")
 		m.add(v)
-		v.appetite.count()(bytes)
+		v.countMemory()(bytes)
 		v.World.Closing.Wait()
 		return v.trouble.said() != ""
 	}
@@ -88,10 +90,10 @@ func TestYieldWaitsForCall(t *testing.T) {
 	m, large, small := &Memory{Limit: 100}, testVersion(t, "large", ""), testVersion(t, "small", "")
 	m.add(large)
 	m.add(small)
-	s, grow := large.lock(), large.appetite.count()
+	s, grow := large.lock(), large.countMemory()
 	grow(101)
 	grow(50)
-	small.appetite.count()(60)
+	small.countMemory()(60)
 	s.unlock()
 	large.World.Closing.Wait()
 	grow(-151)
@@ -142,6 +144,28 @@ func TestYield(t *testing.T) {
 	if m.Taken() != 0 {
 		t.Errorf("want nothing counted without instances, got %d bytes", m.Taken())
 	}
+}
+
+// The metric shows what the limit counts for a policy, also while a replaced version ends.
+func TestMemoryOfPolicy(t *testing.T) {
+	metrics.Register()
+	const name = "measured"
+	defer metrics.Forget(name)
+	replaced, active := testVersion(t, name, ""), testVersion(t, name, "")
+	want := func(bytes float64) {
+		t.Helper()
+		if got, err := testutil.GetGaugeMetricValue(metrics.GuestMemory.WithLabelValues(name)); err != nil || got != bytes {
+			t.Errorf("want %v bytes, got %v and the error %v", bytes, got, err)
+		}
+	}
+	grow := replaced.countMemory()
+	grow(50)
+	active.countMemory()(20)
+	active.countMemory()(10)
+	want(80)
+	replaced.yield("why")
+	grow(-50)
+	want(30)
 }
 
 // The status forgets a restart by itself: no pod may come, or none at a point of the cycles.

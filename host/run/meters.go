@@ -21,6 +21,7 @@ type meters struct {
 	made    time.Time
 	encoded basemetrics.CounterMetric
 	bytes   basemetrics.CounterMetric
+	memory  basemetrics.GaugeMetric // all versions of a policy add to it
 	points  [64]pointMeters
 }
 
@@ -51,7 +52,10 @@ func (m *lazyCounter) add(n uint64, find func() basemetrics.CounterMetric) {
 }
 
 func newMeters(policy string) *meters {
-	return &meters{name: policy, made: time.Now(), encoded: metrics.ViewsEncoded.WithLabelValues(policy), bytes: metrics.ViewBytes.WithLabelValues(policy)}
+	return &meters{
+		name: policy, made: time.Now(), encoded: metrics.ViewsEncoded.WithLabelValues(policy), bytes: metrics.ViewBytes.WithLabelValues(policy),
+		memory: metrics.GuestMemory.WithLabelValues(policy),
+	}
 }
 
 func (m *meters) at(p abi.Point) *pointMeters {

@@ -12,7 +12,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/module"
 )
 
@@ -201,7 +200,6 @@ func (v *Version) rest() {
 	v.Resting.Store(true)
 	v.memo.rest()
 	v.pool.rest()
-	metrics.GuestMemory.WithLabelValues(v.Name).Set(0)
 }
 
 // Shed gives back the instances of a replaced version that no pod past Reserve needs, and counts the others.

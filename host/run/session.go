@@ -128,7 +128,6 @@ func (s *session) newInstance(ctx context.Context) error {
 	if s.inst = inst; s == &s.own {
 		s.Resting.Store(false)
 	}
-	s.measure()
 	return nil
 }
 
@@ -141,8 +140,6 @@ func (s *session) memory() (sum uint64) {
 	}
 	return sum
 }
-
-func (s *session) measure() { metrics.GuestMemory.WithLabelValues(s.Name).Set(float64(s.memory())) }
 
 // An instance in place of one that faulted is started while a pod waits for it. That
 // may take RestartBurst for the namespace whose pods make it fail, and in the long run this
@@ -242,7 +239,6 @@ func (s *session) startCycle(group uint64, namespace string) error {
 			}
 			return s.live(namespace)
 		}
-		s.measure()
 	}
 	return nil
 }

@@ -170,7 +170,7 @@ func (v *Version) Remarks(quarantined bool) (failing bool, list []string) {
 
 // startInstance starts an instance of the module and configures it.
 func (v *Version) startInstance(ctx context.Context, opts guest.Options) (*guest.Instance, error) {
-	opts.Grown = v.appetite.count()
+	opts.Grown = v.countMemory()
 	return v.Module.Start(ctx, v.Policy, v.config, opts)
 }
 
