@@ -135,16 +135,13 @@ type Instance interface {
 	Memory() Memory
 	// Global returns an exported mutable global.
 	Global(name string) (Global, bool)
+	// StackBytes is by how much the call stacks have grown that the instance keeps
+	// between calls. It isn't called during a call.
+	StackBytes() int64
 	// Data returns what InstanceOptions held.
 	Data() any
 	// Close frees the memory; a second Close does nothing.
 	Close() error
-}
-
-// Stacker is an Instance that keeps call stacks of its own between calls.
-type Stacker interface {
-	// StackBytes is by how much they have grown. It isn't called during a call.
-	StackBytes() int64
 }
 
 // Func is an exported function.

@@ -125,6 +125,9 @@ func (i *wasmtimeInstance) Close() error {
 	}
 }
 
+// StackBytes implements Instance. Calls run on their thread's stack.
+func (i *wasmtimeInstance) StackBytes() int64 { return 0 }
+
 // Data implements Instance.
 func (i *wasmtimeInstance) Data() any { return i.data }
 

@@ -169,7 +169,7 @@ func (i *wazeroInstance) Data() any { return i.data }
 // Memory implements Instance.
 func (i *wazeroInstance) Memory() Memory { return &i.memory }
 
-// StackBytes implements Stacker.
+// StackBytes implements Instance.
 func (i *wazeroInstance) StackBytes() int64 { return int64(i.stacks) }
 
 // Global implements Instance.

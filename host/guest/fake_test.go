@@ -29,6 +29,7 @@ type fakeGuest struct {
 	cells   map[string]*cell
 	data    any
 	closed  int
+	stacks  int64
 }
 
 type cell uint64
@@ -47,6 +48,7 @@ func (g *fakeGuest) Close() error {
 }
 
 func (g *fakeGuest) Data() any             { return g.data }
+func (g *fakeGuest) StackBytes() int64     { return g.stacks }
 func (g *fakeGuest) Memory() engine.Memory { return g }
 func (g *fakeGuest) Size() uint32          { return uint32(len(g.memory)) }
 

@@ -78,7 +78,6 @@ type Instance struct {
 	opts Options
 	inst engine.Instance
 	mem  engine.Memory
-	deep engine.Stacker // inst, if it is one
 	wasi *wasi.State
 
 	meter       weave.Meter
@@ -150,7 +149,6 @@ func New(ctx context.Context, m engine.Module, opts Options) (_ *Instance, err e
 		}
 	}()
 	in.mem = in.inst.Memory()
-	in.deep, _ = in.inst.(engine.Stacker)
 	for _, g := range []struct {
 		name string
 		cell *weave.Cell
@@ -216,17 +214,14 @@ func (in *Instance) Close() error {
 		return nil
 	}
 	inst := in.inst
-	in.inst, in.deep = nil, nil
+	in.inst = nil
 	defer in.weigh()
 	return inst.Close()
 }
 
 // weigh tells Options.Grown what it doesn't know yet.
 func (in *Instance) weigh() {
-	now := int64(in.MemoryBytes())
-	if in.deep != nil {
-		now += in.deep.StackBytes()
-	}
+	now := int64(in.Bytes())
 	if grown := now - in.weight; grown != 0 && in.opts.Grown != nil {
 		in.weight = now
 		in.opts.Grown(grown)
@@ -252,6 +247,17 @@ func (in *Instance) MemoryBytes() uint64 {
 	}
 	return uint64(in.mem.Size())
 }
+
+// Bytes is the size of the guest's linear memory and of the call stacks that it keeps.
+func (in *Instance) Bytes() uint64 {
+	if in.inst == nil {
+		return 0
+	}
+	return in.MemoryBytes() + uint64(in.inst.StackBytes())
+}
+
+// StartBytes is what MemoryBytes was when the guest was ready for calls.
+func (in *Instance) StartBytes() uint64 { return in.started }
 
 // Calls is how often the guest was called, whatever for.
 func (in *Instance) Calls() int { return in.calls }

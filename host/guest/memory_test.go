@@ -268,23 +268,14 @@ func TestHostBytes(t *testing.T) {
 	}
 }
 
-// deepGuest keeps call stacks.
-type deepGuest struct {
-	fakeGuest
-	stacks int64
-}
-
-func (g *deepGuest) StackBytes() int64 { return g.stacks }
-
 func TestGrown(t *testing.T) {
 	var told int64
-	g := &deepGuest{}
+	g := &fakeGuest{}
 	g.answer = func(*fakeGuest, []byte) uint32 {
 		g.memory, g.stacks, g.trap = append(g.memory, make([]byte, 100)...), 20, errors.New("a call that fails also counts")
 		return 0
 	}
-	in := fake(t, &g.fakeGuest, Options{Grown: func(bytes int64) { told += bytes }})
-	in.deep = g
+	in := fake(t, g, Options{Grown: func(bytes int64) { told += bytes }})
 	if told != int64(len(g.memory)) {
 		t.Errorf("after the start: want %d bytes, got %d", len(g.memory), told)
 	}

@@ -38,6 +38,7 @@ func (g *goGuest) Instantiate(_ context.Context, o engine.InstanceOptions) (engi
 
 func (g *goGuest) Close() error          { return nil }
 func (g *goGuest) Data() any             { return g.data }
+func (g *goGuest) StackBytes() int64     { return 0 }
 func (g *goGuest) Memory() engine.Memory { return g }
 func (g *goGuest) Size() uint32          { return uint32(len(g.memory)) }
 

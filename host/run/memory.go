@@ -91,7 +91,7 @@ func (m *Memory) balance() {
 		why := fmt.Sprintf("memory: want at most %d MiB for all policies (--berth-policy-memory), got %d MiB; this policy had %d MiB and was restarted", m.Limit>>20, mebibytes(taken), mebibytes(has))
 		v.World.Closing.Go(func() {
 			defer v.Release()
-			v.yield(why)
+			v.yield(why, has)
 		})
 	}
 	m.taken.Store(taken)
@@ -137,21 +137,22 @@ func (m *Memory) largest() (*Version, int64) {
 // yieldShown is how long the status tells of a restart for memory.
 const yieldShown = time.Minute
 
-// yield ends the instances of a version, as a crash would. No namespace is blamed, and it doesn't count for the health.
-func (v *Version) yield(why string) {
+// yield ends the instances of a version, as a crash would, when its policy has so many bytes. No namespace is blamed,
+// and it doesn't count for the health.
+func (v *Version) yield(why string, has int64) {
 	v.Over(metrics.LimitMemory)
 	v.Log("", abi.LogError, why)
 	v.trouble.keep(v.World.Clock().Add(yieldShown))
 	v.NoteFault(InCycles, why)
 	v.worked(InCycles) // the status needn't wait for a pod to forget it
 	v.pool.pause()
-	v.yieldCycles()
+	v.yieldCycles(has)
 	v.Aside.yield()
 }
 
 // yieldCycles has the pods that lose states tried again, or whoever makes a policy grow could have it ignored for others.
-// The exception is an instance that didn't outlast the attempt that started it: the next attempt would end alike.
-func (v *Version) yieldCycles() {
+// The exception is an attempt that would end alike the next time.
+func (v *Version) yieldCycles(has int64) {
 	s := v.lock()
 	defer s.unlock()
 	for _, s := range s.both() {
@@ -163,11 +164,18 @@ func (v *Version) yieldCycles() {
 		if !s.inst.Dead() {
 			s.restarts.excused = true
 			for turn := range s.users.states {
-				turn.neverFits = s.age == 0
+				turn.neverFits = s.outgrown(has)
 			}
 		}
 		_ = s.inst.Close()
 	}
+}
+
+// outgrown says whether the instance is too large by itself, in the attempt that started it. It isn't if the policy's
+// other instances, which other namespaces can fill, take much more than a new one for the queue.
+func (s *session) outgrown(has int64) bool {
+	own := s.inst.Bytes()
+	return s.age == 0 && uint64(has) <= own+own/2+s.inst.StartBytes()
 }
 
 func (a *aside) yield() {

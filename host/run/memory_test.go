@@ -163,7 +163,7 @@ func TestMemoryOfPolicy(t *testing.T) {
 	active.countMemory()(20)
 	active.countMemory()(10)
 	want(80)
-	replaced.yield("why")
+	replaced.yield("why", 0)
 	grow(-50)
 	want(30)
 }
@@ -171,7 +171,7 @@ func TestMemoryOfPolicy(t *testing.T) {
 // The status forgets a restart by itself: no pod may come, or none at a point of the cycles.
 func TestYieldForgotten(t *testing.T) {
 	v := testVersion(t, "p", "", abi.PreEnqueue)
-	v.yield("why")
+	v.yield("why", 0)
 	if v.trouble.settle(hosttest.Now.Add(yieldShown - 1)); v.trouble.said() == "" {
 		t.Error("want the restart in the status, got nothing")
 	}
@@ -240,6 +240,9 @@ func TestYieldLosesStates(t *testing.T) {
 		large.End()
 	}
 	alone := x.reserve(pod)
+	if err := v.Aside.Warm(); err != nil {
+		t.Fatal(err)
+	}
 	x.squeeze()
 	check("the only attempt of its instance", alone, true)
 	for i, waiting := range victims {
@@ -247,6 +250,20 @@ func TestYieldLosesStates(t *testing.T) {
 	}
 	if v.Health.counted() > 0 {
 		t.Errorf("want nothing counted for a quarantine, got %v", v.Health.faults.spells)
+	}
+}
+
+// Nor is it for a namespace that fills another instance of the policy, and has it restart twice in a row.
+func TestYieldForOtherInstance(t *testing.T) {
+	x := newCluster(t, settings{nodes: 1, wasm: tolerantGuest, fields: "failurePolicy: Ignore"})
+	v := x.versions[0]
+	x.squeeze()
+	waiting := x.reserve(hosttest.ClusterPod("a", "a"))
+	defer waiting.End()
+	v.countMemory()(2 * int64(v.own.memory()))
+	x.squeeze()
+	if s := waiting.Ask(0, abi.PreBind, func(t *Talk) (*fwk.Status, error) { return t.About(nil) }); !Foreign(s) {
+		t.Errorf("want the pod tried again, got %v and these policies ignored: %v", s, waiting.leftOut())
 	}
 }
 

@@ -161,7 +161,7 @@ func (p *pool) memory() (sum uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, w := range p.idle {
-		sum += w.inst.MemoryBytes()
+		sum += w.inst.Bytes()
 	}
 	return sum
 }

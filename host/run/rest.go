@@ -223,7 +223,7 @@ func (a *aside) look() (memory uint64, calls int, ok bool) {
 	defer a.mu.Unlock()
 	for _, s := range a.both() {
 		if s.Inst != nil {
-			memory, calls = memory+s.Inst.MemoryBytes(), calls+s.Inst.Calls()
+			memory, calls = memory+s.Inst.Bytes(), calls+s.Inst.Calls()
 		}
 	}
 	return memory, calls, true

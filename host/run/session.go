@@ -135,7 +135,7 @@ func (s *session) newInstance(ctx context.Context) error {
 func (s *session) memory() (sum uint64) {
 	for _, s := range s.both() {
 		if s.inst != nil {
-			sum += s.inst.MemoryBytes()
+			sum += s.inst.Bytes()
 		}
 	}
 	return sum

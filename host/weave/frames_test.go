@@ -148,8 +148,8 @@ func TestKeptStacks(t *testing.T) {
 func TestStackBytes(t *testing.T) {
 	i, _ := instanceOf(t, merging())
 	run, _ := i.Func("run")
-	if err := run.Call([]uint64{150}); err != nil || i.(engine.Stacker).StackBytes() <= engine.FreeStacks {
-		t.Errorf("want a deep call's stack counted, got %d bytes and %v", i.(engine.Stacker).StackBytes(), err)
+	if err := run.Call([]uint64{150}); err != nil || i.StackBytes() <= engine.FreeStacks {
+		t.Errorf("want a deep call's stack counted, got %d bytes and %v", i.StackBytes(), err)
 	}
 	heap := func() int64 {
 		var m runtime.MemStats

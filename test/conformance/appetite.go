@@ -44,3 +44,37 @@ func testAppetite(t *testing.T, e Engine) {
 		})
 	}
 }
+
+// testKeptStacks has policies with little memory recurse. Their call stacks count for the limits of all policies.
+func testKeptStacks(t *testing.T, e Engine) {
+	if e.Name != "wazero" {
+		t.Skip("only wazero keeps call stacks for each instance")
+	}
+	deep := handmadeGuest(t, "deep")
+	t.Run("restart", func(t *testing.T) {
+		w := e.NewWorld(t, Setting{Options: host.Options{PolicyBytes: 16 << 20}})
+		w.Load(Policy{Name: "smaller", Module: goGuest(t, chameleon)})
+		w.Load(Policy{Name: "deep", Module: deep})
+		restarts := func(name string) float64 { return counter(w, bm.Limits.WithLabelValues(w.Named(name), bm.LimitMemory)) }
+		w.Eventually("the policy with the stacks restarts", func() bool { return restarts("deep") > 0 })
+		if n := restarts("smaller"); n > 0 {
+			t.Errorf("want the smaller policy left alone, got %v restarts", n)
+		}
+	})
+	t.Run("idle", func(t *testing.T) {
+		const idle = 64 << 20
+		w := e.NewWorld(t, Setting{})
+		var names []string
+		for i := range 6 {
+			w.Load(Policy{Name: fmt.Sprint("deep-", i), Module: deep})
+			names = append(names, w.Named(fmt.Sprint("deep-", i)))
+		}
+		w.Eventually("some idle policies are unloaded", func() bool {
+			var sum float64
+			for _, name := range names {
+				sum += guestMemory(w, name)
+			}
+			return sum > idle/2 && sum <= idle
+		})
+	})
+}

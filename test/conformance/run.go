@@ -86,6 +86,7 @@ var cases = []testCase{
 	{"C12 a compile bomb", testBomb},
 	{"C13 leak", testLeak},
 	{"Memory of all policies", testAppetite},
+	{"Memory of call stacks", testKeptStacks},
 	{"Soak", testSoak},
 	{"Strings without end", testStrings},
 	{"Strings without end while binding", testStringsWhileBinding},
