@@ -135,33 +135,37 @@ spec:
   variables:
   - name: requests
     expression: dyn(object.spec).?spec.orValue(dyn(object.spec)).?devices.requests.orValue(null)
+  # By request and alternative. Kubernetes 1.34 doesn't accept flatten() in a policy.
   - name: selectors
     expression: >-
       (variables.requests == null ? [] : variables.requests).map(r, (has(r.exactly) ? [r.exactly] : r.firstAvailable).map(x,
-        x.?selectors.orValue([]).map(s, s.cel.expression)).flatten()).flatten()
+        x.?selectors.orValue([]).map(s, s.cel.expression)))
+  - name: count
+    expression: variables.selectors.map(r, r.map(x, size(x)).sum()).sum()
   - name: functions
     expression: >-
       ["compareTo", "contains", "endsWith", "has", "hasValue", "in", "includes", "isGreaterThan", "isLessThan", "lowerAscii",
       "major", "matches", "minor", "orValue", "patch", "quantity", "semver", "size", "startsWith", "upperAscii"]
   # Strings are skipped. That is exact only without escapes, comments and other quotes.
-  - name: otherCalls
+  - name: otherCall
     expression: >-
-      variables.selectors.map(s, s.findAll(r"\x22[^\x22]*\x22|'[^']*'|\w+\s*[(]")).flatten().filter(c, c.endsWith("(")).map(c,
-        c.find(r"\w+")).filter(c, !(c in variables.functions))
+      variables.selectors.map(r, r.map(x, x.map(s,
+        s.findAll(r"\x22[^\x22]*\x22|'[^']*'|\w+\s*[(]").filter(c, c.endsWith("(") && !(c.find(r"\w+") in variables.functions)).join()
+      ).join()).join()).join().find(r"\w+")
   validations:
-  - expression: size(variables.selectors) <= 8
+  - expression: variables.count <= 8
     messageExpression: >-
-      "want at most 8 device selectors, got " + string(size(variables.selectors)) + "; use fewer, or ask an administrator for a higher limit"
-  - expression: variables.selectors.all(s, size(s) <= 1024 && size(s.findAll(r"\[")) <= 24)
+      "want at most 8 device selectors, got " + string(variables.count) + "; use fewer, or ask an administrator for a higher limit"
+  - expression: variables.selectors.all(r, r.all(x, x.all(s, size(s) <= 1024 && size(s.findAll(r"\[")) <= 24)))
     message: want device selectors with at most 1024 characters and 24 opening brackets, got more; simplify them, or ask an administrator for a DeviceClass
   # Each nested condition can double the time. After these three characters, a question mark is no condition.
-  - expression: variables.selectors.all(s, size(s.findAll(r"[^.(\[][?]")) <= 3)
+  - expression: variables.selectors.all(r, r.all(x, x.all(s, size(s.findAll(r"[^.(\[][?]")) <= 3)))
     message: want device selectors with at most 3 question marks as operators or in strings, got more; simplify them, or ask an administrator for a DeviceClass
-  - expression: variables.selectors.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))
+  - expression: variables.selectors.all(r, r.all(x, x.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))))
     message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; simplify them, or ask an administrator for a DeviceClass
-  - expression: size(variables.otherCalls) == 0
+  - expression: variables.otherCall == ""
     messageExpression: >-
-      "want device selectors that call only " + variables.functions.join(", ") + ", got " + string(variables.otherCalls[0]) + "; simplify them, or ask an administrator for a DeviceClass"
+      "want device selectors that call only " + variables.functions.join(", ") + ", got " + variables.otherCall + "; simplify them, or ask an administrator for a DeviceClass"
 ---
 # An external IP can be the address of the scheduler's pod. The kubelet's probes and Prometheus then reach the Service instead.
 apiVersion: admissionregistration.k8s.io/v1

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,12 +17,13 @@ import (
 	"github.com/berth-scheduler/berth/test/lab"
 )
 
-// On an API server that is two minor versions older the scheduler emulates its version, and
-// says so. berth explain decides as it does.
+// On the oldest API server that it supports the scheduler emulates its version, and says so. berth explain
+// decides as it does. The admission policies use nothing that this version lacks.
 func TestOlderServer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	c, err := lab.Start(ctx, lab.Options{Emulate: "1.35"})
+	oldest := fmt.Sprint("1.", max(34, minor-3)) // an API server emulates three minor versions
+	c, err := lab.Start(ctx, lab.Options{Emulate: oldest})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,6 +33,11 @@ func TestOlderServer(t *testing.T) {
 		}
 	}()
 	w := &world{t, ctx, "default"}
+	for _, file := range []string{"../../config/limit-pods.yaml", "../../examples/gpu-share/manifests/admission.yaml"} {
+		manifests, err := os.ReadFile(file)
+		w.check(err)
+		w.check(c.Apply(ctx, manifests))
+	}
 	w.check(c.CreateNodes(ctx, lab.Nodes("node", 1)))
 	_, err = c.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{Name: w.state()}, metav1.CreateOptions{})
 	w.check(err)
@@ -44,7 +51,7 @@ func TestOlderServer(t *testing.T) {
 	log, err := os.ReadFile(s.LogPath)
 	w.check(err)
 	for what, text := range map[string][2]string{
-		"metrics": {string(metrics), `emulation="1.35"`},
+		"metrics": {string(metrics), `emulation="` + oldest + `"`},
 		"log":     {string(log), `which emulates its version" server="`},
 	} {
 		if !strings.Contains(text[0], text[1]) {
@@ -67,6 +74,6 @@ func TestOlderServer(t *testing.T) {
 		t.Error("berth explain: want the pod's node")
 	}
 	w.until("berth status to name the version", func() bool {
-		return says("emulates Kubernetes 1.35", "status", "--state-namespace", w.state())
+		return says("emulates Kubernetes "+oldest, "status", "--state-namespace", w.state())
 	})
 }

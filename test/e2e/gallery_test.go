@@ -303,6 +303,20 @@ func (g *gallery) says(pod, want string) {
 	}
 }
 
+// nominatesWaiting is the first minor version of Kubernetes whose scheduler writes the node of a waiting pod into its status.
+const nominatesWaiting = 35
+
+// waiting counts the pods that have a node and aren't bound yet.
+func (g *gallery) waiting() int {
+	g.t.Helper()
+	if minor < nominatesWaiting {
+		return int(g.metric("scheduler_goroutines", `operation="binding"`))
+	}
+	list, err := cluster.Client.CoreV1().Pods(g.name).List(g.ctx, metav1.ListOptions{FieldSelector: "status.nominatedNodeName!="})
+	g.check(err)
+	return len(list.Items)
+}
+
 // metric is the sum of a metric's samples whose line contains all parts.
 func (g *gallery) metric(name string, parts ...string) (sum float64) {
 	g.t.Helper()

@@ -196,6 +196,9 @@ func TestGangChoosesAgain(t *testing.T) {
 
 // Each pod that waits needs a request for its nominated node. No other request waits for all of those.
 func TestWaitingPodsShareRequests(t *testing.T) {
+	if minor < nominatesWaiting {
+		t.Skip(lab.TooOld + " for nominations of waiting pods")
+	}
 	const waiting = 600
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("requests", 8, cores("100")), Config: "clientConnection: {qps: 10, burst: 50}"})
 	g.load("gang", func(spec map[string]any) { spec["config"] = map[string]any{"timeoutSeconds": 300} })
@@ -215,9 +218,7 @@ func TestWaitingPodsShareRequests(t *testing.T) {
 	g.create(g.pod("single", "1"))
 	g.bound("single")
 	g.placeInOtherNamespace(g.pod("urgent", "1", port, class("requests-urgent")))
-	nominated, err := cluster.Client.CoreV1().Pods(g.name).List(g.ctx, metav1.ListOptions{FieldSelector: "status.nominatedNodeName!="})
-	g.check(err)
-	if n := len(nominated.Items); n == 0 || n > waiting*3/4 {
+	if n := g.waiting(); n == 0 || n > waiting*3/4 {
 		t.Errorf("want other pods served while many of %d nominations aren't written yet, got %d written", waiting, n)
 	}
 }

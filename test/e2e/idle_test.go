@@ -70,7 +70,9 @@ func placements(t *testing.T, opts lab.SchedulerOptions) map[string]string {
 			n.Spec.Taints = []corev1.Taint{{Key: "dedicated", Value: "x", Effect: corev1.TaintEffectNoSchedule}}
 		}
 	}
-	opts.Args = []string{"--feature-gates=OpportunisticBatching=false"}
+	if minor >= 35 { // older versions have no batching
+		opts.Args = []string{"--feature-gates=OpportunisticBatching=false"}
+	}
 	if opts.Binary != "" {
 		opts.Kubeconfig = c.Kubeconfig
 	}

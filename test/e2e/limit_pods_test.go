@@ -181,13 +181,18 @@ func (w *world) wantAmountsLimited() {
 	}
 }
 
-// selecting tries a claim, and a template that has the same selectors in an alternative.
+// selecting tries a claim, and a template that spreads the same selectors over requests and alternatives.
 func (w *world) selecting(times int, expression string) []error {
 	selectors := slices.Repeat([]resourceapi.DeviceSelector{{CEL: &resourceapi.CELDeviceSelector{Expression: expression}}}, times)
 	name, dry := metav1.ObjectMeta{Name: "c"}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}
 	claim, template := &resourceapi.ResourceClaim{ObjectMeta: name}, &resourceapi.ResourceClaimTemplate{ObjectMeta: name}
 	claim.Spec.Devices.Requests = []resourceapi.DeviceRequest{{Name: "r", Exactly: &resourceapi.ExactDeviceRequest{DeviceClassName: "gpu", Selectors: selectors}}}
-	template.Spec.Spec.Devices.Requests = []resourceapi.DeviceRequest{{Name: "r", FirstAvailable: []resourceapi.DeviceSubRequest{{Name: "a", DeviceClassName: "gpu", Selectors: selectors}}}}
+	template.Spec.Spec.Devices.Requests = []resourceapi.DeviceRequest{
+		{Name: "q", Exactly: &resourceapi.ExactDeviceRequest{DeviceClassName: "gpu", Selectors: selectors[:times/3]}},
+		{Name: "r", FirstAvailable: []resourceapi.DeviceSubRequest{
+			{Name: "a", DeviceClassName: "gpu", Selectors: selectors[times/3 : times/2]}, {Name: "b", DeviceClassName: "gpu", Selectors: selectors[times/2:]},
+		}},
+	}
 	_, ofClaim := cluster.Client.ResourceV1().ResourceClaims(w.name).Create(w.ctx, claim, dry)
 	_, ofTemplate := cluster.Client.ResourceV1().ResourceClaimTemplates(w.name).Create(w.ctx, template, dry)
 	return []error{ofClaim, ofTemplate}

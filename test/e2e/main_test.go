@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -20,6 +21,7 @@ import (
 // What TestMain makes for all tests.
 var (
 	cluster   *lab.Cluster
+	minor     int    // of the API server's version
 	scheduler string // path of the berth-scheduler binary
 	compiled  string // the code cache of berth, and of the galleries' schedulers
 	// team-pools in two builds: the same source under other versions.
@@ -75,9 +77,16 @@ func run(m *testing.M) (int, error) {
 	return code, err
 }
 
-// prepare makes the nodes that all tests share: six pools of five nodes.
+// prepare finds the version, and makes the nodes that all tests share: six pools of five nodes.
 func prepare() error {
 	ctx := context.Background()
+	version, err := cluster.Client.Discovery().ServerVersion()
+	if err != nil {
+		return err
+	}
+	if minor, err = strconv.Atoi(strings.TrimSuffix(version.Minor, "+")); err != nil {
+		return err
+	}
 	nodes := lab.Nodes("node", 30, lab.Zones("zone-a", "zone-b", "zone-c"),
 		lab.Label("example.com/pool", "pool-a", "pool-b", "pool-c", "pool-d", "shared", "reserve"))
 	if err := cluster.CreateNodes(ctx, nodes); err != nil {

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -34,16 +33,11 @@ func revokeQueued(t *testing.T, action, config string) {
 		gang = append(gang, g.pod(fmt.Sprint("p", i), "1m", labels("gang", "g")))
 	}
 	g.check(cluster.CreatePods(g.ctx, gang))
-	nominated := func() int {
-		list, err := cluster.Client.CoreV1().Pods(g.name).List(g.ctx, metav1.ListOptions{FieldSelector: "status.nominatedNodeName!="})
-		g.check(err)
-		return len(list.Items)
-	}
-	g.until("the pods to wait", func() bool { return nominated() == pods })
+	g.until("the pods to wait", func() bool { return g.waiting() == pods })
 	g.create(g.pod("last", "1m", labels("gang", "g")))
 	g.until("the first binding", func() bool { return g.placed("gang") > 0 })
 	g.put("binder", strings.Replace(spec, "{action: "+action+"}, ", "", 1), module)
-	g.until("all pods to be bound or to give their node back", func() bool { return nominated() == 0 })
+	g.until("all pods to be bound or to give their node back", func() bool { return g.waiting() == 0 })
 	if n := g.placed("gang"); n > pods*9/10 {
 		t.Errorf("want the waiting requests dropped, got %d of %d pods bound", n, pods)
 	}

@@ -62,8 +62,11 @@ func (w *world) apply(manifests string) {
 	w.t.Helper()
 	var last error
 	err := wait.PollUntilContextTimeout(w.ctx, 100*time.Millisecond, patience, true, func(ctx context.Context) (bool, error) {
-		last = cluster.Apply(ctx, []byte(manifests))
-		return last == nil, nil
+		err := cluster.Apply(ctx, []byte(manifests))
+		if last == nil || ctx.Err() == nil { // the end of the time would hide the reason
+			last = err
+		}
+		return err == nil, nil
 	})
 	if err != nil {
 		w.t.Fatal(last)
