@@ -133,7 +133,7 @@ func count(all int, failed []string) string {
 	return text
 }
 
-var rows = regexp.MustCompile(`(?m)^\| (1\.\d+)(\.\d+) \|.*$`)
+var rows = regexp.MustCompile(`(?m)^\| (1\.\d+)(\.\d+(?:-rc\.\d+)?) \|.*$`)
 
 // versionsOf are those of the page's table.
 func versionsOf(page string) (versions []string) {

@@ -45,7 +45,7 @@ func TestResults(t *testing.T) {
 		t.Error("want an error for what fails")
 	}
 	const head, end = "| version | tests |\n|---|---|\n", "\n\nMore.\n"
-	for _, before := range []string{"| 1.35.12 | old |\n| 1.36.8 | stays |", "| 1.36.8 | stays |"} {
+	for _, before := range []string{"| 1.35.12 | old |\n| 1.36.8 | stays |", "| 1.35.0-rc.1 | old |\n| 1.36.8 | stays |", "| 1.36.8 | stays |"} {
 		if diff := cmp.Diff(head+row+"\n| 1.36.8 | stays |"+end, s.into(head+before+end)); diff != "" {
 			t.Errorf("page (-want +got)\n%s", diff)
 		}
