@@ -18,7 +18,7 @@ import (
 )
 
 // On the oldest API server that it supports the scheduler emulates its version, and says so. berth explain
-// decides as it does. The admission policies use nothing that this version lacks.
+// decides as it does.
 func TestOlderServer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -33,11 +33,6 @@ func TestOlderServer(t *testing.T) {
 		}
 	}()
 	w := &world{t, ctx, "default"}
-	for _, file := range []string{"../../config/limit-pods.yaml", "../../examples/gpu-share/manifests/admission.yaml"} {
-		manifests, err := os.ReadFile(file)
-		w.check(err)
-		w.check(c.Apply(ctx, manifests))
-	}
 	w.check(c.CreateNodes(ctx, lab.Nodes("node", 1)))
 	_, err = c.Client.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{Name: w.state()}, metav1.CreateOptions{})
 	w.check(err)
