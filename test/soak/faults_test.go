@@ -202,7 +202,7 @@ func TestFaults(t *testing.T) {
 	}
 	t.Logf("%d pods in all; faults injected: %v", s.history.size(), s.faults)
 	for _, sc := range s.schedulers {
-		if panics, _ := readLog(sc.log); len(panics) > 0 {
+		if panics := readLog(sc.log, &Result{}); len(panics) > 0 {
 			t.Errorf("%s: %q", sc.name, panics)
 		}
 	}

@@ -81,6 +81,9 @@ func troubleYAML(failurePolicy, trouble, at string) string {
 		failurePolicy, kindLabel, kindTrouble, trouble, at)
 }
 
+// leakYAML is a policy for all pods that never reaches its own limit on memory: that of all policies comes first.
+const leakYAML = policyHead + "spec:\n  permissions: [{action: patch}]\n  failurePolicy: Ignore\n  limits: {memory: 512Mi}\n  config: {trouble: leak, at: pre_filter}\n"
+
 const gangYAML = policyHead + "spec:\n  match: {podSelector: {matchLabels: {" + kindLabel + ": " + kindGang + "}}}\n" +
 	"  permissions: [{action: evict}]\n  config: {timeoutSeconds: 5, pauseSeconds: 1}\n"
 

@@ -22,8 +22,11 @@ type Result struct {
 	LeakedInstances int `json:"leakedInstances"` // versions that hold an instance beside the policies in force
 	Late            int `json:"late"`            // pods of others that waited for more than two minutes for a node
 	Quarantines     int `json:"quarantines"`     // of policies that do nothing wrong
+	SmallRestarted  int `json:"smallRestarted"`  // restarts of small policies for the memory of all
 	Swaps           int `json:"swaps"`           // versions that decided about a pod
 	Faults          int `json:"faults"`          // injected, of all kinds
+
+	LargeRestarted int `json:"largeRestarted"` // restarts of the other policies for the memory of all
 
 	// Seconds that pods of others waited for a node.
 	WaitMedian float64 `json:"waitMedian"`
@@ -91,7 +94,7 @@ func (r *Result) verdict() error {
 	}{
 		{"pods lost", r.PodsLost}, {"pods bound twice", r.DoubleBinds}, {"crashes", r.Crashes},
 		{"pods with mixed versions", r.MixedVersions}, {"leaked instances", r.LeakedInstances},
-		{"quarantines of policies that do nothing wrong", r.Quarantines},
+		{"quarantines of policies that do nothing wrong", r.Quarantines}, {"restarts of small policies for memory", r.SmallRestarted},
 	} {
 		if c.n > 0 {
 			errs = append(errs, fmt.Errorf("%d %s", c.n, c.what))
@@ -105,8 +108,8 @@ func (r *Result) verdict() error {
 			errs = append(errs, fmt.Errorf("pods with %s: want some accepted, got none of %d: %s", kind, n.Tried, n.Error))
 		}
 	}
-	if r.Bound == 0 || r.Swaps < 2 && !r.TenantsOnly || r.Faults == 0 {
-		errs = append(errs, errors.New("next to nothing happened: want pods bound, versions replaced and faults"))
+	if r.Bound == 0 || (r.Swaps < 2 || r.LargeRestarted == 0) && !r.TenantsOnly || r.Faults == 0 {
+		errs = append(errs, errors.New("next to nothing happened: want pods bound, versions replaced, restarts for memory and faults"))
 	}
 	return errors.Join(errs...)
 }
@@ -115,6 +118,7 @@ func (r *Result) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "pods %d (bound %d), lost %d, bound twice %d, with mixed versions %d\n", r.Pods, r.Bound, r.PodsLost, r.DoubleBinds, r.MixedVersions)
 	fmt.Fprintf(&b, "crashes %d, leaked instances %d\n", r.Crashes, r.LeakedInstances)
+	fmt.Fprintf(&b, "restarts for the memory of all policies: %d of large policies, %d of small ones\n", r.LargeRestarted, r.SmallRestarted)
 	fmt.Fprintf(&b, "waits for a node: median %.1f s, 99 of 100 %.1f s, longest %.1f s, too long %d; quarantines of honest policies %d\n",
 		r.WaitMedian, r.Wait99, r.WaitMost, r.Late, r.Quarantines)
 	fmt.Fprintf(&b, "versions that decided %d, faults injected %d %v, schedulers started again %d, in %v, seed %d\n",

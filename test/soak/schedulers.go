@@ -64,7 +64,10 @@ func (s *soak) config() string {
 // By default a scheduler writes down which node it is about to bind a pod to. After its
 // end, or a failure, the next attempt takes that node if it is still allowed, and asks
 // nobody for scores: then a node tells nothing of the version that decided.
-var schedulerArgs = []string{"--feature-gates=NominatedNodeNameForExpectation=false"}
+var schedulerArgs = []string{"--feature-gates=NominatedNodeNameForExpectation=false", memoryFlag + "=256Mi"}
+
+// memoryFlag is also in the line that logs a restart for memory.
+const memoryFlag = "--berth-policy-memory"
 
 // keep runs a replica until ctx ends. The first start is told through ready.
 func (s *soak) keep(ctx context.Context, sc *scheduler, ready chan<- error) {
@@ -125,15 +128,22 @@ func tailOf(file string, n int64) []byte {
 }
 
 // readLog finds the lines of a log by which Go says that a process broke, and
-// counts the faults of guests that it tells of.
-func readLog(file string) (panics []string, faults int) {
+// counts the faults and restarts of guests that it tells of.
+func readLog(file string, r *Result) (panics []string) {
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return []string{err.Error()}, 0
+		return []string{err.Error()}
 	}
 	for line := range strings.Lines(string(data)) {
-		if strings.Contains(line, `"Policy fault"`) {
-			faults++
+		switch {
+		case strings.Contains(line, `"Policy fault"`):
+			r.Trapped++
+		case !strings.Contains(line, `"Policy says"`) || !strings.Contains(line, memoryFlag):
+		case strings.Contains(line, ` policy="stamper"`) || strings.Contains(line, ` policy="gang"`):
+			r.SmallRestarted++
+			r.problem("%s", strings.TrimSpace(line))
+		default:
+			r.LargeRestarted++
 		}
 		for _, mark := range []string{"panic: ", "fatal error: ", "WARNING: DATA RACE", "Observed a panic"} {
 			if strings.HasPrefix(line, mark) || mark == "Observed a panic" && strings.Contains(line, mark) {
@@ -141,7 +151,7 @@ func readLog(file string) (panics []string, faults int) {
 			}
 		}
 	}
-	return panics, faults
+	return panics
 }
 
 // kill ends a replica as a crash does, and says whether it was there.

@@ -73,6 +73,11 @@ func run(ctx context.Context, opts options) (*Result, error) {
 	}
 	defer s.close()
 	began := time.Now()
+	if !s.TenantsOnly {
+		if err := s.put(s.ctx, "leak", leakYAML, s.modules.stamper[0]); err != nil {
+			return nil, err
+		}
+	}
 	s.putEachLarge(s.ctx)
 	s.disturb(s.ctx)
 	if err := s.settle(s.ctx); err != nil {
@@ -250,6 +255,9 @@ func (s *soak) settle(ctx context.Context) error {
 func (s *soak) count(ctx context.Context) {
 	dice := rand.New(rand.NewPCG(s.Seed, 99))
 	policies := 4
+	if !s.TenantsOnly {
+		policies++ // the one that leaks
+	}
 	end := time.Now().Add(settleInstances)
 	for _, sc := range s.schedulers {
 		var p process
@@ -282,9 +290,7 @@ func (s *soak) count(ctx context.Context) {
 	}
 	for _, sc := range s.schedulers {
 		sc.binds.count(&s.result)
-		panics, faults := readLog(sc.log)
-		s.result.Trapped += faults
-		for _, line := range panics {
+		for _, line := range readLog(sc.log, &s.result) {
 			s.result.Crashes++
 			s.result.problem("%s: %s", sc.name, line)
 		}

@@ -87,10 +87,18 @@ func TestCount(t *testing.T) {
 	if len(r.Problems) != 5 {
 		t.Errorf("want each problem told, got %q", r.Problems)
 	}
-	for what, r := range map[string]Result{
-		"nothing happened": {}, "a pod lost": {Bound: 9, Swaps: 9, Faults: 9, PodsLost: 1}, "a crash": {Bound: 9, Swaps: 9, Faults: 9, Crashes: 1},
+	for what, spoil := range map[string]func(*Result){
+		"nothing happened":         func(r *Result) { *r = Result{} },
+		"a pod lost":               func(r *Result) { r.PodsLost++ },
+		"a crash":                  func(r *Result) { r.Crashes++ },
+		"a small policy restarted": func(r *Result) { r.SmallRestarted++ },
+		"a leak went unnoticed":    func(r *Result) { r.LargeRestarted = 0 },
 	} {
-		if r.verdict() == nil {
+		r := Result{Bound: 9, Swaps: 9, Faults: 9, LargeRestarted: 9}
+		if err := r.verdict(); err != nil {
+			t.Fatal(err)
+		}
+		if spoil(&r); r.verdict() == nil {
 			t.Errorf("%s: want an error", what)
 		}
 	}

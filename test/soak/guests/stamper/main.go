@@ -39,7 +39,7 @@ func (s *stamper) Config() berth.Properties {
 		berth.Property("tag", &s.tag, berth.Int()).Doc("what the version calls itself"),
 		berth.Property("pools", &s.pools, berth.Int()).Default(1).Doc("number of pools: only nodes of pool tag mod pools are allowed"),
 		berth.Property("shards", &s.shards, berth.Int()).Default(1).Doc("number of shards: nodes of shard tag mod shards are preferred"),
-		berth.Property("trouble", &s.trouble, berth.String()).Doc("the trouble that is made in place of decisions and stamps: none, panic, loop, deep, memory or error"),
+		berth.Property("trouble", &s.trouble, berth.String()).Doc("the trouble that is made in place of decisions and stamps: none, panic, loop, deep, memory, leak or error"),
 		berth.Property("at", &s.at, berth.String()).Doc("the point where it is made"),
 	}
 }
@@ -100,6 +100,8 @@ func (s *stamper) makeTrouble() *berth.Status {
 		for {
 			hold = append(hold, make([]byte, 1<<20))
 		}
+	case "leak":
+		hold = append(hold, make([]byte, 8<<20))
 	case "error":
 		return failed
 	}
