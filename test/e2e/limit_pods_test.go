@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 )
 
 const (
@@ -122,6 +124,7 @@ func TestLimitPods(t *testing.T) {
 	w.wantServicesLimited()
 	w.wantAmountsLimited()
 	w.wantSelectorsLimited()
+	w.wantClaimsProtected()
 	w.wantVolumesLimited()
 	named := w.pod("new", "a")
 	named.Spec.NodeName = "any"
@@ -229,6 +232,55 @@ func (w *world) wantSelectorsLimited() {
 		for _, err := range w.selecting(c.times, c.expression) {
 			if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 				w.t.Errorf("%.50q: want the error %q, got %v", c.expression, c.want, err)
+			}
+		}
+	}
+}
+
+// wantClaimsProtected has a tenant with the rights of the role edit change claims. The administrator stands for the scheduler.
+func (w *world) wantClaimsProtected() {
+	w.apply(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: tenant, namespace: ` + w.name + `},
+  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:aggregate-to-edit"}, subjects: [{kind: User, name: tenant}]}`)
+	config := rest.CopyConfig(cluster.Config)
+	config.Impersonate.UserName = "tenant"
+	tenant, err := kubernetes.NewForConfig(config)
+	w.check(err)
+	claims := cluster.Client.ResourceV1().ResourceClaims(w.name)
+	for name, users := range map[string][]types.UID{"free": nil, "own": {"owner"}, "extended": {"owner"}, "lent": {"owner", "other"}} {
+		c := &resourceapi.ResourceClaim{Name: name, Finalizers: []string{resourceapi.Finalizer}}
+		c.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: "owner", UID: "owner", Controller: new(true)}, {APIVersion: "v1", Kind: "Pod", Name: "other", UID: "other"}}
+		if name == "extended" {
+			c.Annotations = map[string]string{resourceapi.ExtendedResourceClaimAnnotation: "true"}
+		}
+		c, err := claims.Create(w.ctx, c, metav1.CreateOptions{})
+		w.check(err)
+		for _, uid := range users {
+			c.Status.Allocation = &resourceapi.AllocationResult{}
+			c.Status.ReservedFor = append(c.Status.ReservedFor, resourceapi.ResourceClaimConsumerReference{Resource: "pods", Name: string(uid), UID: uid})
+		}
+		_, err = claims.UpdateStatus(w.ctx, c, metav1.UpdateOptions{})
+		w.check(err)
+	}
+	patch := func(client kubernetes.Interface, claim, metadata string) error {
+		_, err := client.ResourceV1().ResourceClaims(w.name).Patch(w.ctx, claim, types.MergePatchType, []byte(`{"metadata":{`+metadata+`}}`), metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}})
+		return err
+	}
+	const unprotect, disown, keep, leave = `"finalizers":null`, `"ownerReferences":null`, "to keep the finalizer", "leave these to the scheduler"
+	w.until("the policy for updates of claims", func() bool { return strings.Contains(fmt.Sprint(patch(tenant, "own", unprotect)), keep) })
+	for _, c := range []struct{ claim, change, tenant, scheduler string }{
+		{"free", unprotect, "", ""},
+		{"own", unprotect, keep, ""},
+		{"lent", unprotect, keep, keep},
+		{"lent", `"labels":{"a":""}`, "", ""},
+		{"extended", `"labels":{"a":""}`, "", ""},
+		{"own", disown, "", ""},
+		{"extended", disown, leave, ""},
+		{"extended", `"annotations":null`, leave, ""},
+		{"own", `"annotations":{"` + resourceapi.ExtendedResourceClaimAnnotation + `":"true"}`, leave, ""},
+	} {
+		for client, want := range map[kubernetes.Interface]string{tenant: c.tenant, cluster.Client: c.scheduler} {
+			if err := patch(client, c.claim, c.change); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+				w.t.Errorf("claim %s, %s: want the error %q, got %v", c.claim, c.change, want, err)
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func TestBuiltInRoles(t *testing.T) {
 		role, err := cluster.Client.RbacV1().ClusterRoles().Get(w.ctx, name, metav1.GetOptions{})
 		w.check(err)
 		for _, rule := range role.Rules {
-			for _, resource := range []string{"*", "csistoragecapacities", "bindings", "pods/status", "pods/binding", "pods/resize", "services/status"} {
+			for _, resource := range []string{"*", "csistoragecapacities", "bindings", "pods/status", "pods/binding", "pods/resize", "services/status", "resourceclaims/status"} {
 				if slices.Contains(rule.Resources, resource) && !sets.New("get", "list", "watch").HasAll(rule.Verbs...) {
 					t.Errorf("%s: want %s only read, got %v", name, resource, rule.Verbs)
 				}

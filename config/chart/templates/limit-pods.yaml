@@ -151,6 +151,41 @@ spec:
     messageExpression: >-
       "want device selectors that call only " + variables.functions.join(", ") + ", got " + variables.otherCall + "; simplify them, or ask an administrator for a DeviceClass"
 ---
+# Without its finalizer, a claim can be deleted while its pods run. The scheduler then gives their devices to others.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "berth.name" . }}-limit-claim-updates
+  labels:
+    {{- include "berth.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [resource.k8s.io]
+      apiVersions: [v1]
+      operations: [UPDATE]
+      resources: [resourceclaims]
+  variables:
+  - name: versions
+    expression: "[dyn(oldObject), dyn(object)]"
+  - name: finalized
+    expression: variables.versions.map(c, "resource.kubernetes.io/delete-protection" in c.metadata.?finalizers.orValue([]))
+  - name: extended
+    expression: variables.versions.map(c, c.metadata.?annotations[?"resource.kubernetes.io/extended-resource-claim"].orValue(""))
+  - name: owners
+    expression: variables.versions.map(c, c.metadata.?ownerReferences.orValue([]).filter(o, o.?controller.orValue(false)).map(o, o.uid))
+  - name: allocates
+    expression: authorizer.requestResource.subresource("status").check("update").allowed()
+  validations:
+  # A scheduler deletes the claim that it has made for a pod's extended resources, even if another pod has begun to use it.
+  - expression: >-
+      variables.finalized != [true, false] || !has(oldObject.status.allocation) ||
+      oldObject.status.?reservedFor.orValue([]).all(user, user.uid in variables.owners[0]) && variables.allocates
+    message: want an allocated claim to keep the finalizer resource.kubernetes.io/delete-protection, got it removed; delete the pods that use the claim
+  - expression: variables.extended == ["", ""] || variables.extended[0] == variables.extended[1] && variables.owners[0] == variables.owners[1] || variables.allocates
+    message: want the annotation resource.kubernetes.io/extended-resource-claim and the owner of such a claim unchanged, got a change; leave these to the scheduler
+---
 # An external IP can be the address of the scheduler's pod. The kubelet's probes and Prometheus then reach the Service instead.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -169,7 +204,7 @@ spec:
   validations:
   - expression: size(object.spec.?externalIPs.orValue([])) == 0 || oldObject != null && object.spec == oldObject.spec
     message: want a Service without spec.externalIPs, got one with them; use the type LoadBalancer or NodePort
-{{- range list "pods" "claims" "services" }}
+{{- range list "pods" "claims" "claim-updates" "services" }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
