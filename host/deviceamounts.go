@@ -9,7 +9,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
@@ -17,20 +16,26 @@ import (
 )
 
 // maxDeviceRequests is how many requests, alternatives, capacities and pieces of selectors the unallocated claims of one pod may have together.
-// A claim counts each time that the pod names it. Before the plugin looks at its timeout, it lists the devices for each.
+// Before the plugin looks at its timeout, it lists the devices for each.
 const (
 	maxDeviceRequests = 512
 	selectorPiece     = 64 // bytes
 )
 
 // checkUnallocated fails for more, and for a claim that requests a huge capacity. It takes hours to compare
-// 1e999999999 with another quantity, and no timeout interrupts that.
+// 1e999999999 with another quantity, and no timeout interrupts that. It also fails for a claim that is listed twice: the
+// plugin would choose two sets of devices and reserve only the first. PreBind then fails, or writes devices that others have.
 func checkUnallocated(claims []*resourceapi.ResourceClaim) error {
-	n, seen := 0, sets.New[*resourceapi.ResourceClaim]()
-	var repeated []*resourceapi.ResourceClaim
+	n, listed := 0, map[string]int{}
+	for _, claim := range claims {
+		listed[claim.Name]++
+	}
 	for _, claim := range claims {
 		if claim.Status.Allocation != nil {
 			continue
+		}
+		if times := listed[claim.Name]; times > 1 {
+			return fmt.Errorf("claim %s: want it listed once in spec.resourceClaims, got it %d times; let the containers share one entry", claim.Name, times)
 		}
 		if n += max(countRequests(claim), 1); n > maxDeviceRequests {
 			return fmt.Errorf("unallocated claims: want at most %d requests, alternatives, capacities and %d-byte pieces of selectors, got at least %d; simplify the claims", maxDeviceRequests, selectorPiece, n)
@@ -38,13 +43,6 @@ func checkUnallocated(claims []*resourceapi.ResourceClaim) error {
 		if unprintable.In(claim.Spec.Devices.Requests) {
 			return wildClaim(claim.Name)
 		}
-		if seen.Has(claim) {
-			repeated = append(repeated, claim)
-		}
-		seen.Insert(claim)
-	}
-	if bytes := addSizes(0, repeated); bytes > maxClaimBytes { // Reserve copies each
-		return fmt.Errorf("unallocated claims: want at most %d bytes of repeated claims, got at least %d; list each claim once", maxClaimBytes, bytes)
 	}
 	return nil
 }

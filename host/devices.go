@@ -4,19 +4,13 @@ package host
 
 import (
 	"context"
-	"errors"
 	"reflect"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/types"
-	utilcache "k8s.io/apimachinery/pkg/util/cache"
-	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/client-go/tools/cache"
-	"k8s.io/dynamic-resource-allocation/structured"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
@@ -30,7 +24,7 @@ import (
 type devices struct {
 	*dynamicresources.DynamicResources
 	cycles  *run.Cycles
-	claims  ownClaims
+	claims  *ownClaims
 	timeout time.Duration // for all nodes; 0 is none
 
 	selectors *claimSelectors
@@ -45,16 +39,12 @@ func correctDevices(plugin *dynamicresources.DynamicResources, cycles *run.Cycle
 	}
 	*selectors = selectorsOf(plugin, m.DeviceClasses()) // that of the last profile serves all
 	timeout := valueOf[time.Duration](fieldOf(reflect.ValueOf(plugin), "filterTimeout"))
-	p := &devices{plugin, cycles, ownClaims{ResourceClaimTracker: m.ResourceClaims(), deleted: utilcache.NewExpiring()}, timeout * time.Duration(slower), selectors, m}
+	p := &devices{plugin, cycles, newOwnClaims(m.ResourceClaims(), cycles.HasPolicies), timeout * time.Duration(slower), selectors, m}
 	// Not the informer, which can be ahead of this cache. The cache would free the claim's devices again, after another claim has got them.
 	if assumed := valueOf[*assumecache.AssumeCache](fieldOf(reflect.ValueOf(m.ResourceClaims()), "cache")); assumed != nil {
-		assumed.AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: func(claim any) {
-			if cycles.HasPolicies() {
-				p.claims.noteDeleted(claim)
-			}
-		}})
+		p.claims.watch(assumed)
 	}
-	field.Set(reflect.ValueOf(withOwnClaims{m, &p.claims}))
+	field.Set(reflect.ValueOf(withOwnClaims{m, p.claims}))
 	return p
 }
 
@@ -93,71 +83,6 @@ func (p *devices) PreBind(ctx context.Context, state fwk.CycleState, pod *v1.Pod
 		defer p.freeReplaced(state, claimUIDs(state))
 	}
 	return p.DynamicResources.PreBind(ctx, state, pod, node)
-}
-
-// ownClaims is the plugin's view of claims. For a pod with an extended resource, it lists all claims in search of one
-// that it made in an earlier attempt, and goes by metadata that any user can write. A forged claim would keep the
-// pod of another namespace pending, or be copied for each node.
-type ownClaims struct {
-	fwk.ResourceClaimTracker
-	pod     atomic.Pointer[v1.Pod] // in PreFilter
-	deleted *utilcache.Expiring    // UIDs
-}
-
-type withOwnClaims struct {
-	fwk.SharedDRAManager
-	claims *ownClaims
-}
-
-func (m withOwnClaims) ResourceClaims() fwk.ResourceClaimTracker { return m.claims }
-
-// List leaves out other namespaces, and claims without requests, which the plugin would take for its template.
-// Any other forged claim is just deleted.
-func (o *ownClaims) List() ([]*resourceapi.ResourceClaim, error) {
-	all, err := o.ResourceClaimTracker.List()
-	pod := o.pod.Load()
-	if pod == nil {
-		return all, err
-	}
-	return slices.DeleteFunc(all, func(c *resourceapi.ResourceClaim) bool {
-		return c.Namespace != pod.Namespace || len(c.Spec.Devices.Requests) == 0
-	}), err
-}
-
-// GatherAllocatedState has at most one share of a device. The allocator goes through all shares for each partition of each
-// node, only to learn whether a device has any. It looks at the consumed capacities, too.
-func (o *ownClaims) GatherAllocatedState() (*structured.AllocatedState, error) {
-	s, err := o.ResourceClaimTracker.GatherAllocatedState()
-	if err != nil || o.pod.Load() == nil {
-		return s, err
-	}
-	shares, seen := sets.New[structured.SharedDeviceID](), sets.New[structured.DeviceID]()
-	for share := range s.AllocatedSharedDeviceIDs {
-		device := share.GetDeviceID()
-		if _, consumed := s.AggregatedCapacity[device]; !consumed && !seen.Has(device) {
-			shares.Insert(share)
-			seen.Insert(device)
-		}
-	}
-	s.AllocatedSharedDeviceIDs = shares
-	return s, nil
-}
-
-// claimWait is how long PreBind waits to see the claim that it has made for an extended resource.
-const claimWait = dynamicresources.AssumeExtendedResourceTimeoutDefaultSeconds * time.Second
-
-func (o *ownClaims) noteDeleted(object any) {
-	if claim, ok := lastKnown(object).(*resourceapi.ResourceClaim); ok {
-		o.deleted.Set(claim.UID, nil, claimWait)
-	}
-}
-
-// AssumeClaimAfterAPICall ends that wait if the claim was deleted. Its devices would stay taken, and no quota would count them.
-func (o *ownClaims) AssumeClaimAfterAPICall(claim *resourceapi.ResourceClaim) error {
-	if _, deleted := o.deleted.Get(claim.UID); deleted {
-		return errors.New("the claim was deleted")
-	}
-	return o.ResourceClaimTracker.AssumeClaimAfterAPICall(claim)
 }
 
 // claimsIn are the plugin's versions of a pod's claims. The one for extended resources is the last.

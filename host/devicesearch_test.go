@@ -5,15 +5,9 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"testing"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/dynamic-resource-allocation/structured"
-	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/dynamicresources"
 
@@ -64,37 +58,4 @@ func TestSlowSearchMakesNoVictims(t *testing.T) {
 			}
 		}
 	})
-}
-
-// sharing is a tracker with a fixed state.
-type sharing struct {
-	fwk.ResourceClaimTracker
-	state structured.AllocatedState
-}
-
-func (s sharing) GatherAllocatedState() (*structured.AllocatedState, error) { return &s.state, nil }
-
-// The allocator gets few shares, and still knows which devices are in use.
-func TestSharesOfDevices(t *testing.T) {
-	device := func(name string) structured.DeviceID { return structured.MakeDeviceID("driver", "pool", name) }
-	all := structured.AllocatedState{
-		AllocatedSharedDeviceIDs: sets.New[structured.SharedDeviceID](),
-		AggregatedCapacity:       structured.ConsumedCapacityCollection{device("with capacity"): nil},
-	}
-	for i := range 100 {
-		for _, name := range []string{"with capacity", "without"} {
-			all.AllocatedSharedDeviceIDs.Insert(structured.MakeSharedDeviceID(device(name), new(types.UID(fmt.Sprint(i)))))
-		}
-	}
-	claims := ownClaims{ResourceClaimTracker: sharing{state: all}}
-	claims.pod.Store(&v1.Pod{})
-	few, err := claims.GatherAllocatedState()
-	if err != nil || len(few.AllocatedSharedDeviceIDs) != 1 {
-		t.Fatalf("want one share, got %v, %v", few, err)
-	}
-	for name, want := range map[string]bool{"with capacity": true, "without": true, "free": false} {
-		if got := structured.IsDeviceAllocated(device(name), few); got != want {
-			t.Errorf("%s: want it in use: %t, got %t", name, want, got)
-		}
-	}
 }

@@ -50,7 +50,7 @@
 //     flush.go returns many pods whose wait is over in batches, and replay.go bounds the look at the events during a failed attempt.
 //     standin.go keeps the queue from going through a pending pod's long lists under that lock, and churn.go through a large group for each member.
 //     nominated.go lets attempts share the nominated pods, which the queue would copy for each. localstorage.go indexes volumes by node.
-//     claims.go keeps pods from holding devices that they can't use, and allocations.go from taking those of others.
+//     claims.go keeps pods from holding devices that they can't use, and allocations.go and ownclaims.go from taking those of others.
 //     searchdata.go frees what other plugins keep for a pod that waits, and largeclaims.go bounds the rest.
 //     claimwrites.go has pods take turns at a shared claim. corrections.go lists the parts of kube-scheduler whose errors Berth corrects.
 //     Package deviceselector runs the selectors of claims in another process.

@@ -106,19 +106,33 @@ func claiming(claim string) *st.PodWrapper {
 	return pod(claim, "1").PodResourceClaims(v1.PodResourceClaim{ResourceClaimName: &claim})
 }
 
-func repeating(claim string, times int) *st.PodWrapper {
-	return claiming(claim).PodResourceClaims(slices.Repeat(claiming(claim).Spec.ResourceClaims, times-1)...)
+// withCopies has a pod that lists so many copies of a claim, and a cluster with these copies.
+func withCopies(t *testing.T, configuration string, claim *resourceapi.ResourceClaim, n int, objects ...runtime.Object) (*Simulator, *st.PodWrapper) {
+	p := pod(fmt.Sprint(claim.Name, " ", n), "1")
+	for i := range n {
+		c := claim.DeepCopy()
+		c.Name = fmt.Sprint("copy-", i)
+		objects = append(slices.Clip(objects), c)
+		p.PodResourceClaims(v1.PodResourceClaim{ResourceClaimName: &c.Name})
+	}
+	return of(t, configuration, objects...), p
 }
 
 // correctedRepeats has claims without requests.
 func correctedRepeats(t *testing.T, corrected string) {
-	empty, large := st.MakeResourceClaim().Namespace("default").Name("empty").Obj(), st.MakeResourceClaim().Namespace("default").Name("large").Obj()
-	large.Annotations = map[string]string{"a": strings.Repeat("x", 200<<10)}
-	s := of(t, corrected, node("a", "4").Obj(), empty, large)
-	wantDecision(t, s, repeating("empty", 512), fits)
-	wantDecision(t, s, repeating("empty", 513), "at most 512 requests")
-	wantDecision(t, s, repeating("large", 3), fits)
-	wantDecision(t, s, repeating("large", 4), "list each claim once")
+	empty := st.MakeResourceClaim().Namespace("default").Name("empty").Obj()
+	for n, want := range map[int]string{512: fits, 513: "at most 512 requests"} {
+		s, p := withCopies(t, corrected, empty, n, node("a", "4").Obj())
+		wantDecision(t, s, p, want)
+	}
+	twice := func(claim string) *st.PodWrapper {
+		return claiming(claim).PodResourceClaims(claiming(claim).Spec.ResourceClaims...)
+	}
+	objects := []runtime.Object{node("a", "4").Obj(), empty, st.MakeResourceClaim().Namespace("default").Name("allocated").Allocation(&resourceapi.AllocationResult{}).Obj()}
+	wantDecision(t, of(t, stock, objects...), twice("empty"), fits)
+	s := of(t, corrected, objects...)
+	wantDecision(t, s, twice("empty"), "claim empty: want it listed once")
+	wantDecision(t, s, twice("allocated"), fits)
 }
 
 func correctedExtended(t *testing.T, corrected string) {
@@ -214,6 +228,7 @@ func correctedDevices(t *testing.T, corrected string) {
 		"other device":     {selecting(`device.driver == "other.io"`), none, none},
 	}
 	objects := []runtime.Object{node("a", "4").Obj(), st.MakeResourceSlice("a", "example.com").Device("d").Obj(), &resourceapi.DeviceClass{Name: "gpu"}}
+	claims := map[string]*resourceapi.ResourceClaim{}
 	for name, c := range cases {
 		c.Name, c.DeviceClassName, c.AllocationMode = "first", "gpu", resourceapi.DeviceAllocationModeAll
 		exact, first := st.MakeResourceClaim().Namespace("default").Name(name).Request("gpu").Obj(), st.MakeResourceClaim().Namespace("default").Name(name+" first").Obj()
@@ -222,7 +237,7 @@ func correctedDevices(t *testing.T, corrected string) {
 		first.Spec.Devices.Requests = []resourceapi.DeviceRequest{{Name: "r", FirstAvailable: []request{c.request}}}
 		allocated := exact.DeepCopy()
 		allocated.Name, allocated.Status.Allocation = name+" allocated", &resourceapi.AllocationResult{}
-		objects = append(objects, exact, first, allocated)
+		objects, claims[exact.Name], claims[first.Name] = append(objects, exact, first, allocated), exact, first
 	}
 	plain, s := of(t, stock, objects...), of(t, corrected, objects...)
 	for name, c := range cases {
@@ -233,9 +248,11 @@ func correctedDevices(t *testing.T, corrected string) {
 		wantDecision(t, s, claiming(name+" first"), c.want)
 		wantDecision(t, s, claiming(name+" allocated"), fits)
 	}
-	for claim, most := range map[string]int{"capacity": 256, "capacity first": 256, "quantity": 170, "quantity first": 170} {
-		wantDecision(t, s, repeating(claim, most+1), "at most 512 requests")
-		wantDecision(t, s, repeating(claim, most), none)
+	for name, most := range map[string]int{"capacity": 256, "capacity first": 256, "quantity": 170, "quantity first": 170} {
+		for n, want := range map[int]string{most: none, most + 1: "at most 512 requests"} {
+			s, p := withCopies(t, corrected, claims[name], n, objects...)
+			wantDecision(t, s, p, want)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ func testDevices(t *testing.T, e Engine) {
 	t.Run("the claim for an extended resource is deleted in PreBind", func(t *testing.T) { deletedExtendedClaim(t, e, false) })
 	t.Run("the cache of claims is late with that deletion", func(t *testing.T) { deletedExtendedClaim(t, e, true) })
 	t.Run("another pod needs the device of a claim that is deleted in PreBind", func(t *testing.T) { freedInPreBind(t, e) })
+	t.Run("PreBind fails after it has written a claim", func(t *testing.T) { halfWritten(t, e) })
 }
 
 func (w *World) tracker() fwk.ResourceClaimTracker {
@@ -48,12 +50,14 @@ func (w *World) taken() int {
 // extendedClaims has a claim that looks as if the scheduler had made it for a pod. Only a real one is deleted.
 func extendedClaims(t *testing.T, e Engine) {
 	for name, c := range map[string]struct {
-		namespace         string
+		namespace, user   string
 		requests, deleted bool
 	}{
-		"of an earlier attempt": {"default", true, true},
-		"of another namespace":  {"evil", true, false},
-		"without requests":      {"default", false, false},
+		"of an earlier attempt": {"default", "", true, true},
+		"reserved for the pod":  {"default", "p", true, true},
+		"used by another pod":   {"default", "running", true, false},
+		"of another namespace":  {"evil", "", true, false},
+		"without requests":      {"default", "", false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := pod("p").Req(map[v1.ResourceName]string{"deviceclass.resource.kubernetes.io/gpu": "1"}).Obj()
@@ -64,6 +68,12 @@ func extendedClaims(t *testing.T, e Engine) {
 				claim.Spec = st.MakeResourceClaim().Request("gpu").Spec
 			}
 			claim.Status.Allocation = &resourceapi.AllocationResult{}
+			if c.user != "" {
+				claim.Status.ReservedFor = []resourceapi.ResourceClaimConsumerReference{{Resource: "pods", Name: c.user, UID: "other"}}
+			}
+			if c.user == p.Name {
+				claim.Status.ReservedFor[0].UID = p.UID
+			}
 			w := withDevices(t, e, Setting{Objects: []runtime.Object{claim}}, "unused")
 			w.Load(binding(t, "default", "{permit: wait}", ""))
 			w.Waiting(p)
@@ -184,5 +194,29 @@ func replacedClaim(t *testing.T, e Engine) {
 	}
 	if users := w.claim(claim.Name).Status.ReservedFor; len(users) > 0 {
 		t.Errorf("want the new claim free, got it reserved for %v", users)
+	}
+}
+
+// halfWritten has the write of a pod's second claim fail. The informer hasn't shown the first write, as if the cache had skipped it.
+func halfWritten(t *testing.T, e Engine) {
+	w, p := withDevices(t, e, Setting{}, "written", "refused"), claiming(pod("p").Obj(), "written")
+	p.Spec.ResourceClaims = append(p.Spec.ResourceClaims, v1.PodResourceClaim{Name: "second", ResourceClaimName: new("refused")})
+	w.Load(binding(t, "other", "{}", ""))
+	var written atomic.Bool
+	w.react("update", "resourceclaims", func(a clienttesting.Action) (bool, runtime.Object, error) {
+		claim := a.(clienttesting.UpdateAction).GetObject().(*resourceapi.ResourceClaim)
+		if claim.Name == "refused" || a.GetSubresource() == "status" && written.Swap(true) {
+			return true, nil, errors.New("the write is refused")
+		}
+		claim.ResourceVersion = nextVersion()
+		return true, claim, nil
+	})
+	w.react("patch", "resourceclaims", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, &resourceapi.ResourceClaim{}, nil
+	})
+	w.Create(p)
+	w.Pending(p, "the write is refused")
+	if claim, err := w.tracker().Get("default", "written"); err != nil || claim.Status.Allocation == nil {
+		t.Errorf("want the written claim's device still taken, got %v and the error %v", claim, err)
 	}
 }
