@@ -57,8 +57,8 @@ type withOwnClaims struct {
 func (m withOwnClaims) ResourceClaims() fwk.ResourceClaimTracker { return m.claims }
 
 // List is searched for the claim that the plugin made for a pod's extended resources in an earlier attempt, by metadata that any
-// user can write. A forged claim is just deleted. So List leaves out those of other namespaces, those that other pods use,
-// and those without requests, which the plugin would take for its template and copy for each node.
+// user can write. The plugin deletes the claim that it finds. So List leaves out those of other namespaces, those that other
+// pods use, and those without requests, which the plugin would take for its template and copy for each node.
 func (o *ownClaims) List() ([]*resourceapi.ResourceClaim, error) {
 	all, err := o.ResourceClaimTracker.List()
 	pod := o.pod.Load()

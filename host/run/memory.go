@@ -137,8 +137,8 @@ func (m *Memory) largest() (*Version, int64) {
 // yieldShown is how long the status tells of a restart for memory.
 const yieldShown = time.Minute
 
-// yield ends the instances of a version, as a crash would, when its policy has so many bytes. No namespace is blamed,
-// and it doesn't count for the health.
+// yield ends the instances of a version, as a crash would. No namespace is blamed, and it doesn't count for the health.
+// has is the size of all instances of its policy.
 func (v *Version) yield(why string, has int64) {
 	v.Over(metrics.LimitMemory)
 	v.Log("", abi.LogError, why)
@@ -171,8 +171,9 @@ func (v *Version) yieldCycles(has int64) {
 	}
 }
 
-// outgrown says whether the instance is too large by itself, in the attempt that started it. It isn't if the policy's
-// other instances, which other namespaces can fill, take much more than a new one for the queue.
+// outgrown says whether the instance is too large by itself, in the attempt that started it. It isn't if the policy's other
+// instances, which other namespaces can fill, take more than a new one for the queue plus half of this one. The half
+// allows for what the same pod adds to the queue's instance, or the pod would be tried without end.
 func (s *session) outgrown(has int64) bool {
 	own := s.inst.Bytes()
 	return s.age == 0 && uint64(has) <= own+own/2+s.inst.StartBytes()

@@ -146,7 +146,7 @@ func TestYield(t *testing.T) {
 	}
 }
 
-// The metric shows what the limit counts for a policy, also while a replaced version ends.
+// The metric adds up all instances of a policy, also while a replaced version ends.
 func TestMemoryOfPolicy(t *testing.T) {
 	metrics.Register()
 	const name = "measured"

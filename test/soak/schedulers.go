@@ -135,14 +135,14 @@ func readLog(file string, r *Result) (panics []string) {
 		return []string{err.Error()}
 	}
 	for line := range strings.Lines(string(data)) {
+		restarted := strings.Contains(line, `"Policy says"`) && strings.Contains(line, memoryFlag)
 		switch {
 		case strings.Contains(line, `"Policy fault"`):
 			r.Trapped++
-		case !strings.Contains(line, `"Policy says"`) || !strings.Contains(line, memoryFlag):
-		case strings.Contains(line, ` policy="stamper"`) || strings.Contains(line, ` policy="gang"`):
+		case restarted && (strings.Contains(line, ` policy="stamper"`) || strings.Contains(line, ` policy="gang"`)):
 			r.SmallRestarted++
 			r.problem("%s", strings.TrimSpace(line))
-		default:
+		case restarted:
 			r.LargeRestarted++
 		}
 		for _, mark := range []string{"panic: ", "fatal error: ", "WARNING: DATA RACE", "Observed a panic"} {
