@@ -171,7 +171,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: berth-scheduler-limit-claim-updates
+  name: berth-scheduler-limit-claim-deletion
   labels:
     app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
@@ -182,27 +182,30 @@ spec:
     resourceRules:
     - apiGroups: [resource.k8s.io]
       apiVersions: [v1]
-      operations: [UPDATE]
-      resources: [resourceclaims]
+      operations: [CREATE, UPDATE]
+      resources: [resourceclaims, resourceclaims/status]
   variables:
   - name: versions
-    expression: "[dyn(oldObject), dyn(object)]"
+    expression: '[oldObject == null ? dyn({"metadata": {}}) : dyn(oldObject), dyn(object)]'
   - name: finalized
     expression: variables.versions.map(c, "resource.kubernetes.io/delete-protection" in c.metadata.?finalizers.orValue([]))
   - name: extended
     expression: variables.versions.map(c, c.metadata.?annotations[?"resource.kubernetes.io/extended-resource-claim"].orValue(""))
   - name: owners
     expression: variables.versions.map(c, c.metadata.?ownerReferences.orValue([]).filter(o, o.?controller.orValue(false)).map(o, o.uid))
+  - name: users
+    expression: variables.versions.map(c, c.?status.reservedFor.orValue([]).map(user, user.uid))
   - name: allocates
     expression: authorizer.requestResource.subresource("status").check("update").allowed()
   validations:
-  # A scheduler deletes the claim that it has made for a pod's extended resources, even if another pod has begun to use it.
-  - expression: >-
-      variables.finalized != [true, false] || !has(oldObject.status.allocation) ||
-      oldObject.status.?reservedFor.orValue([]).all(user, user.uid in variables.owners[0]) && variables.allocates
+  # A scheduler deletes the claim that it has made for a pod's extended resources, and finds that claim by name. The other
+  # two rules make sure that such a claim is really the scheduler's, and that no other pod uses it.
+  - expression: variables.finalized != [true, false] || !has(oldObject.status.allocation) || variables.extended[0] != "" && variables.allocates
     message: want an allocated claim to keep the finalizer resource.kubernetes.io/delete-protection, got it removed; delete the pods that use the claim
   - expression: variables.extended == ["", ""] || variables.extended[0] == variables.extended[1] && variables.owners[0] == variables.owners[1] || variables.allocates
     message: want the annotation resource.kubernetes.io/extended-resource-claim and the owner of such a claim unchanged, got a change; leave these to the scheduler
+  - expression: variables.extended[1] == "" || variables.users[1].all(uid, uid in variables.owners[1] || uid in variables.users[0])
+    message: want a claim for extended resources used only by its owner, got another pod; create a claim that the pods can share
 ---
 # An external IP can be the address of the scheduler's pod. The kubelet's probes and Prometheus then reach the Service instead.
 apiVersion: admissionregistration.k8s.io/v1
@@ -260,13 +263,13 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: berth-scheduler-limit-claim-updates
+  name: berth-scheduler-limit-claim-deletion
   labels:
     app.kubernetes.io/name: berth
     app.kubernetes.io/instance: berth
     app.kubernetes.io/managed-by: kustomize
 spec:
-  policyName: berth-scheduler-limit-claim-updates
+  policyName: berth-scheduler-limit-claim-deletion
   validationActions: [Deny]
   matchResources:
     namespaceSelector:

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -245,22 +246,22 @@ func (w *world) wantClaimsProtected() {
 	config.Impersonate.UserName = "tenant"
 	tenant, err := kubernetes.NewForConfig(config)
 	w.check(err)
-	claims := cluster.Client.ResourceV1().ResourceClaims(w.name)
-	for name, users := range map[string][]types.UID{"free": nil, "own": {"owner"}, "extended": {"owner"}, "lent": {"owner", "other"}} {
+	create := func(client kubernetes.Interface, name string, extended bool) error {
 		c := &resourceapi.ResourceClaim{Name: name, Finalizers: []string{resourceapi.Finalizer}}
 		c.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: "owner", UID: "owner", Controller: new(true)}, {APIVersion: "v1", Kind: "Pod", Name: "other", UID: "other"}}
-		if name == "extended" {
+		if extended {
 			c.Annotations = map[string]string{resourceapi.ExtendedResourceClaimAnnotation: "true"}
 		}
-		c, err := claims.Create(w.ctx, c, metav1.CreateOptions{})
-		w.check(err)
-		for _, uid := range users {
-			c.Status.Allocation = &resourceapi.AllocationResult{}
-			c.Status.ReservedFor = append(c.Status.ReservedFor, resourceapi.ResourceClaimConsumerReference{Resource: "pods", Name: string(uid), UID: uid})
-		}
-		_, err = claims.UpdateStatus(w.ctx, c, metav1.UpdateOptions{})
-		w.check(err)
+		_, err := client.ResourceV1().ResourceClaims(w.name).Create(w.ctx, c, metav1.CreateOptions{})
+		return err
 	}
+	reserve := func(claim, pod string) error {
+		status := fmt.Appendf(nil, `{"status":{"allocation":{},"reservedFor":[{"resource":"pods","name":%[1]q,"uid":%[1]q}]}}`, pod)
+		_, err := cluster.Client.ResourceV1().ResourceClaims(w.name).Patch(w.ctx, claim, types.StrategicMergePatchType, status, metav1.PatchOptions{}, "status")
+		return err
+	}
+	w.check(errors.Join(create(cluster.Client, "free", false), create(cluster.Client, "own", false), create(cluster.Client, "extended", true)))
+	w.check(errors.Join(reserve("own", "owner"), reserve("own", "other"), reserve("extended", "owner")))
 	patch := func(client kubernetes.Interface, claim, metadata string) error {
 		_, err := client.ResourceV1().ResourceClaims(w.name).Patch(w.ctx, claim, types.MergePatchType, []byte(`{"metadata":{`+metadata+`}}`), metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}})
 		return err
@@ -269,19 +270,25 @@ func (w *world) wantClaimsProtected() {
 	w.until("the policy for updates of claims", func() bool { return strings.Contains(fmt.Sprint(patch(tenant, "own", unprotect)), keep) })
 	for _, c := range []struct{ claim, change, tenant, scheduler string }{
 		{"free", unprotect, "", ""},
-		{"own", unprotect, keep, ""},
-		{"lent", unprotect, keep, keep},
-		{"lent", `"labels":{"a":""}`, "", ""},
+		{"own", unprotect, keep, keep},
+		{"extended", unprotect, keep, ""},
+		{"own", `"labels":{"a":""}`, "", ""},
 		{"extended", `"labels":{"a":""}`, "", ""},
 		{"own", disown, "", ""},
 		{"extended", disown, leave, ""},
 		{"extended", `"annotations":null`, leave, ""},
-		{"own", `"annotations":{"` + resourceapi.ExtendedResourceClaimAnnotation + `":"true"}`, leave, ""},
+		{"free", `"annotations":{"` + resourceapi.ExtendedResourceClaimAnnotation + `":"true"}`, leave, ""},
 	} {
 		for client, want := range map[kubernetes.Interface]string{tenant: c.tenant, cluster.Client: c.scheduler} {
 			if err := patch(client, c.claim, c.change); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 				w.t.Errorf("claim %s, %s: want the error %q, got %v", c.claim, c.change, want, err)
 			}
+		}
+	}
+	w.check(create(tenant, "ordinary", false))
+	for want, err := range map[string]error{leave: create(tenant, "forged", true), "used only by its owner": reserve("extended", "other")} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			w.t.Errorf("want the error %q, got %v", want, err)
 		}
 	}
 }
