@@ -29,7 +29,7 @@ func TestLargePodsRejected(t *testing.T) {
 		}
 		return false, nil, nil
 	})
-	s := &soak{Progress: t.Logf, cluster: &lab.Cluster{Client: client}, result: Result{Bound: 9, Swaps: 9, Faults: 9}}
+	s := &soak{Progress: t.Logf, cluster: &lab.Cluster{Client: client}, result: Result{Bound: 9, Swaps: 9, Faults: 9, LargeRestarted: 9}}
 	s.putEachLarge(t.Context())
 	accepted := largePods{Tried: 1, Accepted: 1}
 	want := map[string]largePods{
