@@ -10,7 +10,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
-	"github.com/berth-scheduler/berth/host/engine"
 )
 
 // testDivision is C4: what is missing or zero and divided by.
@@ -147,8 +146,8 @@ func testLeak(t *testing.T, e Engine) {
 				t.Fatalf("cycle %d: want the guest out of memory, got %q", i, got)
 			}
 		}
-		if m := guestMemory(w, name); m > 64<<20+engine.FreeStacks {
-			t.Fatalf("cycle %d: want at most 64Mi of guest memory and the free call stacks, got %v", i, m)
+		if m := guestMemory(w, name); m >= 64<<20+64<<10 {
+			t.Fatalf("cycle %d: want at most 64Mi of guest memory, and call stacks of less than a page, got %v", i, m)
 		}
 		if i%25 == 0 {
 			if diff := cmp.Diff(map[string]string{"n1": "Unschedulable: " + w.Named("beside") + ": told to reject"}, w.Evaluate(pod("q").Namespace("beside").Obj()).Nodes); diff != "" {

@@ -11,8 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -51,17 +49,7 @@ func TestGPUShare(t *testing.T) {
 // checkGPUAdmission tries each way to write the annotation, as a user who has all rights in the namespace.
 func checkGPUAdmission(g *gallery, bound, pending string) {
 	const key = "example.com/gpu-index"
-	g.apply(`
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata: {name: tenant, namespace: ` + g.name + `}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
-subjects: [{kind: User, name: tenant}]
-`)
-	config := rest.CopyConfig(cluster.Config)
-	config.Impersonate.UserName = "tenant"
-	client, err := kubernetes.NewForConfig(config)
-	g.check(err)
+	client := g.tenant("cluster-admin")
 	pods, dry := client.CoreV1().Pods(g.name), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}
 	create := func(pairs ...string) error {
 		_, err := pods.Create(g.ctx, g.pod("new", "1m", annotations(pairs...)), dry)

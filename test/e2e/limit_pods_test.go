@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 )
 
 const (
@@ -240,12 +239,7 @@ func (w *world) wantSelectorsLimited() {
 
 // wantClaimsProtected has a tenant with the rights of the role edit change claims. The administrator stands for the scheduler.
 func (w *world) wantClaimsProtected() {
-	w.apply(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: tenant, namespace: ` + w.name + `},
-  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:aggregate-to-edit"}, subjects: [{kind: User, name: tenant}]}`)
-	config := rest.CopyConfig(cluster.Config)
-	config.Impersonate.UserName = "tenant"
-	tenant, err := kubernetes.NewForConfig(config)
-	w.check(err)
+	tenant := w.tenant("system:aggregate-to-edit")
 	create := func(client kubernetes.Interface, name string, extended bool) error {
 		c := &resourceapi.ResourceClaim{Name: name, Finalizers: []string{resourceapi.Finalizer}}
 		c.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: "owner", UID: "owner", Controller: new(true)}, {APIVersion: "v1", Kind: "Pod", Name: "other", UID: "other"}}

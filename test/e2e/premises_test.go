@@ -19,7 +19,13 @@ func TestWaitEndsWithPremises(t *testing.T) {
 	g.load("gang", func(spec map[string]any) { spec["config"].(map[string]any)["timeoutSeconds"] = 600 })
 	waits := func(name string, change ...func(*corev1.Pod)) {
 		g.create(g.gangOf(name, 2, 1, change...)...)
-		g.until(name+" to wait", func() bool { return g.waiting() == 1 })
+		g.until(name+" to wait", func() bool {
+			if minor < nominatesWaiting {
+				return g.waiting() == 1
+			}
+			pod, err := cluster.Client.CoreV1().Pods(g.name).Get(g.ctx, name+"-0", metav1.GetOptions{})
+			return err == nil && pod.Status.NominatedNodeName != ""
+		})
 	}
 	claiming := func(p *corev1.Pod) { g.claimDevice(p, "premises") }
 	g.apply(`{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: premises}, spec: {}}`)

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -71,6 +73,18 @@ func (w *world) apply(manifests string) {
 	if err != nil {
 		w.t.Fatal(last)
 	}
+}
+
+// tenant is the client of a user who has a ClusterRole in the world's namespace only.
+func (w *world) tenant(role string) kubernetes.Interface {
+	w.t.Helper()
+	w.apply(fmt.Sprintf(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: tenant, namespace: %s},
+  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: %q}, subjects: [{kind: User, name: tenant}]}`, w.name, role))
+	config := rest.CopyConfig(cluster.Config)
+	config.Impersonate.UserName = "tenant"
+	client, err := kubernetes.NewForConfig(config)
+	w.check(err)
+	return client
 }
 
 // config is the scheduler's configuration. extra lines come first.
