@@ -157,7 +157,7 @@ const (
 // NodePodStruct is the layout of a pod on a node.
 var NodePodStruct = Struct{"node_pod", NodePodStructSize, []Field{
 	{"namespace", NodePodNamespace, ID, ""},
-	{"flags", NodePodFlags, Flags, "1 nominated to the node and not on it (never set by a host of minor 0), 2 being deleted, 4 incomplete: lists that are too long are empty, and an owner whose name or kind has no room is left out (requests for the node's resources are always shown, and other requests if there are at most 16); 8 of QoS class Guaranteed"},
+	{"flags", NodePodFlags, Flags, "1 nominated to the node and not on it, 2 being deleted, 4 incomplete: lists that are too long are empty, and an owner whose name or kind has no room is left out (requests for the node's resources are always shown, and other requests if there are at most 16); 8 of QoS class Guaranteed"},
 	{"name", NodePodName, Str, ""},
 	{"uid", NodePodUID, Str, ""},
 	{"priority", NodePodPriority, S32, "spec.priority; 0 where none"},

@@ -115,6 +115,41 @@ spec:
         size(r[name]) <= 32 && !r[name].matches("[eE][-+]?[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
     message: want requests of at most 1M for cpu and 1P for other resources, got more; request less
 ---
+# A pod keeps its room until it has ended, also if a more important pod waits for it. A deletion can name a longer period than the pod.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: berth-scheduler-limit-grace-periods
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, DELETE]
+      resources: [pods, pods/eviction]
+  variables:
+  - name: spec
+    expression: dyn(object).spec
+  # The kubelet doesn't end a pod while it waits for a container that has failed its probe.
+  - name: ofPod
+    expression: >-
+      ([variables.spec.?terminationGracePeriodSeconds.orValue(0)] + (variables.spec.containers + variables.spec.?initContainers.orValue([])).map(c,
+        [c.?livenessProbe.terminationGracePeriodSeconds.orValue(0), c.?startupProbe.terminationGracePeriodSeconds.orValue(0)].max())).max()
+  - name: seconds
+    expression: >-
+      int(request.operation == "DELETE" ? request.options.?gracePeriodSeconds.orValue(0) :
+        request.kind.kind == "Eviction" ? dyn(object).?deleteOptions.gracePeriodSeconds.orValue(0) : dyn(variables.ofPod))
+  validations:
+  # The API server fills in the pod's own period. An older pod with a longer one must remain deletable.
+  - expression: variables.seconds <= 600 || oldObject != null && variables.seconds <= dyn(oldObject).spec.terminationGracePeriodSeconds
+    messageExpression: >-
+      "want a grace period of at most 600 seconds, got " + string(variables.seconds) + "; use a shorter one, or ask an administrator for a higher limit"
+---
 # CEL's cost limit allows device selectors that run for hours: with loops, counted repeats in regular expressions, or nested lists.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -163,6 +198,9 @@ spec:
     message: want device selectors with at most 3 question marks as operators or in strings, got more; simplify them, or ask an administrator for a DeviceClass
   - expression: variables.selectors.all(r, r.all(x, x.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))))
     message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; simplify them, or ask an administrator for a DeviceClass
+  # The claims of a template get its annotations from a controller, which limit-claim-deletion trusts.
+  - expression: '!dyn(object.spec).?metadata.annotations[?"resource.kubernetes.io/extended-resource-claim"].hasValue()'
+    message: want a template without the annotation resource.kubernetes.io/extended-resource-claim, got one with it; leave it to the scheduler
   - expression: variables.otherCall == ""
     messageExpression: >-
       "want device selectors that call only " + variables.functions.join(", ") + ", got " + variables.otherCall + "; simplify them, or ask an administrator for a DeviceClass"
@@ -207,6 +245,46 @@ spec:
   - expression: variables.extended[1] == "" || variables.users[1].all(uid, uid in variables.owners[1] || uid in variables.users[0])
     message: want a claim for extended resources used only by its owner, got another pod; create a claim that the pods can share
 ---
+# Kubernetes trusts these parts of a PersistentVolumeClaim, although users can write them.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: berth-scheduler-limit-volume-claims
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, UPDATE]
+      resources: [persistentvolumeclaims]
+  variables:
+  - name: versions
+    expression: '[oldObject == null ? dyn({"metadata": {}}) : dyn(oldObject), dyn(object)]'
+  - name: finalized
+    expression: variables.versions.map(c, "kubernetes.io/pvc-protection" in c.metadata.?finalizers.orValue([]))
+  - name: classless
+    expression: variables.versions.map(c, c.metadata.?annotations[?"volume.beta.kubernetes.io/storage-class"].orValue("absent") == "")
+  - name: completed
+    expression: variables.versions.map(c, "pv.kubernetes.io/bind-completed" in c.metadata.?annotations.orValue({}))
+  # In all namespaces. The right to write the status wouldn't do: older controllers lack it.
+  - name: controls
+    expression: authorizer.group("").resource("persistentvolumeclaims").check("update").allowed()
+  validations:
+  # Without it, the volume is released while its pods run, and can go to another namespace.
+  - expression: variables.finalized != [true, false] || variables.controls
+    message: want a claim to keep the finalizer kubernetes.io/pvc-protection, got it removed; delete the pods that use the claim
+  # The quota of the claim's class would no longer count it.
+  - expression: variables.classless != [false, true]
+    message: want no empty annotation volume.beta.kubernetes.io/storage-class, got one; use spec.storageClassName
+  # Such a claim gets the free volume that it names, whatever its class and size.
+  - expression: variables.completed != [false, true] || variables.controls
+    message: want no annotation pv.kubernetes.io/bind-completed, got one; remove it, because Kubernetes sets it
+---
 # An external IP can be the address of the scheduler's pod. The kubelet's probes and Prometheus then reach the Service instead.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -247,6 +325,22 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: berth-scheduler-limit-grace-periods
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  policyName: berth-scheduler-limit-grace-periods
+  validationActions: [Deny]
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        berth.dev/limit-pods: "true"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: berth-scheduler-limit-claims
   labels:
     app.kubernetes.io/name: berth
@@ -270,6 +364,22 @@ metadata:
     app.kubernetes.io/managed-by: kustomize
 spec:
   policyName: berth-scheduler-limit-claim-deletion
+  validationActions: [Deny]
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        berth.dev/limit-pods: "true"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: berth-scheduler-limit-volume-claims
+  labels:
+    app.kubernetes.io/name: berth
+    app.kubernetes.io/instance: berth
+    app.kubernetes.io/managed-by: kustomize
+spec:
+  policyName: berth-scheduler-limit-volume-claims
   validationActions: [Deny]
   matchResources:
     namespaceSelector:

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
@@ -63,8 +65,34 @@ func (q *requests) whileExists(ctx context.Context, gone error, pods ...*v1.Pod)
 
 func (q *requests) exists(pod *v1.Pod) bool { return index.Current(q.pods, pod) != nil }
 
-// RunPreBindPlugins ends the requests for a pod's volumes and claims with the pod, or when its devices are lost.
-// Those for resource claims go through a claimWriter.
+type underWayKey struct{}
+
+// untilMoot returns a context that ends when its requests are moot, and none is on its way.
+func untilMoot(ctx context.Context) (context.Context, context.CancelFunc) {
+	underWay := new(atomic.Int32)
+	return until(context.WithValue(ctx, underWayKey{}, underWay), func() bool { return moot(ctx) != nil && underWay.Load() == 0 })
+}
+
+// whole keeps untilMoot from ending a request before its answer is read.
+func whole(r *http.Request, send func(*http.Request) (*http.Response, error)) (*http.Response, error) {
+	underWay, ok := r.Context().Value(underWayKey{}).(*atomic.Int32)
+	if !ok || r.URL.Query().Has("watch") {
+		return send(r)
+	}
+	underWay.Add(1)
+	defer underWay.Add(-1)
+	answer, err := send(r)
+	if err == nil {
+		if _, err = buffer(answer); err != nil {
+			return nil, err
+		}
+	}
+	return answer, err
+}
+
+// RunPreBindPlugins ends the requests and the waits for a pod's volumes and claims with the pod, or when its devices are lost.
+// The plugins would wait for ten minutes, outside all quotas: they look for the pod by name, or not at all.
+// Requests for resource claims go through a claimWriter.
 func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
 	lost := func() error { return f.claims.checkAllocations(state, pod) }
 	if err := lost(); err != nil {
@@ -75,9 +103,17 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 		defer w.unlock()
 		ctx = context.WithValue(ctx, claimWriterKey{}, w)
 	}
-	status := f.Framework.RunPreBindPlugins(f.requests.whileExists(mootIf(onBehalfOf(ctx, pod), lost), errDeleted, pod), state, pod, node)
+	needed := f.requests.whileExists(mootIf(onBehalfOf(ctx, pod), lost), errDeleted, pod)
+	if f.requests.shared() {
+		var stop context.CancelFunc
+		needed, stop = untilMoot(needed)
+		defer stop()
+	}
+	status := f.Framework.RunPreBindPlugins(needed, state, pod, node)
 	if status.IsSuccess() { // else Unreserve frees the devices
 		f.wakeIfClaimGone(state, pod)
+	} else if needed.Err() != nil && ctx.Err() == nil {
+		return fwk.AsStatus(cmp.Or(moot(needed), status.AsError()))
 	}
 	return status
 }

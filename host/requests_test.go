@@ -341,6 +341,35 @@ func TestPreBindEndsWithPod(t *testing.T) {
 	})
 }
 
+// provisioning is a framework that writes a claim, and then waits for its volume.
+type provisioning struct {
+	claiming
+	written *error
+}
+
+func (p provisioning) RunPreBindPlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ string) *fwk.Status {
+	_, _, *p.written = jammed{p.requests, ctx, ""}.send(http.MethodPut, "/api/v1/namespaces/a/persistentvolumeclaims/c")
+	<-ctx.Done()
+	return fwk.AsStatus(ctx.Err())
+}
+
+func TestWaitInPreBindEndsWithPod(t *testing.T) {
+	inBubble(t, "it is deleted while a request is on its way", func(t *testing.T) {
+		l := newStreet(t, "a")
+		j, begun := l.limited(), time.Now()
+		j.next = slowServer{time.Minute, http.StatusOK}
+		var written error
+		f := &wrapped{Framework: provisioning{claiming{jammed: j}, &written}, requests: j.requests}
+		time.AfterFunc(time.Millisecond, func() { _ = l.store.Delete(l.pods[0]) })
+		ctx, cancel := context.WithTimeout(j.ctx, 10*time.Minute)
+		defer cancel()
+		err := f.RunPreBindPlugins(ctx, framework.NewCycleState(), l.pods[0], "n").AsError()
+		if took := time.Since(begun); written != nil || !errors.Is(err, errDeleted) || took > time.Minute+reviewEvery {
+			t.Errorf("want the request answered and the wait ended right after it, got %v, and %v after %s", written, err, took)
+		}
+	})
+}
+
 // deleting is kube-scheduler's own preemption, with one request per victim.
 func (j jammed) deleting() func(by, victim *v1.Pod) error {
 	e := &preemption.Executor{PreemptPod: func(ctx context.Context, _ preemption.Candidate, _ preemption.ExecutorPreemptor, victim *v1.Pod, _ string) (bool, error) {

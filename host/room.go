@@ -30,6 +30,7 @@ type room struct {
 	point abi.Point
 
 	spared  sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
+	wholly  bool             // even if they are terminating
 	tried   bool             // the policy has asked for one
 	hurried bool             // it hasn't got all candidates; see searchTime
 
@@ -159,7 +160,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 		return nil, guest.Verdict{}, part.Blame(r.point, err)
 	}
 	talk.Part, talk.Point, talk.Begun = part, r.point, begun
-	r.spared, r.tried = sets.New(spared...), false
+	r.spared, r.wholly, r.tried = sets.New(spared...), false, false
 	var refused guest.Verdict
 	for round := 1; ; round++ {
 		verdict, reply, intents, f := talk.Run(r.ctx)
@@ -189,17 +190,29 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 		if r.uncounted = r.uncounted || no.uncounted; len(no.protected) > 0 {
 			cp.Unsettle()
 		}
-		before := len(r.spared)
-		r.spared.Insert(no.protected...)
-		if !r.tried || len(r.spared) == before || round == maxRounds || time.Since(talk.Begun) > run.StepTime/2 {
+		if !r.tried || !r.spare(no.protected) || round == maxRounds || time.Since(talk.Begun) > run.StepTime/2 {
 			return nil, refused, nil
 		}
 	}
 }
 
+// spare keeps more pods of some namespaces in dry runs, and says whether there were any. Terminating pods come last, since
+// their room is free without an eviction. But a policy may evict the rest of such a pod's gang.
+func (r *room) spare(namespaces []string) bool {
+	if !r.spared.HasAll(namespaces...) {
+		r.spared.Insert(namespaces...)
+		return true
+	}
+	if r.wholly || len(namespaces) == 0 {
+		return false
+	}
+	r.wholly = true
+	return true
+}
+
 // spares says whether a pod stays where it is in a dry run that is to be without it.
 func (r *room) spares(pod *v1.Pod) bool {
-	return r.spared.HasAny(pod.Namespace, string(pod.UID)) && pod.DeletionTimestamp == nil
+	return r.spared.HasAny(pod.Namespace, string(pod.UID)) && (pod.DeletionTimestamp == nil || r.wholly)
 }
 
 // begin starts the evictions of a plan, and says so.

@@ -78,10 +78,12 @@ assignPods:
   enabled: false
 
 limitPods:
-  # Reject pods with very long lists or huge requests, claims with slow device selectors, and Services with external IPs, in namespaces with the label `berth.dev/limit-pods=true`. Such objects can stop the scheduler. Also keep users from removing the finalizer of an allocated claim.
+  # Reject pods with very long lists or huge requests, claims with slow device selectors, and Services with external IPs, in namespaces with the label `berth.dev/limit-pods=true`. Such objects can stop the scheduler. Also limit grace periods, and keep users from forging claims or removing their finalizers.
   enabled: false
   # Allow new pods that name their node. No filter or policy checks them, so they can take volumes and host ports that others need.
   allowNodeName: false
+  # The longest grace period of a pod, its probes, its deletion or its eviction, in seconds. Pods that preempt it can wait for that long.
+  gracePeriodSeconds: 600
   # The most labels of a pod.
   labels: 64
   # The most containers of a pod, including init containers.

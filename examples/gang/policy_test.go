@@ -442,6 +442,17 @@ func TestWideVictim(t *testing.T) {
 	}
 }
 
+// A tiny member of a higher priority doesn't turn the choice to the pods of others.
+func TestNoShield(t *testing.T) {
+	nodes := []*berthtest.NodeBuilder{
+		node("n1", 1, berthtest.Pod("web", "honest").Request("cpu", 1000)),
+		node("n2", 1, worker("x", "scavenger", "1").Priority(-100), worker("x", "shield", "1").Request("cpu", 0)),
+	}
+	if got, want := evict(newHost(t), worker("g", "a", "1").Priority(10), nodes...), "n2 [uid-default-scavenger uid-default-shield]"; got != want {
+		t.Errorf("want %s, got %s", want, got)
+	}
+}
+
 // The work for one node doesn't grow with the size of a victim's gang.
 func TestWholeEnds(t *testing.T) {
 	huge := job{name: 1}

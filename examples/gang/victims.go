@@ -196,6 +196,7 @@ func (j jobs) whole(victims []berth.Victim, gangs map[string]job) []berth.Victim
 				return victims
 			}
 			if !taken[m.UID] {
+				m.Priority = min(m.Priority, v.Priority) // or one tiny member would shield all of a lower priority
 				victims = append(victims, m)
 			}
 		}

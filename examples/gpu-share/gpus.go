@@ -124,7 +124,7 @@ func (p *gpuShare) annotated(pod berth.NodePod, share int64) set {
 // look works out what is free on a node.
 func (p *gpuShare) look(node berth.Node) {
 	all := node.Resource(p.resource)
-	p.free, p.coming, p.unknown = p.free[:0], p.coming[:0], p.unknown[:0]
+	p.free, p.coming, p.unknown, p.nominatedCPU = p.free[:0], p.coming[:0], p.unknown[:0], 0
 	if all.Requested() > all.Allocatable() || all.Requested() < 0 { // by pods that name their node: any number, with any sum
 		return
 	}
@@ -132,11 +132,14 @@ func (p *gpuShare) look(node berth.Node) {
 		p.free = append(p.free, p.perGPU)
 	}
 	for pod := range node.Pods().All() {
-		share := pod.Requests().Get(p.resource)
+		share, nominated := pod.Requests().Get(p.resource), pod.Nominated()
+		if nominated {
+			p.nominatedCPU += pod.Requests().Get(berth.CPU)
+		}
 		if share <= 0 {
 			continue
 		}
-		if s := p.annotated(pod, share); s != 0 {
+		if s := p.annotated(pod, share); s != 0 && !nominated {
 			p.free.take(s, p.each(share))
 		} else if pod.Started() == 0 {
 			p.coming = append(p.coming, share)
@@ -153,12 +156,12 @@ func (p *gpuShare) look(node berth.Node) {
 	}
 }
 
-// leavesRoom says whether nominated pods still fit if a pod gets the GPUs that Reserve would choose. Reserve doesn't see them.
+// leavesRoom says whether nominated pods still fit if a pod gets the GPUs that Reserve would choose. Reserve sees neither them nor their CPU.
 func (p *gpuShare) leavesRoom(want, cpu int64) bool {
 	if len(p.coming) == 0 {
 		return true
 	}
-	chosen, _ := p.choose(want, cpu)
+	chosen, _ := p.choose(want, cpu+p.nominatedCPU)
 	p.free.take(chosen, p.each(want))
 	for _, share := range p.coming {
 		if chosen = p.tightest(share); chosen == 0 {

@@ -39,6 +39,8 @@ type gpuShare struct {
 	free    gpus
 	unknown []int64 // shares of running pods without a valid annotation, whose GPUs are guessed
 	coming  []int64 // shares of such pods that haven't started, mostly nominated ones
+
+	nominatedCPU int64 // of all nominated pods
 }
 
 var (

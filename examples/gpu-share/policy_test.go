@@ -261,3 +261,24 @@ func TestWrappedSum(t *testing.T) {
 		t.Errorf("want no room, got %v", got)
 	}
 }
+
+// With LeastFragmentation, the choice of a GPU depends on the free CPU. A nominated pod's CPU is taken only in Filter.
+func TestNominatedPodKeepsItsGPU(t *testing.T) {
+	h := berthtest.New(t, &policy, &gpuShare{}, usual)
+	passed := 0
+	for used := int64(100); used < 1000; used += 100 {
+		for want := int64(100); want < 1000; want += 100 {
+			placed, thief := []*berthtest.PodBuilder{on("0", used), pod("victim", 8000, 0)}, pod("thief", 0, want)
+			nominated := pod("nominated", 12_000, 1000).NominatedNode("n")
+			accepted := h.Filter(thief, node("n", 2, placed...).Pod(nominated))[0].String() == "success"
+			if got := given(t, h, thief, node("n", 2, placed...)); accepted != (got == "0") {
+				t.Errorf("%d beside %d: want Filter to accept exactly if Reserve leaves GPU 1 free, got %t and GPU %s", want, used, accepted, got)
+			} else if accepted {
+				passed++
+			}
+		}
+	}
+	if passed == 0 {
+		t.Error("want some pods accepted, got none")
+	}
+}

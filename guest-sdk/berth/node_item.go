@@ -127,7 +127,8 @@ func (p NodePod) Incomplete() bool {
 	return item(p).u32(abi.NodePodFlags)&abi.NodePodIncomplete != 0
 }
 
-// Nominated says that the pod isn't on the node yet, but is to be.
+// Nominated says that the pod isn't on the node yet, but is to be. Filter sees such pods if their priority is at least
+// that of the pending pod, and the node's resources then count them. Score and Reserve don't see them.
 func (p NodePod) Nominated() bool {
 	return item(p).u32(abi.NodePodFlags)&abi.NodePodNominated != 0
 }

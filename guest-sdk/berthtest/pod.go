@@ -139,7 +139,7 @@ func seconds(t time.Time) int64 {
 	return t.Unix()
 }
 
-// NominatedNode sets the node that preemption makes room on.
+// NominatedNode sets the node that preemption makes room on. Among a node's pods, such a pod is Nominated unless it has an AssignedNode.
 func (p *PodBuilder) NominatedNode(name string) *PodBuilder {
 	p.nominatedNode = name
 	return p

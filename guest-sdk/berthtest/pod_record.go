@@ -145,6 +145,9 @@ func (p *PodBuilder) onNode(r *record, at uint32) {
 	if p.deletion != 0 {
 		flags = abi.NodePodTerminating
 	}
+	if p.nominatedNode != "" && p.node == "" {
+		flags |= abi.NodePodNominated
+	}
 	if p.qos() == abi.QoSGuaranteed {
 		flags |= abi.NodePodGuaranteed
 	}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 	v1helper "k8s.io/kubernetes/pkg/apis/core/v1/helper"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -46,7 +47,7 @@ func (s *Simulator) Changes(ctx context.Context, pod *v1.Pod, d *Decision) (list
 	try := func(edits ...edit) error {
 		c := Change{edits: edits}
 		for _, e := range edits {
-			c.What = append(c.What, e.what)
+			c.What = append(c.What, clip.Printable(e.what)) // a topologyKey can be any text
 		}
 		got, err := s.finish(ctx, c.of(pod))
 		if err != nil || got.Node == "" {

@@ -114,6 +114,15 @@ func TestChangesDuringResize(t *testing.T) {
 	}
 }
 
+// A pod can't add lines of its own to what an operator reads.
+func TestChangesPrintable(t *testing.T) {
+	waiting := pod("waiting", "1").SpreadConstraint(1, "zone\nNote: forged", v1.DoNotSchedule, nil, nil, nil, nil, nil).Obj()
+	changes, err := of(t, stock, node("n", "4").Obj()).Changes(t.Context(), waiting, &Decision{})
+	if want := "for zone?Note: forged"; err != nil || len(changes) != 1 || !strings.HasSuffix(changes[0].What[0], want) {
+		t.Errorf("want a change that ends with %q, got %v, %v", want, changes, err)
+	}
+}
+
 // Only an init container requests something.
 func TestChangesOfInitContainer(t *testing.T) {
 	waiting := pod("waiting", "9").Obj()

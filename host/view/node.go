@@ -315,6 +315,9 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	e.w.u32(off+abi.NodePodNamespace, e.id(pod.Namespace))
 	e.owner = pod.Namespace
 	flags := uint32(0)
+	if pod.Spec.NodeName == "" { // an assumed pod has one
+		flags |= abi.NodePodNominated
+	}
 	if pod.DeletionTimestamp != nil {
 		flags |= abi.NodePodTerminating
 	}

@@ -263,6 +263,9 @@ func (o oracle) node(ni *framework.NodeInfo) record {
 		if p.DeletionTimestamp != nil {
 			f["flags"] = int64(abi.NodePodTerminating)
 		}
+		if p.Spec.NodeName == "" {
+			f["flags"] = f["flags"].(int64) | abi.NodePodNominated
+		}
 		if qos.GetPodQOS(p) == v1.PodQOSGuaranteed {
 			f["flags"] = f["flags"].(int64) | abi.NodePodGuaranteed
 		}

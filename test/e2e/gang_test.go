@@ -132,6 +132,29 @@ func TestGangPreemptsJobs(t *testing.T) {
 	g.until("the second gang to be placed", func() bool { return g.placed("example.com/gang=high") == 2 })
 }
 
+// A terminating pod is the best victim, but a budget protects the rest of its gang. That must not leave the choice to kube-scheduler, which splits gangs.
+func TestGangIgnoresEndingDecoy(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("decoy", 3, cores("1"))})
+	g.load("gang", nil)
+	g.classes("decoy-low", 10, "decoy-high", 1000)
+	decoy := labels("example.com/gang", "decoy", "example.com/gang-size", "1")
+	tiny, ending := g.pod("tiny", "0", decoy), g.pod("ending", "1", decoy, lingers)
+	g.placeInOtherNamespace(tiny)
+	g.placeInOtherNamespace(ending)
+	g.apply(`{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: b, namespace: ` + tiny.Namespace + `}, spec: {maxUnavailable: 0, selector: {}}}`)
+	g.until("the protected pod to run", func() bool {
+		p, err := cluster.Client.CoreV1().Pods(tiny.Namespace).Get(g.ctx, tiny.Name, metav1.GetOptions{})
+		return err == nil && lab.Running(p)
+	})
+	g.check(cluster.Client.CoreV1().Pods(ending.Namespace).Delete(g.ctx, ending.Name, metav1.DeleteOptions{}))
+	g.create(g.gangOf("low", 2, 2, class("decoy-low"))...)
+	g.until("the first gang to be placed", func() bool { return g.placed("example.com/gang=low") == 2 })
+	g.create(g.gangOf("high", 1, 1, class("decoy-high"))...)
+	g.gone("low-0")
+	g.gone("low-1")
+	g.bound("high-0")
+}
+
 // While one victim of a gang is slow to end, the other pods keep the nodes that they have freed, and evict nobody else.
 func TestGangKeepsFreedNodes(t *testing.T) {
 	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("freed", 3, cores("1"))})

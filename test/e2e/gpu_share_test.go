@@ -15,24 +15,33 @@ import (
 	"github.com/berth-scheduler/berth/test/lab"
 )
 
-// Gpu-share puts pods on one GPU as long as it has room. A pod that needs the rest of both stays
-// pending. Users can't choose GPUs.
-func TestGPUShare(t *testing.T) {
-	const gpu = "example.com/gpu-milli"
-	nodes := lab.Nodes("gpu", 1)
-	nodes[0].Status.Allocatable[gpu], nodes[0].Status.Capacity[gpu] = resource.MustParse("2000"), resource.MustParse("2000")
+const gpuMilli = "example.com/gpu-milli"
+
+// openGPUs has gpu-share, and one node with 32 cores and two GPUs.
+func openGPUs(t *testing.T, name string) *gallery {
+	nodes := lab.Nodes(name, 1, cores("32"))
+	nodes[0].Status.Allocatable[gpuMilli], nodes[0].Status.Capacity[gpuMilli] = resource.MustParse("2000"), resource.MustParse("2000")
 	g := openGallery(t, gallerySetup{Nodes: nodes})
 	rights, err := os.ReadFile("../../config/patch-pods.yaml")
 	g.check(err)
 	g.apply(string(rights))
 	g.load("gpu-share", nil)
-	share := func(name, amount string) *corev1.Pod {
-		return g.pod(name, "100m", func(p *corev1.Pod) {
-			r := &p.Spec.Containers[0].Resources
-			r.Limits = corev1.ResourceList{gpu: resource.MustParse(amount)}
-			r.Requests[gpu] = r.Limits[gpu]
-		})
+	return g
+}
+
+func gpuShare(amount string) func(*corev1.Pod) {
+	return func(p *corev1.Pod) {
+		r := &p.Spec.Containers[0].Resources
+		r.Limits = corev1.ResourceList{gpuMilli: resource.MustParse(amount)}
+		r.Requests[gpuMilli] = r.Limits[gpuMilli]
 	}
+}
+
+// Gpu-share puts pods on one GPU as long as it has room. A pod that needs the rest of both stays
+// pending. Users can't choose GPUs.
+func TestGPUShare(t *testing.T) {
+	g := openGPUs(t, "gpu")
+	share := func(name, amount string) *corev1.Pod { return g.pod(name, "100m", gpuShare(amount)) }
 	for _, p := range []struct{ name, amount, index string }{{"a", "600", "0"}, {"b", "600", "1"}, {"c", "300", "0"}} {
 		g.create(share(p.name, p.amount))
 		if got := g.bound(p.name).Annotations["example.com/gpu-index"]; got != p.index {
@@ -84,4 +93,19 @@ func checkGPUAdmission(g *gallery, bound, pending string) {
 	g.check(create())
 	g.check(patch(bound, "other", `"1"`))
 	g.check(patch(pending, "other", `"1"`))
+}
+
+// A nominated pod waits for its victim's CPU, while its GPU is free. Without that CPU taken, Reserve would give a small pod this GPU.
+func TestGPUStaysWithNominatedPod(t *testing.T) {
+	g := openGPUs(t, "gpu-nominated")
+	g.classes("gpu-nominated", -1)
+	g.create(g.pod("running", "4", gpuShare("400")), g.pod("victim", "20", class("gpu-nominated"), lingers))
+	g.bound("running")
+	g.bound("victim")
+	g.create(g.pod("train", "12", gpuShare("1000")))
+	g.says("train", "Insufficient cpu")
+	g.create(g.pod("small", "0", gpuShare("200")))
+	g.says("small", "gpu-share: no GPU of the node has room for the pod")
+	g.letGo("victim")
+	g.bound("train")
 }

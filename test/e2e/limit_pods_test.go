@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -120,11 +121,15 @@ func TestLimitPods(t *testing.T) {
 	w.check(w.requesting("small", "memory", "1"))
 	w.check(w.requesting("huge", "memory", "2P"))
 	w.check(w.serving("old", "192.0.2.1"))
+	w.check(errors.Join(w.ending("quick", 30, nil), w.ending("slow", 3600, nil)))
 	limited(true)
+	w.wantGraceLimited()
 	w.wantServicesLimited()
 	w.wantAmountsLimited()
 	w.wantSelectorsLimited()
-	w.wantClaimsProtected()
+	tenant := w.tenant("system:aggregate-to-edit")
+	w.wantClaimsProtected(tenant)
+	w.wantVolumeClaimsProtected(tenant)
 	w.wantVolumesLimited()
 	named := w.pod("new", "a")
 	named.Spec.NodeName = "any"
@@ -184,6 +189,47 @@ func (w *world) wantAmountsLimited() {
 	}
 }
 
+// ending creates a placed pod with a grace period. With a change, it only tries a pending one.
+func (w *world) ending(name string, seconds int64, change func(*corev1.PodSpec)) error {
+	p, o := w.pod(name, "a"), metav1.CreateOptions{}
+	p.Spec.TerminationGracePeriodSeconds = &seconds
+	if change == nil {
+		p.Spec.NodeName = "none"
+	} else {
+		change(&p.Spec)
+		o.DryRun = []string{metav1.DryRunAll}
+	}
+	_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, o)
+	return err
+}
+
+// wantGraceLimited tries each place that can name a grace period. The pods "quick" and "slow" are older than the limit.
+func (w *world) wantGraceLimited() {
+	pods, dry, same := cluster.Client.CoreV1().Pods(w.name), []string{metav1.DryRunAll}, func(*corev1.PodSpec) {}
+	w.until("the policy for grace periods", func() bool { return w.ending("new", 601, same) != nil })
+	evict := func(name string, seconds *int64) error {
+		return pods.EvictV1(w.ctx, &policyv1.Eviction{Name: name, DeleteOptions: &metav1.DeleteOptions{DryRun: dry, GracePeriodSeconds: seconds}})
+	}
+	for seconds, want := range map[int64]string{600: "<nil>", 601: "want a grace period of at most 600 seconds, got 601"} {
+		probe := &corev1.Probe{Exec: &corev1.ExecAction{Command: []string{"x"}}, TerminationGracePeriodSeconds: &seconds}
+		sidecar := corev1.Container{Name: "side", Image: "x", RestartPolicy: new(corev1.ContainerRestartPolicyAlways), StartupProbe: probe}
+		o := metav1.DeleteOptions{DryRun: dry, GracePeriodSeconds: &seconds}
+		for how, err := range map[string]error{
+			"pod":            w.ending("new", seconds, same),
+			"liveness probe": w.ending("new", 1, func(s *corev1.PodSpec) { s.Containers[0].LivenessProbe = probe }),
+			"startup probe":  w.ending("new", 1, func(s *corev1.PodSpec) { s.InitContainers = []corev1.Container{sidecar} }),
+			"deletion":       pods.Delete(w.ctx, "quick", o),
+			"collection":     pods.DeleteCollection(w.ctx, o, metav1.ListOptions{FieldSelector: "metadata.name=quick"}),
+			"eviction":       evict("quick", &seconds),
+		} {
+			if !strings.Contains(fmt.Sprint(err), want) {
+				w.t.Errorf("%s with %d seconds: want %s, got %v", how, seconds, want, err)
+			}
+		}
+	}
+	w.check(errors.Join(evict("slow", nil), pods.Delete(w.ctx, "slow", metav1.DeleteOptions{})))
+}
+
 // selecting tries a claim, and a template that spreads the same selectors over requests and alternatives.
 func (w *world) selecting(times int, expression string) []error {
 	selectors := slices.Repeat([]resourceapi.DeviceSelector{{CEL: &resourceapi.CELDeviceSelector{Expression: expression}}}, times)
@@ -238,8 +284,7 @@ func (w *world) wantSelectorsLimited() {
 }
 
 // wantClaimsProtected has a tenant with the rights of the role edit change claims. The administrator stands for the scheduler.
-func (w *world) wantClaimsProtected() {
-	tenant := w.tenant("system:aggregate-to-edit")
+func (w *world) wantClaimsProtected(tenant kubernetes.Interface) {
 	create := func(client kubernetes.Interface, name string, extended bool) error {
 		c := &resourceapi.ResourceClaim{Name: name, Finalizers: []string{resourceapi.Finalizer}}
 		c.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: "owner", UID: "owner", Controller: new(true)}, {APIVersion: "v1", Kind: "Pod", Name: "other", UID: "other"}}
@@ -280,7 +325,12 @@ func (w *world) wantClaimsProtected() {
 		}
 	}
 	w.check(create(tenant, "ordinary", false))
-	for want, err := range map[string]error{leave: create(tenant, "forged", true), "used only by its owner": reserve("extended", "other")} {
+	template := &resourceapi.ResourceClaimTemplate{Name: "forged"}
+	template.Spec.Annotations = map[string]string{resourceapi.ExtendedResourceClaimAnnotation: "true"}
+	_, ofTemplate := tenant.ResourceV1().ResourceClaimTemplates(w.name).Create(w.ctx, template, metav1.CreateOptions{})
+	for want, err := range map[string]error{
+		leave: create(tenant, "forged", true), "used only by its owner": reserve("extended", "other"), "want a template without": ofTemplate,
+	} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			w.t.Errorf("want the error %q, got %v", want, err)
 		}
@@ -338,6 +388,48 @@ func (w *world) wantServicesLimited() {
 		_, err := cluster.Client.CoreV1().Services(w.name).Patch(w.ctx, "old", types.MergePatchType, []byte(patch), metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}})
 		if refused(err) != want || !want && err != nil {
 			w.t.Errorf("%s: want it refused: %t, got %v", patch, want, err)
+		}
+	}
+}
+
+// wantVolumeClaimsProtected has a tenant and the accounts of Kubernetes' controllers change claims.
+func (w *world) wantVolumeClaimsProtected(tenant kubernetes.Interface) {
+	const class, completed = corev1.BetaStorageClassAnnotation, "pv.kubernetes.io/bind-completed"
+	create := func(client kubernetes.Interface, name string, annotations map[string]string, dryRun ...string) error {
+		c := &corev1.PersistentVolumeClaim{Name: name, Annotations: annotations, Finalizers: []string{"kubernetes.io/pvc-protection"}}
+		c.Spec.AccessModes, c.Spec.Resources.Requests = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, corev1.ResourceList{"storage": resource.MustParse("1")}
+		_, err := client.CoreV1().PersistentVolumeClaims(w.name).Create(w.ctx, c, metav1.CreateOptions{DryRun: dryRun})
+		return err
+	}
+	w.until("the policy for volume claims", func() bool {
+		return strings.Contains(fmt.Sprint(create(tenant, "new", map[string]string{completed: ""}, metav1.DryRunAll)), completed)
+	})
+	w.check(errors.Join(create(tenant, "pending", nil), create(tenant, "old-style", map[string]string{class: "fast"}), create(cluster.Client, "bound", map[string]string{completed: "yes"})))
+	const controller = "system:serviceaccount:kube-system:"
+	binder, protector := w.as(controller+"persistent-volume-binder"), w.as(controller+"pvc-protection-controller")
+	unprotect := func(c *corev1.PersistentVolumeClaim) { c.Finalizers = nil }
+	annotate := func(key string) func(*corev1.PersistentVolumeClaim) {
+		return func(c *corev1.PersistentVolumeClaim) { metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, "") }
+	}
+	for i, c := range []struct {
+		client kubernetes.Interface
+		claim  string
+		change func(*corev1.PersistentVolumeClaim)
+		want   string
+	}{
+		{tenant, "bound", annotate("any"), "<nil>"},
+		{tenant, "bound", unprotect, "to keep the finalizer"},
+		{protector, "bound", unprotect, "<nil>"},
+		{tenant, "bound", annotate(class), "no empty annotation"},
+		{tenant, "pending", annotate(completed), "Kubernetes sets it"},
+		{binder, "pending", annotate(completed), "<nil>"},
+	} {
+		claim, err := cluster.Client.CoreV1().PersistentVolumeClaims(w.name).Get(w.ctx, c.claim, metav1.GetOptions{})
+		w.check(err)
+		c.change(claim)
+		_, err = c.client.CoreV1().PersistentVolumeClaims(w.name).Update(w.ctx, claim, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			w.t.Errorf("change %d of a volume claim: want %s, got %v", i, c.want, err)
 		}
 	}
 }

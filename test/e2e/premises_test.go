@@ -48,6 +48,39 @@ func TestWaitEndsWithPremises(t *testing.T) {
 	g.bound("needs-room")
 }
 
+// A pod that waits for a volume or a device leaves the scheduler when it is replaced. No quota counts it any more.
+func TestReplacedPodLeavesPreBind(t *testing.T) {
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("replaced", 1, cores("4"))})
+	g.load("gang", nil)
+	g.apply(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: replaced}, provisioner: example.com/none, volumeBindingMode: WaitForFirstConsumer}`)
+	g.apply(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: never, namespace: ` + g.name + `},
+  spec: {storageClassName: replaced, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`)
+	replace := func(name string, change func(*corev1.Pod), written func() bool) {
+		g.create(g.pod(name, "1m", change))
+		g.until("the claim of "+name+" to be written", written)
+		g.check(cluster.Client.CoreV1().Pods(g.name).Delete(g.ctx, name, metav1.DeleteOptions{}))
+		g.create(g.pod(name, "1m"))
+		g.bound(name)
+		g.until("the first "+name+" to leave", func() bool { return g.metric("scheduler_goroutines", `operation="binding"`) == 0 })
+	}
+	replace("volume", func(p *corev1.Pod) {
+		p.Spec.Volumes = []corev1.Volume{{Name: "v", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "never"}}}
+	}, func() bool {
+		c, err := cluster.Client.CoreV1().PersistentVolumeClaims(g.name).Get(g.ctx, "never", metav1.GetOptions{})
+		return err == nil && c.Annotations["volume.kubernetes.io/selected-node"] != ""
+	})
+	if minor < 36 { // older versions have no binding conditions by default
+		return
+	}
+	g.apply(`{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: replaced}, spec: {}}`)
+	g.apply(`{apiVersion: resource.k8s.io/v1, kind: ResourceSlice, metadata: {name: replaced}, spec: {driver: example.com, nodeName: replaced-000,
+  pool: {name: replaced, resourceSliceCount: 1}, devices: [{name: gpu, bindingConditions: [Ready], bindingFailureConditions: [Broken]}]}}`)
+	replace("device", func(p *corev1.Pod) { g.claimDevice(p, "replaced") }, func() bool {
+		c, err := cluster.Client.ResourceV1().ResourceClaims(g.name).Get(g.ctx, "device", metav1.GetOptions{})
+		return err == nil && c.Status.Allocation != nil
+	})
+}
+
 // claimDevice gives a pod a new claim of its name, for one device of a class.
 func (w *world) claimDevice(p *corev1.Pod, class string, expressions ...string) {
 	var selectors string

@@ -80,8 +80,14 @@ func (w *world) tenant(role string) kubernetes.Interface {
 	w.t.Helper()
 	w.apply(fmt.Sprintf(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: tenant, namespace: %s},
   roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: %q}, subjects: [{kind: User, name: tenant}]}`, w.name, role))
+	return w.as("tenant")
+}
+
+// as is the client of a user.
+func (w *world) as(user string) kubernetes.Interface {
+	w.t.Helper()
 	config := rest.CopyConfig(cluster.Config)
-	config.Impersonate.UserName = "tenant"
+	config.Impersonate.UserName = user
 	client, err := kubernetes.NewForConfig(config)
 	w.check(err)
 	return client

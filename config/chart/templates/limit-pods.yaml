@@ -77,7 +77,7 @@ spec:
     "labels" "variables.labels <= size(oldObject.metadata.?labels.orValue({}))"
     "tolerations" "variables.tolerations <= size(oldObject.spec.?tolerations.orValue([]))"
     "nodeSelection" "object.spec.?nodeSelector == oldObject.spec.?nodeSelector && object.spec.?affinity == oldObject.spec.?affinity" }}
-  {{- range $name, $most := omit .Values.limitPods "enabled" "allowNodeName" "deviceSelectors" }}
+  {{- range $name, $most := omit .Values.limitPods "enabled" "allowNodeName" "deviceSelectors" "gracePeriodSeconds" }}
   - expression: oldObject != null{{ with get $notGrown $name }} && {{ . }}{{ end }} || variables.{{ $name }} <= {{ int $most }}
     messageExpression: >-
       "want at most {{ int $most }} {{ get $words $name | default $name }}, got " + string(variables.{{ $name }}) + "; use fewer, or ask an administrator for a higher limit"
@@ -99,6 +99,40 @@ spec:
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,
         size(r[name]) <= 32 && !r[name].matches("[eE][-+]?[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
     message: want requests of at most 1M for cpu and 1P for other resources, got more; request less
+---
+# A pod keeps its room until it has ended, also if a more important pod waits for it. A deletion can name a longer period than the pod.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "berth.name" . }}-limit-grace-periods
+  labels:
+    {{- include "berth.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, DELETE]
+      resources: [pods, pods/eviction]
+  variables:
+  - name: spec
+    expression: dyn(object).spec
+  # The kubelet doesn't end a pod while it waits for a container that has failed its probe.
+  - name: ofPod
+    expression: >-
+      ([variables.spec.?terminationGracePeriodSeconds.orValue(0)] + (variables.spec.containers + variables.spec.?initContainers.orValue([])).map(c,
+        [c.?livenessProbe.terminationGracePeriodSeconds.orValue(0), c.?startupProbe.terminationGracePeriodSeconds.orValue(0)].max())).max()
+  - name: seconds
+    expression: >-
+      int(request.operation == "DELETE" ? request.options.?gracePeriodSeconds.orValue(0) :
+        request.kind.kind == "Eviction" ? dyn(object).?deleteOptions.gracePeriodSeconds.orValue(0) : dyn(variables.ofPod))
+  validations:
+  {{- $seconds := int .Values.limitPods.gracePeriodSeconds }}
+  # The API server fills in the pod's own period. An older pod with a longer one must remain deletable.
+  - expression: variables.seconds <= {{ $seconds }} || oldObject != null && variables.seconds <= dyn(oldObject).spec.terminationGracePeriodSeconds
+    messageExpression: >-
+      "want a grace period of at most {{ $seconds }} seconds, got " + string(variables.seconds) + "; use a shorter one, or ask an administrator for a higher limit"
 ---
 # CEL's cost limit allows device selectors that run for hours: with loops, counted repeats in regular expressions, or nested lists.
 apiVersion: admissionregistration.k8s.io/v1
@@ -147,6 +181,9 @@ spec:
     message: want device selectors with at most 3 question marks as operators or in strings, got more; simplify them, or ask an administrator for a DeviceClass
   - expression: variables.selectors.all(r, r.all(x, x.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))))
     message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; simplify them, or ask an administrator for a DeviceClass
+  # The claims of a template get its annotations from a controller, which limit-claim-deletion trusts.
+  - expression: '!dyn(object.spec).?metadata.annotations[?"resource.kubernetes.io/extended-resource-claim"].hasValue()'
+    message: want a template without the annotation resource.kubernetes.io/extended-resource-claim, got one with it; leave it to the scheduler
   - expression: variables.otherCall == ""
     messageExpression: >-
       "want device selectors that call only " + variables.functions.join(", ") + ", got " + variables.otherCall + "; simplify them, or ask an administrator for a DeviceClass"
@@ -189,6 +226,44 @@ spec:
   - expression: variables.extended[1] == "" || variables.users[1].all(uid, uid in variables.owners[1] || uid in variables.users[0])
     message: want a claim for extended resources used only by its owner, got another pod; create a claim that the pods can share
 ---
+# Kubernetes trusts these parts of a PersistentVolumeClaim, although users can write them.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "berth.name" . }}-limit-volume-claims
+  labels:
+    {{- include "berth.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, UPDATE]
+      resources: [persistentvolumeclaims]
+  variables:
+  - name: versions
+    expression: '[oldObject == null ? dyn({"metadata": {}}) : dyn(oldObject), dyn(object)]'
+  - name: finalized
+    expression: variables.versions.map(c, "kubernetes.io/pvc-protection" in c.metadata.?finalizers.orValue([]))
+  - name: classless
+    expression: variables.versions.map(c, c.metadata.?annotations[?"volume.beta.kubernetes.io/storage-class"].orValue("absent") == "")
+  - name: completed
+    expression: variables.versions.map(c, "pv.kubernetes.io/bind-completed" in c.metadata.?annotations.orValue({}))
+  # In all namespaces. The right to write the status wouldn't do: older controllers lack it.
+  - name: controls
+    expression: authorizer.group("").resource("persistentvolumeclaims").check("update").allowed()
+  validations:
+  # Without it, the volume is released while its pods run, and can go to another namespace.
+  - expression: variables.finalized != [true, false] || variables.controls
+    message: want a claim to keep the finalizer kubernetes.io/pvc-protection, got it removed; delete the pods that use the claim
+  # The quota of the claim's class would no longer count it.
+  - expression: variables.classless != [false, true]
+    message: want no empty annotation volume.beta.kubernetes.io/storage-class, got one; use spec.storageClassName
+  # Such a claim gets the free volume that it names, whatever its class and size.
+  - expression: variables.completed != [false, true] || variables.controls
+    message: want no annotation pv.kubernetes.io/bind-completed, got one; remove it, because Kubernetes sets it
+---
 # An external IP can be the address of the scheduler's pod. The kubelet's probes and Prometheus then reach the Service instead.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -207,7 +282,7 @@ spec:
   validations:
   - expression: size(object.spec.?externalIPs.orValue([])) == 0 || oldObject != null && object.spec == oldObject.spec
     message: want a Service without spec.externalIPs, got one with them; use the type LoadBalancer or NodePort
-{{- range list "pods" "claims" "claim-deletion" "services" }}
+{{- range list "pods" "grace-periods" "claims" "claim-deletion" "volume-claims" "services" }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
