@@ -153,6 +153,9 @@ func TestGangIgnoresEndingDecoy(t *testing.T) {
 	g.gone("low-0")
 	g.gone("low-1")
 	g.bound("high-0")
+	if n := g.metric("scheduler_preemption_attempts_total"); n != 0 {
+		t.Errorf("want no attempt of kube-scheduler's preemption, got %v", n)
+	}
 }
 
 // While one victim of a gang is slow to end, the other pods keep the nodes that they have freed, and evict nobody else.
