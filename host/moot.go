@@ -73,8 +73,8 @@ func untilMoot(ctx context.Context) (context.Context, context.CancelFunc) {
 	return until(context.WithValue(ctx, underWayKey{}, underWay), func() bool { return moot(ctx) != nil && underWay.Load() == 0 })
 }
 
-// whole keeps untilMoot from ending a request before its answer is read.
-func whole(r *http.Request, send func(*http.Request) (*http.Response, error)) (*http.Response, error) {
+// uninterrupted keeps untilMoot from ending a request before its answer is read.
+func uninterrupted(r *http.Request, send func(*http.Request) (*http.Response, error)) (*http.Response, error) {
 	underWay, ok := r.Context().Value(underWayKey{}).(*atomic.Int32)
 	if !ok || r.URL.Query().Has("watch") {
 		return send(r)
@@ -110,10 +110,11 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 		defer stop()
 	}
 	status := f.Framework.RunPreBindPlugins(needed, state, pod, node)
+	if needed.Err() != nil && ctx.Err() == nil { // also after success: the framework skips parallel plugins if the context has ended
+		return fwk.AsStatus(cmp.Or(moot(needed), needed.Err()))
+	}
 	if status.IsSuccess() { // else Unreserve frees the devices
 		f.wakeIfClaimGone(state, pod)
-	} else if needed.Err() != nil && ctx.Err() == nil {
-		return fwk.AsStatus(cmp.Or(moot(needed), status.AsError()))
 	}
 	return status
 }

@@ -350,7 +350,7 @@ type provisioning struct {
 func (p provisioning) RunPreBindPlugins(ctx context.Context, _ fwk.CycleState, _ *v1.Pod, _ string) *fwk.Status {
 	_, _, *p.written = jammed{p.requests, ctx, ""}.send(http.MethodPut, "/api/v1/namespaces/a/persistentvolumeclaims/c")
 	<-ctx.Done()
-	return fwk.AsStatus(ctx.Err())
+	return nil // as the framework does when it skips plugins
 }
 
 func TestWaitInPreBindEndsWithPod(t *testing.T) {

@@ -30,11 +30,11 @@ type room struct {
 	point abi.Point
 
 	spared  sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
-	wholly  bool             // even if they are terminating
 	tried   bool             // the policy has asked for one
 	hurried bool             // it hasn't got all candidates; see searchTime
 
-	uncounted bool // victims were refused for evictions that their budgets don't show yet
+	sparesEnding bool // the spared pods stay even if they are terminating
+	uncounted    bool // victims were refused for evictions that their budgets don't show yet
 }
 
 // newRoom is good until its stop is called.
@@ -160,7 +160,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 		return nil, guest.Verdict{}, part.Blame(r.point, err)
 	}
 	talk.Part, talk.Point, talk.Begun = part, r.point, begun
-	r.spared, r.wholly, r.tried = sets.New(spared...), false, false
+	r.spared, r.sparesEnding, r.tried = sets.New(spared...), false, false
 	var refused guest.Verdict
 	for round := 1; ; round++ {
 		verdict, reply, intents, f := talk.Run(r.ctx)
@@ -203,16 +203,16 @@ func (r *room) spare(namespaces []string) bool {
 		r.spared.Insert(namespaces...)
 		return true
 	}
-	if r.wholly || len(namespaces) == 0 {
+	if r.sparesEnding || len(namespaces) == 0 {
 		return false
 	}
-	r.wholly = true
+	r.sparesEnding = true
 	return true
 }
 
 // spares says whether a pod stays where it is in a dry run that is to be without it.
 func (r *room) spares(pod *v1.Pod) bool {
-	return r.spared.HasAny(pod.Namespace, string(pod.UID)) && (pod.DeletionTimestamp == nil || r.wholly)
+	return r.spared.HasAny(pod.Namespace, string(pod.UID)) && (pod.DeletionTimestamp == nil || r.sparesEnding)
 }
 
 // begin starts the evictions of a plan, and says so.

@@ -38,7 +38,7 @@ type gpuShare struct {
 	// of the node that is looked at
 	free    gpus
 	unknown []int64 // shares of running pods without a valid annotation, whose GPUs are guessed
-	coming  []int64 // shares of such pods that haven't started, mostly nominated ones
+	coming  []int64 // shares of nominated pods, and of pods without a valid annotation that haven't started
 
 	nominatedCPU int64 // of all nominated pods
 }

@@ -63,6 +63,7 @@ func TestFilter(t *testing.T) {
 		{"taken as a whole", 1, node("n", 3, on("0,2", 2000), on("1", 1000)), noRoom},
 		{"a nominated pod waits for its victim", 1, node("n", 4, on("0", 700), on("1", 600), on("2", 600), on("3", 600), pod("p", 0, 1000)), noRoom},
 		{"it needs the GPU that Reserve would choose", 100, node("n", 2, on("0", 500), pod("p", 0, 500), pod("q", 0, 900)), noRoom},
+		{"a nominated pod has the annotation of an earlier try", 1000, node("n", 2, on("0", 500), pod("p", 0, 600).Annotation(indexKey, "0").NominatedNode("n")), noRoom},
 		{"a pod without the annotation", 600, node("n", 1, pod("p", 0, 500)), noRoom},
 		{"it is where there is little room", 1000, node("n", 2, on("1", 100), pod("p", 0, 500)), "success"},
 		{"numbers that no GPU has", 1000, node("n", 1, on("7,x,-,99999999999999999999", 1000)), noRoom},

@@ -128,7 +128,8 @@ func (p NodePod) Incomplete() bool {
 }
 
 // Nominated says that the pod isn't on the node yet, but is to be. Filter sees such pods if their priority is at least
-// that of the pending pod, and the node's resources then count them. Score and Reserve don't see them.
+// that of the pending pod, and the node's resources then count them. If the node passes, Filter is called again without
+// them. Score and Reserve don't see them.
 func (p NodePod) Nominated() bool {
 	return item(p).u32(abi.NodePodFlags)&abi.NodePodNominated != 0
 }

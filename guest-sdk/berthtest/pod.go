@@ -139,7 +139,8 @@ func seconds(t time.Time) int64 {
 	return t.Unix()
 }
 
-// NominatedNode sets the node that preemption makes room on. Among a node's pods, such a pod is Nominated unless it has an AssignedNode.
+// NominatedNode sets the node that preemption makes room on. If you add such a pod to a node without AssignedNode,
+// NodePod.Nominated is true. The scheduler shows such pods only to Filter.
 func (p *PodBuilder) NominatedNode(name string) *PodBuilder {
 	p.nominatedNode = name
 	return p

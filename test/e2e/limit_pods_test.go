@@ -121,7 +121,8 @@ func TestLimitPods(t *testing.T) {
 	w.check(w.requesting("small", "memory", "1"))
 	w.check(w.requesting("huge", "memory", "2P"))
 	w.check(w.serving("old", "192.0.2.1"))
-	w.check(errors.Join(w.ending("quick", 30, nil), w.ending("slow", 3600, nil)))
+	placed := func(s *corev1.PodSpec) { s.NodeName = "none" } // a pending pod has no grace period
+	w.check(errors.Join(w.ending("quick", 30, placed), w.ending("slow", 3600, placed)))
 	limited(true)
 	w.wantGraceLimited()
 	w.wantServicesLimited()
@@ -189,24 +190,19 @@ func (w *world) wantAmountsLimited() {
 	}
 }
 
-// ending creates a placed pod with a grace period. With a change, it only tries a pending one.
-func (w *world) ending(name string, seconds int64, change func(*corev1.PodSpec)) error {
-	p, o := w.pod(name, "a"), metav1.CreateOptions{}
+// ending creates a pod with a grace period.
+func (w *world) ending(name string, seconds int64, change func(*corev1.PodSpec), dryRun ...string) error {
+	p := w.pod(name, "a")
 	p.Spec.TerminationGracePeriodSeconds = &seconds
-	if change == nil {
-		p.Spec.NodeName = "none"
-	} else {
-		change(&p.Spec)
-		o.DryRun = []string{metav1.DryRunAll}
-	}
-	_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, o)
+	change(&p.Spec)
+	_, err := cluster.Client.CoreV1().Pods(w.name).Create(w.ctx, p, metav1.CreateOptions{DryRun: dryRun})
 	return err
 }
 
 // wantGraceLimited tries each place that can name a grace period. The pods "quick" and "slow" are older than the limit.
 func (w *world) wantGraceLimited() {
 	pods, dry, same := cluster.Client.CoreV1().Pods(w.name), []string{metav1.DryRunAll}, func(*corev1.PodSpec) {}
-	w.until("the policy for grace periods", func() bool { return w.ending("new", 601, same) != nil })
+	w.until("the policy for grace periods", func() bool { return w.ending("new", 601, same, dry...) != nil })
 	evict := func(name string, seconds *int64) error {
 		return pods.EvictV1(w.ctx, &policyv1.Eviction{Name: name, DeleteOptions: &metav1.DeleteOptions{DryRun: dry, GracePeriodSeconds: seconds}})
 	}
@@ -215,9 +211,9 @@ func (w *world) wantGraceLimited() {
 		sidecar := corev1.Container{Name: "side", Image: "x", RestartPolicy: new(corev1.ContainerRestartPolicyAlways), StartupProbe: probe}
 		o := metav1.DeleteOptions{DryRun: dry, GracePeriodSeconds: &seconds}
 		for how, err := range map[string]error{
-			"pod":            w.ending("new", seconds, same),
-			"liveness probe": w.ending("new", 1, func(s *corev1.PodSpec) { s.Containers[0].LivenessProbe = probe }),
-			"startup probe":  w.ending("new", 1, func(s *corev1.PodSpec) { s.InitContainers = []corev1.Container{sidecar} }),
+			"pod":            w.ending("new", seconds, same, dry...),
+			"liveness probe": w.ending("new", 1, func(s *corev1.PodSpec) { s.Containers[0].LivenessProbe = probe }, dry...),
+			"startup probe":  w.ending("new", 1, func(s *corev1.PodSpec) { s.InitContainers = []corev1.Container{sidecar} }, dry...),
 			"deletion":       pods.Delete(w.ctx, "quick", o),
 			"collection":     pods.DeleteCollection(w.ctx, o, metav1.ListOptions{FieldSelector: "metadata.name=quick"}),
 			"eviction":       evict("quick", &seconds),

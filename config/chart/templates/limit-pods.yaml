@@ -3,6 +3,7 @@
 #
 # Rejects pods with very long lists or huge requests in namespaces with the label berth.dev/limit-pods=true.
 # One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have, unless they are resized.
+# The other policies of this file limit grace periods, claims and Services in the same namespaces.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -100,7 +101,8 @@ spec:
         size(r[name]) <= 32 && !r[name].matches("[eE][-+]?[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
     message: want requests of at most 1M for cpu and 1P for other resources, got more; request less
 ---
-# A pod keeps its room until it has ended, also if a more important pod waits for it. A deletion can name a longer period than the pod.
+# A pod keeps its room until it has ended, even if a pod of a higher priority needs the room.
+# A deletion or eviction can set a longer grace period than the pod has.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -181,7 +183,7 @@ spec:
     message: want device selectors with at most 3 question marks as operators or in strings, got more; simplify them, or ask an administrator for a DeviceClass
   - expression: variables.selectors.all(r, r.all(x, x.all(s, !s.matches(r"[^[:ascii:]]|[{\\`]|//|\x22{3}|'{3}"))))
     message: want device selectors in ASCII without braces, backslashes, backticks, triple quotes or //, got one of these; simplify them, or ask an administrator for a DeviceClass
-  # The claims of a template get its annotations from a controller, which limit-claim-deletion trusts.
+  # A controller copies a template's annotations to its claims. The policy limit-claim-deletion trusts that controller.
   - expression: '!dyn(object.spec).?metadata.annotations[?"resource.kubernetes.io/extended-resource-claim"].hasValue()'
     message: want a template without the annotation resource.kubernetes.io/extended-resource-claim, got one with it; leave it to the scheduler
   - expression: variables.otherCall == ""
@@ -250,14 +252,14 @@ spec:
     expression: variables.versions.map(c, c.metadata.?annotations[?"volume.beta.kubernetes.io/storage-class"].orValue("absent") == "")
   - name: completed
     expression: variables.versions.map(c, "pv.kubernetes.io/bind-completed" in c.metadata.?annotations.orValue({}))
-  # In all namespaces. The right to write the status wouldn't do: older controllers lack it.
+  # True for accounts that can update claims in all namespaces. Older controllers can't write the status, so that right isn't checked.
   - name: controls
     expression: authorizer.group("").resource("persistentvolumeclaims").check("update").allowed()
   validations:
-  # Without it, the volume is released while its pods run, and can go to another namespace.
+  # Without the finalizer, the volume is released while its pods run, and can go to another namespace.
   - expression: variables.finalized != [true, false] || variables.controls
     message: want a claim to keep the finalizer kubernetes.io/pvc-protection, got it removed; delete the pods that use the claim
-  # The quota of the claim's class would no longer count it.
+  # With an empty annotation, the quota of the storage class doesn't count the claim.
   - expression: variables.classless != [false, true]
     message: want no empty annotation volume.beta.kubernetes.io/storage-class, got one; use spec.storageClassName
   # Such a claim gets the free volume that it names, whatever its class and size.
