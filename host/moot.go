@@ -103,7 +103,12 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 		defer w.unlock()
 		ctx = context.WithValue(ctx, claimWriterKey{}, w)
 	}
-	needed := f.requests.whileExists(mootIf(onBehalfOf(ctx, pod), lost), errDeleted, pod)
+	needed := mootIf(onBehalfOf(ctx, pod), func() error {
+		if deleted(index.Current(f.requests.pods, pod)) { // with a finalizer, too
+			return errDeleted
+		}
+		return lost()
+	})
 	if f.requests.shared() {
 		var stop context.CancelFunc
 		needed, stop = untilMoot(needed)

@@ -354,13 +354,15 @@ func (p provisioning) RunPreBindPlugins(ctx context.Context, _ fwk.CycleState, _
 }
 
 func TestWaitInPreBindEndsWithPod(t *testing.T) {
-	inBubble(t, "it is deleted while a request is on its way", func(t *testing.T) {
+	inBubble(t, "it has a finalizer, and is deleted while a request is on its way", func(t *testing.T) {
 		l := newStreet(t, "a")
 		j, begun := l.limited(), time.Now()
 		j.next = slowServer{time.Minute, http.StatusOK}
 		var written error
 		f := &wrapped{Framework: provisioning{claiming{jammed: j}, &written}, requests: j.requests}
-		time.AfterFunc(time.Millisecond, func() { _ = l.store.Delete(l.pods[0]) })
+		ending := l.pods[0].DeepCopy()
+		ending.DeletionTimestamp = new(metav1.Now())
+		time.AfterFunc(time.Millisecond, func() { _ = l.store.Update(ending) })
 		ctx, cancel := context.WithTimeout(j.ctx, 10*time.Minute)
 		defer cancel()
 		err := f.RunPreBindPlugins(ctx, framework.NewCycleState(), l.pods[0], "n").AsError()

@@ -82,7 +82,7 @@ limitPods:
   enabled: false
   # Allow new pods that name their node. No filter or policy checks them, so they can take volumes and host ports that others need.
   allowNodeName: false
-  # The longest grace period of a pod, its probes, its deletion or its eviction, in seconds. Pods that preempt it can wait for that long.
+  # The longest grace period of a pod, its probes, its deletion or its eviction, in seconds. A pod keeps its room during this time, even if it was preempted.
   gracePeriodSeconds: 600
   # The most labels of a pod.
   labels: 64

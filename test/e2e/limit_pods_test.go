@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	resourceapi "k8s.io/api/resource/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -125,6 +126,7 @@ func TestLimitPods(t *testing.T) {
 	w.check(errors.Join(w.ending("quick", 30, placed), w.ending("slow", 3600, placed)))
 	limited(true)
 	w.wantGraceLimited()
+	w.wantOrphanDeletable()
 	w.wantServicesLimited()
 	w.wantAmountsLimited()
 	w.wantSelectorsLimited()
@@ -202,10 +204,10 @@ func (w *world) ending(name string, seconds int64, change func(*corev1.PodSpec),
 // wantGraceLimited tries each place that can name a grace period. The pods "quick" and "slow" are older than the limit.
 func (w *world) wantGraceLimited() {
 	pods, dry, same := cluster.Client.CoreV1().Pods(w.name), []string{metav1.DryRunAll}, func(*corev1.PodSpec) {}
-	w.until("the policy for grace periods", func() bool { return w.ending("new", 601, same, dry...) != nil })
 	evict := func(name string, seconds *int64) error {
 		return pods.EvictV1(w.ctx, &policyv1.Eviction{Name: name, DeleteOptions: &metav1.DeleteOptions{DryRun: dry, GracePeriodSeconds: seconds}})
 	}
+	w.until("the policy for deletions", func() bool { return evict("quick", new(int64(601))) != nil })
 	for seconds, want := range map[int64]string{600: "<nil>", 601: "want a grace period of at most 600 seconds, got 601"} {
 		probe := &corev1.Probe{Exec: &corev1.ExecAction{Command: []string{"x"}}, TerminationGracePeriodSeconds: &seconds}
 		sidecar := corev1.Container{Name: "side", Image: "x", RestartPolicy: new(corev1.ContainerRestartPolicyAlways), StartupProbe: probe}
@@ -224,6 +226,26 @@ func (w *world) wantGraceLimited() {
 		}
 	}
 	w.check(errors.Join(evict("slow", nil), pods.Delete(w.ctx, "slow", metav1.DeleteOptions{})))
+}
+
+// wantOrphanDeletable deletes a pod whose namespace was removed by force. The API server can't look at that namespace's labels.
+func (w *world) wantOrphanDeletable() {
+	orphan, namespaces := w.pod("orphan", "a"), cluster.Client.CoreV1().Namespaces()
+	orphan.Namespace = w.name + "-removed"
+	w.apply("{apiVersion: v1, kind: Namespace, metadata: {name: " + orphan.Namespace + "}}")
+	pods := cluster.Client.CoreV1().Pods(orphan.Namespace)
+	_, err := pods.Create(w.ctx, orphan, metav1.CreateOptions{})
+	w.check(errors.Join(err, namespaces.Delete(w.ctx, orphan.Namespace, metav1.DeleteOptions{})))
+	n, err := namespaces.Get(w.ctx, orphan.Namespace, metav1.GetOptions{})
+	w.check(err)
+	n.Spec.Finalizers = nil
+	_, err = namespaces.Finalize(w.ctx, n, metav1.UpdateOptions{})
+	w.check(err)
+	w.until("admission to miss the namespace", func() bool {
+		_, err := pods.Create(w.ctx, orphan, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return apierrors.IsNotFound(err)
+	})
+	w.check(pods.Delete(w.ctx, orphan.Name, metav1.DeleteOptions{}))
 }
 
 // selecting tries a claim, and a template that spreads the same selectors over requests and alternatives.
@@ -418,6 +440,7 @@ func (w *world) wantVolumeClaimsProtected(tenant kubernetes.Interface) {
 		{protector, "bound", unprotect, "<nil>"},
 		{tenant, "bound", annotate(class), "no empty annotation"},
 		{tenant, "pending", annotate(completed), "Kubernetes sets it"},
+		{w.as(controller + "statefulset-controller"), "pending", annotate(completed), "Kubernetes sets it"}, // it copies users' annotations
 		{binder, "pending", annotate(completed), "<nil>"},
 	} {
 		claim, err := cluster.Client.CoreV1().PersistentVolumeClaims(w.name).Get(w.ctx, c.claim, metav1.GetOptions{})

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 {{- if .Values.limitPods.enabled }}
 #
-# Rejects pods with very long lists or huge requests in namespaces with the label berth.dev/limit-pods=true.
+# Rejects pods with very long lists, huge requests or long grace periods in namespaces with the label berth.dev/limit-pods=true.
 # One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have, unless they are resized.
-# The other policies of this file limit grace periods, claims and Services in the same namespaces.
+# The other policies of this file limit deletions, claims and Services in the same namespaces.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -63,7 +63,13 @@ spec:
         1 + (t.?matchExpressions.orValue([]) + t.?matchFields.orValue([])).map(e, 1 + size(e.?values.orValue([]))).sum()).sum()
   - name: tolerations
     expression: size(variables.spec.?tolerations.orValue([]))
+  # The kubelet doesn't end a pod while it waits for a container that has failed its probe.
+  - name: gracePeriod
+    expression: >-
+      ([variables.spec.?terminationGracePeriodSeconds.orValue(0)] + variables.allContainers.map(c,
+        [c.?livenessProbe.terminationGracePeriodSeconds.orValue(0), c.?startupProbe.terminationGracePeriodSeconds.orValue(0)].max())).max()
   validations:
+  {{- $seconds := int .Values.limitPods.gracePeriodSeconds }}
   {{- $words := dict
     "containers" "containers and init containers"
     "hostPorts" "host ports"
@@ -100,41 +106,40 @@ spec:
       oldObject != null && request.?subResource.orValue("") != "resize" || variables.requests.all(r, r.all(name,
         size(r[name]) <= 32 && !r[name].matches("[eE][-+]?[0-9]{3}") && !quantity(r[name]).isGreaterThan(quantity(name == "cpu" ? "1M" : "1P"))))
     message: want requests of at most 1M for cpu and 1P for other resources, got more; request less
+  # A pod keeps its room until it has ended, even if a pod of a higher priority needs the room.
+  - expression: oldObject != null || variables.gracePeriod <= {{ $seconds }}
+    messageExpression: >-
+      "want a grace period of at most {{ $seconds }} seconds, got " + string(variables.gracePeriod) + "; use a shorter one, or ask an administrator for a higher limit"
 ---
-# A pod keeps its room until it has ended, even if a pod of a higher priority needs the room.
 # A deletion or eviction can set a longer grace period than the pod has.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: {{ include "berth.name" . }}-limit-grace-periods
+  name: {{ include "berth.name" . }}-limit-pod-deletion
   labels:
     {{- include "berth.labels" . | nindent 4 }}
 spec:
-  failurePolicy: Fail
+  # With Fail, nobody could delete a pod whose namespace is gone.
+  failurePolicy: Ignore
   matchConstraints:
     resourceRules:
     - apiGroups: [""]
       apiVersions: [v1]
-      operations: [CREATE, DELETE]
-      resources: [pods, pods/eviction]
+      operations: [DELETE]
+      resources: [pods]
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods/eviction]
   variables:
-  - name: spec
-    expression: dyn(object).spec
-  # The kubelet doesn't end a pod while it waits for a container that has failed its probe.
-  - name: ofPod
+  - name: gracePeriod
     expression: >-
-      ([variables.spec.?terminationGracePeriodSeconds.orValue(0)] + (variables.spec.containers + variables.spec.?initContainers.orValue([])).map(c,
-        [c.?livenessProbe.terminationGracePeriodSeconds.orValue(0), c.?startupProbe.terminationGracePeriodSeconds.orValue(0)].max())).max()
-  - name: seconds
-    expression: >-
-      int(request.operation == "DELETE" ? request.options.?gracePeriodSeconds.orValue(0) :
-        request.kind.kind == "Eviction" ? dyn(object).?deleteOptions.gracePeriodSeconds.orValue(0) : dyn(variables.ofPod))
+      request.operation == "DELETE" ? request.options.?gracePeriodSeconds.orValue(0) : dyn(object).?deleteOptions.gracePeriodSeconds.orValue(0)
   validations:
-  {{- $seconds := int .Values.limitPods.gracePeriodSeconds }}
   # The API server fills in the pod's own period. An older pod with a longer one must remain deletable.
-  - expression: variables.seconds <= {{ $seconds }} || oldObject != null && variables.seconds <= dyn(oldObject).spec.terminationGracePeriodSeconds
+  - expression: variables.gracePeriod <= {{ $seconds }} || oldObject != null && variables.gracePeriod <= dyn(oldObject).spec.terminationGracePeriodSeconds
     messageExpression: >-
-      "want a grace period of at most {{ $seconds }} seconds, got " + string(variables.seconds) + "; use a shorter one, or ask an administrator for a higher limit"
+      "want a grace period of at most {{ $seconds }} seconds, got " + string(variables.gracePeriod) + "; use a shorter one, or none"
 ---
 # CEL's cost limit allows device selectors that run for hours: with loops, counted repeats in regular expressions, or nested lists.
 apiVersion: admissionregistration.k8s.io/v1
@@ -253,17 +258,20 @@ spec:
   - name: completed
     expression: variables.versions.map(c, "pv.kubernetes.io/bind-completed" in c.metadata.?annotations.orValue({}))
   # True for accounts that can update claims in all namespaces. Older controllers can't write the status, so that right isn't checked.
-  - name: controls
+  - name: protects
     expression: authorizer.group("").resource("persistentvolumeclaims").check("update").allowed()
+  # The right to claims isn't enough here: the controller of StatefulSets has it, and copies users' annotations.
+  - name: binds
+    expression: authorizer.group("").resource("persistentvolumes").check("update").allowed()
   validations:
   # Without the finalizer, the volume is released while its pods run, and can go to another namespace.
-  - expression: variables.finalized != [true, false] || variables.controls
+  - expression: variables.finalized != [true, false] || variables.protects
     message: want a claim to keep the finalizer kubernetes.io/pvc-protection, got it removed; delete the pods that use the claim
   # With an empty annotation, the quota of the storage class doesn't count the claim.
   - expression: variables.classless != [false, true]
     message: want no empty annotation volume.beta.kubernetes.io/storage-class, got one; use spec.storageClassName
   # Such a claim gets the free volume that it names, whatever its class and size.
-  - expression: variables.completed != [false, true] || variables.controls
+  - expression: variables.completed != [false, true] || variables.binds
     message: want no annotation pv.kubernetes.io/bind-completed, got one; remove it, because Kubernetes sets it
 ---
 # An external IP can be the address of the scheduler's pod. The kubelet's probes and Prometheus then reach the Service instead.
@@ -284,7 +292,7 @@ spec:
   validations:
   - expression: size(object.spec.?externalIPs.orValue([])) == 0 || oldObject != null && object.spec == oldObject.spec
     message: want a Service without spec.externalIPs, got one with them; use the type LoadBalancer or NodePort
-{{- range list "pods" "grace-periods" "claims" "claim-deletion" "volume-claims" "services" }}
+{{- range list "pods" "pod-deletion" "claims" "claim-deletion" "volume-claims" "services" }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
