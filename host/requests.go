@@ -79,7 +79,9 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 	return nil
 }
 
-func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) { return uninterrupted(r, q.route) }
+func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {
+	return uninterrupted(r, q.route)
+}
 
 func (q *requests) route(r *http.Request) (*http.Response, error) {
 	if wait, ok := r.Context().Value(beforeWrite{}).(func()); ok {

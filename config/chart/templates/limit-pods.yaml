@@ -2,7 +2,7 @@
 {{- if .Values.limitPods.enabled }}
 #
 # Rejects pods with very long lists, huge requests or long grace periods in namespaces with the label berth.dev/limit-pods=true.
-# One such pod can stall any kube-scheduler for minutes. Existing pods may keep what they have, unless they are resized.
+# One pod with such lists can stall any kube-scheduler for minutes. Existing pods may keep what they have, unless they are resized.
 # The other policies of this file limit deletions, claims and Services in the same namespaces.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
