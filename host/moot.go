@@ -65,6 +65,16 @@ func (q *requests) whileExists(ctx context.Context, gone error, pods ...*v1.Pod)
 
 func (q *requests) exists(pod *v1.Pod) bool { return index.Current(q.pods, pod) != nil }
 
+// whileUndeleted makes requests moot when a pod is deleted, even if a finalizer keeps it.
+func (q *requests) whileUndeleted(ctx context.Context, gone error, pod *v1.Pod) context.Context {
+	return mootIf(ctx, func() error {
+		if deleted(index.Current(q.pods, pod)) {
+			return gone
+		}
+		return nil
+	})
+}
+
 type underWayKey struct{}
 
 // untilMoot returns a context that ends when its requests are moot, and none is on its way.
@@ -103,12 +113,7 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 		defer w.unlock()
 		ctx = context.WithValue(ctx, claimWriterKey{}, w)
 	}
-	needed := mootIf(onBehalfOf(ctx, pod), func() error {
-		if deleted(index.Current(f.requests.pods, pod)) { // with a finalizer, too
-			return errDeleted
-		}
-		return lost()
-	})
+	needed := f.requests.whileUndeleted(mootIf(onBehalfOf(ctx, pod), lost), errDeleted, pod)
 	if f.requests.shared() {
 		var stop context.CancelFunc
 		needed, stop = untilMoot(needed)

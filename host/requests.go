@@ -27,7 +27,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/evictor"
-	"github.com/berth-scheduler/berth/host/index"
 	"github.com/berth-scheduler/berth/host/pace"
 	"github.com/berth-scheduler/berth/host/run"
 )
@@ -175,12 +174,8 @@ func (q *requests) await(r *http.Request) (*http.Request, error) {
 		}
 		r = withUID(r, to)
 		if _, nominates := to.nominates(); nominates { // a wait can end only after this request
-			ctx = mootIf(ctx, func() error {
-				if deleted(index.Current(q.pods, to.pod)) { // with a finalizer, too
-					return podNotFound(to.name)
-				}
-				return q.recalls.of(to.pod.UID).recalled()
-			})
+			recalled := func() error { return q.recalls.of(to.pod.UID).recalled() }
+			ctx = q.whileUndeleted(mootIf(ctx, recalled), podNotFound(to.name), to.pod)
 		}
 	}
 	if to.losesNomination(ctx) { // each preemptor sends it again, also after it was deleted

@@ -310,11 +310,17 @@ const nominatesWaiting = 35
 func (g *gallery) waiting() int {
 	g.t.Helper()
 	if minor < nominatesWaiting {
-		return int(g.metric("scheduler_goroutines", `operation="binding"`))
+		return g.binding()
 	}
 	list, err := cluster.Client.CoreV1().Pods(g.name).List(g.ctx, metav1.ListOptions{FieldSelector: "status.nominatedNodeName!="})
 	g.check(err)
 	return len(list.Items)
+}
+
+// binding counts the pods in the scheduler's binding cycles, including deleted ones.
+func (g *gallery) binding() int {
+	g.t.Helper()
+	return int(g.metric("scheduler_goroutines", `operation="binding"`))
 }
 
 // metric is the sum of a metric's samples whose line contains all parts.

@@ -55,14 +55,13 @@ func TestReplacedPodLeavesPreBind(t *testing.T) {
 	g.apply(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: replaced}, provisioner: example.com/none, volumeBindingMode: WaitForFirstConsumer}`)
 	g.apply(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: never, namespace: ` + g.name + `},
   spec: {storageClassName: replaced, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`)
-	binding := func() float64 { return g.metric("scheduler_goroutines", `operation="binding"`) }
 	replace := func(name string, change func(*corev1.Pod), written func() bool) {
 		g.create(g.pod(name, "1m", change))
-		g.until("the claim of "+name+" to be written", func() bool { return written() && binding() == 1 })
+		g.until("the claim of "+name+" to be written", func() bool { return written() && g.binding() == 1 })
 		g.check(cluster.Client.CoreV1().Pods(g.name).Delete(g.ctx, name, metav1.DeleteOptions{}))
 		g.create(g.pod(name, "1m"))
 		g.bound(name)
-		g.until("the first "+name+" to leave", func() bool { return binding() == 0 })
+		g.until("the first "+name+" to leave", func() bool { return g.binding() == 0 })
 	}
 	replace("volume", func(p *corev1.Pod) {
 		p.Spec.Volumes = []corev1.Volume{{Name: "v", PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "never"}}}
