@@ -43,7 +43,7 @@ func (w *World) Give(ni fwk.NodeInfo) *Given {
 }
 
 // Info is a view.Sketch of the node with the pods that it had. One that has changed since may be as it is now, and one that
-// is deleted may be missing.
+// is deleted or has lost the node may be missing.
 func (g *Given) Info() *framework.NodeInfo {
 	if ni := g.last.Value(); ni != nil {
 		return ni
@@ -55,7 +55,7 @@ func (g *Given) Info() *framework.NodeInfo {
 		} else if pod := p.pod.Value(); pod != nil {
 			pods = append(pods, view.Placed(pod))
 		} else if f := g.world.factory(); f != nil {
-			if pod, err := f.Core().V1().Pods().Lister().Pods(p.name.Namespace).Get(p.name.Name); err == nil && pod.UID == p.uid {
+			if pod, err := f.Core().V1().Pods().Lister().Pods(p.name.Namespace).Get(p.name.Name); err == nil && pod.UID == p.uid && pod.Spec.NodeName == g.node.Name {
 				pods = append(pods, view.Placed(pod))
 			}
 		}

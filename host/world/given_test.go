@@ -25,7 +25,7 @@ func TestGiven(t *testing.T) {
 	pod := func(name, version string) *v1.Pod {
 		return hosttest.PodOn("n", "tenant", name, map[string]string{"version": version})
 	}
-	ni := framework.NewNodeInfo(pod("stays", "old"), pod("changes", "old"), pod("ends", "old"), pod("namesake", "old"))
+	ni := framework.NewNodeInfo(pod("stays", "old"), pod("changes", "old"), pod("ends", "old"), pod("namesake", "old"), pod("released", "old"), pod("moved", "old"))
 	ni.SetNode(hosttest.Nodes("n")[0].Node())
 	given, stays, changed := w.Give(ni), ni.Pods[0], weak.Make(ni.Pods[1].GetPod())
 	shown := func() (list []string) {
@@ -34,14 +34,16 @@ func TestGiven(t *testing.T) {
 		}
 		return list
 	}
-	if diff := cmp.Diff([]string{"stays old", "changes old", "ends old", "namesake old"}, shown()); diff != "" {
+	if diff := cmp.Diff([]string{"stays old", "changes old", "ends old", "namesake old", "released old", "moved old"}, shown()); diff != "" {
 		t.Errorf("at first: -want +got\n%s", diff)
 	}
 
 	namesake, changes := pod("namesake", "new"), pod("changes", "new")
 	namesake.UID = "another"
+	released, moved := pod("released", "new"), pod("moved", "new") // they were only assumed
+	released.Spec.NodeName, moved.Spec.NodeName = "", "other"
 	changes.Spec.Affinity = &v1.Affinity{PodAffinity: &v1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: make([]v1.PodAffinityTerm, 1)}}
-	for _, p := range []*v1.Pod{changes, pod("later", "new"), namesake} {
+	for _, p := range []*v1.Pod{changes, pod("later", "new"), namesake, released, moved} {
 		if err := factory.Core().V1().Pods().Informer().GetStore().Add(p); err != nil {
 			t.Fatal(err)
 		}

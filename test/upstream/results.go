@@ -115,7 +115,7 @@ func (r *results) verdict() error {
 		c := o.count()
 		for _, name := range failures(o.tests) {
 			if reason(o.configuration, name) == "" {
-				wrong = append(wrong, fmt.Sprintf("%s with %s failed:\n%s", name, o.configuration, o.tests[name].output))
+				wrong = append(wrong, fmt.Sprintf("%s with %s failed:\n%sthe end of its log:\n%s", name, o.configuration, o.tests[name].errors, o.tests[name].output))
 			}
 		}
 		if c.failed+c.known == 0 && o.left != "" {

@@ -22,7 +22,9 @@ func outcomeOf(t *testing.T, text string) *outcome {
 const mixed = `{"Action":"start"}
 {"Action":"run","Test":"TestA"}
 {"Action":"run","Test":"TestA/one"}
-{"Action":"output","Test":"TestA/one","Output":"went wrong\n"}
+{"Action":"output","Test":"TestA/one","Output":"starting\n"}
+{"Action":"output","Test":"TestA/one","Output":"went\n","OutputType":"error"}
+{"Action":"output","Test":"TestA/one","Output":"wrong\n","OutputType":"error-continue"}
 {"Action":"fail","Test":"TestA/one"}
 {"Action":"pass","Test":"TestA/two"}
 {"Action":"fail","Test":"TestA"}
@@ -41,7 +43,7 @@ func TestVerdict(t *testing.T) {
 		want        count
 		errors      []string
 	}{
-		{"nothing is known", nil, count{passed: 1, failed: 2, skipped: 1}, []string{"2 problems", "TestA/one with policies failed:\nwent wrong", "TestC with policies failed"}},
+		{"nothing is known", nil, count{passed: 1, failed: 2, skipped: 1}, []string{"2 problems", "TestA/one with policies failed:\nwent\nwrong\nthe end of its log:\nstarting", "TestC with policies failed"}},
 		{"a known difference", []difference{known}, count{passed: 1, failed: 1, known: 1, skipped: 1}, []string{"1 problems", "TestC"}},
 		{"of another configuration", []difference{{"no-policies", "TestA/one", ""}}, count{passed: 1, failed: 2, skipped: 1}, []string{"2 problems"}},
 		{"one that is gone", []difference{known, {"policies", "TestA/two", "by design"}, {"policies", "TestD", "not run"}},

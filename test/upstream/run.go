@@ -30,6 +30,7 @@ type outcome struct {
 type test struct {
 	result string // pass, fail or skip; "" if the process ended before it did
 	output tail
+	errors tail // apart, or the log of its shutdown would push them out
 }
 
 // tail is the end of a text: upstream's logs are long.
@@ -43,7 +44,7 @@ func (t *tail) add(text string) {
 }
 
 // event is a line of go tool test2json.
-type event struct{ Action, Test, Output string }
+type event struct{ Action, Test, Output, OutputType string }
 
 // runner runs the binary that build made in dir.
 type runner struct {
@@ -158,7 +159,11 @@ func read(out io.Reader) (tests map[string]*test, left tail, err error) {
 		}
 		switch e.Action {
 		case "output":
-			t.output.add(e.Output)
+			if e.OutputType == "error" || e.OutputType == "error-continue" {
+				t.errors.add(e.Output)
+			} else {
+				t.output.add(e.Output)
+			}
 		case "pass", "fail", "skip":
 			t.result = e.Action
 		}
