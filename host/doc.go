@@ -42,7 +42,7 @@
 //     reported as too large. Rates of events and logs: pace/rates.go.
 //   - Time for attempts: run/grouptime.go bounds that of a pod group, and giveway.go lets others go first after slow ones.
 //     handback.go keeps the places of those that give way. run/bindings.go shares an instance with pods past Permit.
-//     rouse.go starts policies that rest beside the attempts.
+//     rouse.go starts policies that rest beside the attempts. precedence.go lets pods with lower keys out of their back-off.
 //   - What no plugin can do: framework.go wraps the profiles, inflight.go, passover.go, released.go, wholegroup.go and nominations.go the queue,
 //     and requests.go the client. statuswrites.go writes statuses beside the attempts. recalls.go ends the wait of a pod whose requests or claims change.
 //     sieve.go asks the hints of all plugins without the queue's lock, and flood.go gives the events of each namespace a share of the time.

@@ -89,7 +89,7 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 		if err != nil {
 			return nil, refusal{why: "evict: list disruption budgets: " + err.Error()}, nil
 		}
-		e.Budget(budgets, list)
+		e.Budget(f, budgets, list)
 	}
 	var r refusal
 	for _, v := range list {

@@ -65,6 +65,8 @@ type way struct {
 	lead   lead
 	rouses func(*v1.Pod) bool // some of its policies have to start first
 
+	precedence precedence
+
 	putBacks sync.RWMutex // is read by each, so that none overlaps with the queue's Delete or sees an incomplete stand-in
 
 	takeover  *takeover
@@ -136,7 +138,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 			return true
 		})
 		switch {
-		case w.mustEnterAgain(pods):
+		case w.mustEnterAgain(pods), w.letsAhead(entity):
 			w.enterAgain(logger, entity, pods)
 			continue
 		case slices.ContainsFunc(pods, w.writes.has), slices.ContainsFunc(pods, w.rouses):
@@ -351,6 +353,7 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	if !status.IsSuccess() && !status.IsWait() {
 		return waits, status
 	}
+	f.way.precedence.placed.Store(true)
 	cs := run.StateOf(state)
 	if cs != nil {
 		cs.PassPermit()

@@ -108,6 +108,7 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 			return status
 		}
 		h.keys.set(pod, key, time.Now())
+		h.desk.Keyed(pod, key)
 		return q.pass(pod)
 	}
 }

@@ -86,7 +86,7 @@ func ListBudgets(f informers.SharedInformerFactory, victims []Victim) (list []*p
 // The victims of a namespace that exceeds its part of MaxComparisons are Unchecked. Pods are deleted, so the
 // API server wouldn't stop a violation: callers must take it for one. Their owner gains no more by
 // this than by one budget that allows nothing.
-func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim) {
+func (e *Evictor) Budget(f informers.SharedInformerFactory, list []*policyv1.PodDisruptionBudget, victims []Victim) {
 	e.budgets.mu.Lock()
 	defer e.budgets.mu.Unlock()
 	for namespace, n := range byNamespace(list, victims) {
@@ -96,6 +96,9 @@ func (e *Evictor) Budget(list []*policyv1.PodDisruptionBudget, victims []Victim)
 				v.Unchecked, v.Uncounted = true, fits
 			}
 			continue
+		}
+		if spent.census == nil && f != nil && len(n.budgets) > 0 { // an earlier leader may have evicted pods
+			spent.census = newCensus(f, namespace)
 		}
 		missing, takes := spent.census.counter(n.part*len(n.victims)), map[*Victim]int{}
 		for _, b := range n.budgets {

@@ -62,7 +62,7 @@ func TestBudget(t *testing.T) {
 		"counted already":   {[]*policyv1.PodDisruptionBudget{counted}, victims(2), []string{"", "b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			newStage(t).evictor.Budget(c.budgets, c.victims)
+			newStage(t).evictor.Budget(nil, c.budgets, c.victims)
 			var got []string
 			for _, v := range c.victims {
 				if got = append(got, v.Violates); v.Uncounted {
@@ -95,7 +95,7 @@ func TestBudgetSelectors(t *testing.T) {
 		for _, set := range []labels.Set{nil, {"app": ""}, {"app": "web"}, {"app": "db"}, {"tier": "a"}, {"app": "web", "tier": "a"}, {"app": "db", "tier": "b"}} {
 			budget, victims := testBudget("b", 0, nil), []Victim{{Pod: testPod("a", "n1", 1)}}
 			budget.Spec.Selector, victims[0].Pod.Labels = selector, set
-			e.Budget([]*policyv1.PodDisruptionBudget{budget}, victims)
+			e.Budget(nil, []*policyv1.PodDisruptionBudget{budget}, victims)
 			if want, got := err == nil && parsed.Matches(set), victims[0].Violates != ""; got != want {
 				t.Errorf("%v selects %v: want %t, got %t", selector, set, want, got)
 			}
@@ -110,7 +110,7 @@ func TestLongBudget(t *testing.T) {
 		budget.Spec.Selector.MatchExpressions = append(budget.Spec.Selector.MatchExpressions, metav1.LabelSelectorRequirement{Key: fmt.Sprint("k", i), Operator: metav1.LabelSelectorOpDoesNotExist})
 	}
 	e, victims := newStage(t).evictor, []Victim{{Pod: testPod("a", "n1", 1)}}
-	allocs := testing.AllocsPerRun(5, func() { e.Budget([]*policyv1.PodDisruptionBudget{budget}, victims) })
+	allocs := testing.AllocsPerRun(5, func() { e.Budget(nil, []*policyv1.PodDisruptionBudget{budget}, victims) })
 	if allocs > 1000 || victims[0].Violates != "b" {
 		t.Errorf("want the budget violated without parsing it, got %q and %.0f allocations", victims[0].Violates, allocs)
 	}
@@ -128,12 +128,12 @@ func TestBudgetSpent(t *testing.T) {
 	s.preempt("n1", Victim{Pod: a, Node: "n1"})
 	s.until("the preemptor", func() bool { return len(s.activated) == 1 })
 	second := []Victim{{Pod: b, Node: "n1"}}
-	if s.evictor.Budget(list, second); second[0].Violates != "b" || !second[0].Uncounted {
+	if s.evictor.Budget(nil, list, second); second[0].Violates != "b" || !second[0].Uncounted {
 		t.Errorf("want the budget spent until it is counted, got %q and %t", second[0].Violates, second[0].Uncounted)
 	}
 	budget = budget.DeepCopy()
 	budget.ResourceVersion, second[0].Violates = "2", ""
-	if s.evictor.Budget([]*policyv1.PodDisruptionBudget{budget}, second); second[0].Violates != "" {
+	if s.evictor.Budget(nil, []*policyv1.PodDisruptionBudget{budget}, second); second[0].Violates != "" {
 		t.Errorf("want the controller's word, got %q", second[0].Violates)
 	}
 }
@@ -161,10 +161,15 @@ func TestBudgetLags(t *testing.T) {
 		for healthy, want := range map[int32]string{2: "b", 1: ""} {
 			budget, next := testBudget("b", 1, nil), []Victim{{Pod: objects[2].(*v1.Pod)}}
 			budget.ResourceVersion, budget.Status.CurrentHealthy = "2", healthy
-			if s.evictor.Budget([]*policyv1.PodDisruptionBudget{budget}, next); next[0].Violates != want {
+			if s.evictor.Budget(s.informers, []*policyv1.PodDisruptionBudget{budget}, next); next[0].Violates != want {
 				t.Errorf("%d counted as healthy: want %q violated, got %q", healthy, want, next[0].Violates)
 			}
 		}
+	}
+	restarted, budget, next := newStage(t, objects[2:]...), testBudget("b", 1, nil), []Victim{{Pod: objects[2].(*v1.Pod)}}
+	budget.Status.CurrentHealthy = 2
+	if restarted.evictor.Budget(restarted.informers, []*policyv1.PodDisruptionBudget{budget}, next); next[0].Violates != "b" {
+		t.Errorf("after a restart: want b violated, got %q", next[0].Violates)
 	}
 }
 
@@ -193,7 +198,7 @@ func TestBudgetBounded(t *testing.T) {
 		}
 		own, ending, other, budget := &list[0], &list[1], &list[2], testBudget("honest", 0, nil)
 		ending.Pod.DeletionTimestamp, other.Pod.Namespace, budget.Namespace = &metav1.Time{}, "other", "other"
-		newStage(t).evictor.Budget(append(c.budgets, budget), list)
+		newStage(t).evictor.Budget(nil, append(c.budgets, budget), list)
 		if own.Unchecked != c.unchecked || (own.Violates == "") != c.unchecked {
 			t.Errorf("%s: want unchecked %t, got %t and %q violated", name, c.unchecked, own.Unchecked, own.Violates)
 		}
@@ -212,7 +217,7 @@ func TestBudgetOfOthers(t *testing.T) {
 	honest, budget := &list[0], testBudget("honest", 1, map[string]string{"app": "a"})
 	honest.Pod.Namespace, budget.Namespace = "honest", "honest"
 	budgets := append(slices.Repeat([]*policyv1.PodDisruptionBudget{budget}, 500), slices.Repeat([]*policyv1.PodDisruptionBudget{testBudget("b", 0, nil)}, 500)...)
-	if newStage(t).evictor.Budget(budgets, list); honest.Unchecked || !list[1].Unchecked {
+	if newStage(t).evictor.Budget(nil, budgets, list); honest.Unchecked || !list[1].Unchecked {
 		t.Errorf("want only the namespace with many victims unchecked, got %t for it and %t for the other", list[1].Unchecked, honest.Unchecked)
 	}
 }
@@ -228,7 +233,7 @@ func TestBudgetPromised(t *testing.T) {
 	violates := func(version string) bool {
 		changed, one := budget.DeepCopy(), []Victim{{Pod: testPod("c", "n1", 1)}}
 		changed.ResourceVersion = version
-		s.evictor.Budget([]*policyv1.PodDisruptionBudget{changed}, one)
+		s.evictor.Budget(nil, []*policyv1.PodDisruptionBudget{changed}, one)
 		return one[0].Violates != ""
 	}
 	s.preempt("n1", Victim{Pod: a, Node: "n1"})
@@ -298,7 +303,7 @@ func TestUncheckedEviction(t *testing.T) {
 	}
 	unchecked := func() bool {
 		one := []Victim{{Pod: testPod("c", "n1", 1)}}
-		s.evictor.Budget(list, one)
+		s.evictor.Budget(nil, list, one)
 		if one[0].Uncounted != one[0].Unchecked {
 			t.Errorf("want it unchecked only until the controller has counted, got %+v", one[0])
 		}
@@ -308,7 +313,7 @@ func TestUncheckedEviction(t *testing.T) {
 		t.Fatal("want one victim checked")
 	}
 	two := []Victim{{Pod: a, Node: "n1"}, {Pod: b, Node: "n1"}}
-	s.evictor.Budget(list, two)
+	s.evictor.Budget(nil, list, two)
 	s.preempt("n1", two...)
 	if event := <-s.recorder.Events; !strings.Contains(event, "possibly in violation of a PodDisruptionBudget") {
 		t.Errorf("want the event to say so, got %q", event)
@@ -335,11 +340,11 @@ func TestManyBudgetsOfOneVictim(t *testing.T) {
 		}
 		list = append(list, b)
 		p, next := &Preemption{Handle: s, Victims: gangOn("n1", 1, nil)}, gangOn("n2", 1, nil)
-		if s.evictor.Budget(list, p.Victims); p.Victims[0].Unchecked != (len(list) > MaxTakes) {
+		if s.evictor.Budget(nil, list, p.Victims); p.Victims[0].Unchecked != (len(list) > MaxTakes) {
 			t.Errorf("%d budgets: want a victim unchecked with over %d, got %t", len(list), MaxTakes, p.Victims[0].Unchecked)
 		}
 		s.evictor.budgets.spend(p)
-		s.evictor.Budget(list[:1], next)
+		s.evictor.Budget(nil, list[:1], next)
 		if kept, want := len(p.Victims[0].takes), len(list) > MaxTakes; kept > MaxTakes || next[0].Unchecked != want {
 			t.Errorf("%d budgets: want at most %d kept and unchecked %t, got %d and %t", len(list), MaxTakes, want, kept, next[0].Unchecked)
 		}

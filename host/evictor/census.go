@@ -17,7 +17,7 @@ import (
 	"github.com/berth-scheduler/berth/host/index"
 )
 
-// census counts the healthy pods of a namespace that has had evictions. A budget's status can be newer than an
+// census counts the healthy pods of a namespace. A budget's status can be newer than an
 // eviction and still not count it. The next status can take long: one controller serves the budgets of all tenants.
 type census struct {
 	pods    listers.PodNamespaceLister

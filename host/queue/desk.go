@@ -33,6 +33,7 @@ type Desk struct {
 	excuses    Retries // see Excuse
 	Hearings   hearings
 	Questions  questions
+	keyWaits   pace.Shares // see AwaitKeys
 	asking     locked.Value[lockTime]
 	backlog    backlog
 	floors     *floors
@@ -45,6 +46,7 @@ type Desk struct {
 func (d *Desk) Open(w *world.World, c *run.Cycles) {
 	d.world, d.cycles, d.floors = w, c, newFloors()
 	d.Early = pace.Rates{PerSecond: EarlySecond, Burst: EarlyBurst}
+	d.keyWaits = pace.Shares{Most: KeysBurst, Share: KeysShare}
 	d.Hearings.ask, d.Hearings.docket = d.helps, locked.New(docket{event: &event{}, other: &event{}, missed: map[sender]*hearing{}, changed: map[string]time.Time{}})
 	d.backlog.served, d.backlog.coming = map[int32]*pace.Budget{}, map[fwk.EntityKey]int{}
 	d.Rejections.entity, d.Rejections.pool = d.entity, locked.New(newPool())
@@ -63,7 +65,10 @@ func (d *Desk) Forget(policy string) {
 func (d *Desk) Gone(pod *v1.Pod) { d.leave(pod, d.Rejections.Drop) }
 
 // Bound forgets a pod that has a node. Somebody else may have bound it while it gated its group.
-func (d *Desk) Bound(pod *v1.Pod) { d.leave(pod, d.Rejections.Forget) }
+func (d *Desk) Bound(pod *v1.Pod) {
+	d.Questions.keyed.forget(pod.UID)
+	d.leave(pod, d.Rejections.Forget)
+}
 
 // Dequeued forgets the gate of a member that has left the queue, perhaps because somebody else has bound it.
 // The desk may hear of that later, or have heard of it before the queue asked about the pod once more.

@@ -306,9 +306,13 @@ func (d *Desk) due(policyName string, pods []*v1.Pod) (due []*v1.Pod) {
 // long that they would follow each other without a pause.
 func slowToTry(pod *v1.Pod) bool { return InGroup(pod) || run.Heavy(pod) }
 
+func (d *Desk) maySkipBackoff(pod *v1.Pod) bool {
+	return !slowToTry(pod) && !d.Rejections.erred(pod.UID)
+}
+
 // early says whether a pod skips its back-off.
 func (d *Desk) early(policyName string, pod *v1.Pod) bool {
-	if slowToTry(pod) || d.Rejections.erred(pod.UID) {
+	if !d.maySkipBackoff(pod) {
 		return false
 	}
 	early, _ := d.Early.TakeFor(policyName, pod.Namespace)

@@ -23,6 +23,8 @@ type questions struct {
 
 	mu   sync.Mutex
 	book book
+
+	keyed keyed
 }
 
 // book has the questions by pod and by asker.
@@ -246,9 +248,30 @@ func (x *questions) answer(list []*Question, replies []*lateAnswer) []*v1.Pod {
 		}
 		if q.reply = r; r == nil || q.doubted && !q.passes() {
 			x.book.drop(q)
+		} else if q.point == abi.QueueKey && q.passes() { // the pod may wait for its back-off outside the queue
+			x.keyed.set(q.pod, r.Key)
 		}
 	}
 	return pods
+}
+
+// askers are the namespaces with open questions to a version.
+func (x *questions) askers(v *run.Version) (namespaces []string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for a := range x.book.open {
+		if a.v == v {
+			namespaces = append(namespaces, a.namespace)
+		}
+	}
+	return namespaces
+}
+
+func (x *questions) isOpen(of asker) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	_, open := x.book.open[of]
+	return open
 }
 
 // Forget drops what is known of a pod: it is being tried, or gone.
@@ -259,6 +282,7 @@ func (x *questions) Forget(uid types.UID) {
 		q.cancel()
 	}
 	delete(x.book.pods, uid)
+	x.keyed.forget(uid)
 	for _, pods := range x.book.parked {
 		delete(pods, uid)
 	}

@@ -3,10 +3,14 @@
 package conformance
 
 import (
+	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	v1 "k8s.io/api/core/v1"
 )
 
 // testFairShareFlood has a pod with too many labels to be shown to examples/fair-share. With the
@@ -27,5 +31,51 @@ func testFairShareFlood(t *testing.T, e Engine) {
 		if got := w.queued(labelled("usual-"+namespace, namespace, 1)); got != "" {
 			t.Errorf("%s: want a usual pod queued, got %q", namespace, got)
 		}
+	}
+}
+
+// testFairShareOfFreedRoom has a team that holds the whole cluster end pods that request nothing. The other team's pod is tried
+// in vain each time, and backs off. It still gets the room that becomes free, unless an overloaded machine delays its key.
+func testFairShareOfFreedRoom(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Sort: true, MaxBackoff: 10, Objects: objects(node("n1", "a", 4))})
+	w.Load(Policy{Name: "fair-share", Module: goGuest(t, fairShare), Config: `{capacity: {cpu: "4"}}`})
+	created := 0
+	create := func(team string, cores int) *v1.Pod {
+		created++
+		p := pod(fmt.Sprint(team, "-", created)).Namespace(team).Req(cpus(cores)).Obj()
+		w.Create(p)
+		return p
+	}
+	rejected := func(p *v1.Pod, times int) {
+		w.Eventually(p.Name+" is rejected", func() bool {
+			return slices.ContainsFunc(w.Scheduler.SchedulingQueue.UnschedulablePods(), func(u *v1.Pod) bool { return u.UID == p.UID }) &&
+				strings.Count(w.Events.all(), p.Name+": FailedScheduling: ") >= times
+		})
+	}
+	w.Bound(create("greedy", 3))
+	lost := 0
+	for range 3 {
+		running := create("greedy", 1)
+		w.Bound(running)
+		modest := create("modest", 1)
+		for i := range 3 {
+			rejected(modest, i+1)
+			decoy := create("greedy", 0)
+			w.Bound(decoy)
+			w.Delete(decoy)
+		}
+		rejected(modest, 4)
+		next := create("greedy", 1)
+		rejected(next, 1)
+		w.Delete(running)
+		w.Eventually("the room is taken", func() bool { return w.boundTo("greedy", next.Name)+w.boundTo("modest", modest.Name) != "" })
+		if w.boundTo("greedy", next.Name) != "" {
+			lost, next, modest = lost+1, modest, next
+		}
+		w.Delete(next)
+		w.Delete(modest)
+	}
+	if lost > 1 {
+		t.Errorf("want the room for the team without a share, got it lost in %d of 3 rounds", lost)
 	}
 }

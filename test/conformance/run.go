@@ -167,6 +167,7 @@ var longCases = []testCase{
 	{"Quarantine", testQuarantine},
 	{"Objects of a tenant", testTenant},
 	{"A flood of labels, and fair shares", testFairShareFlood},
+	{"Fair shares of freed room", testFairShareOfFreedRoom},
 	{"Any tenant", testAnyTenant},
 }
 

@@ -89,6 +89,8 @@ type Setting struct {
 	Generator string
 	// Parallelism of the framework; 0 is 16.
 	Parallelism int32
+	// MaxBackoff is in seconds; 0 is 1.
+	MaxBackoff int64
 	// Options are the host's.
 	Options host.Options
 	// Args are more lines of BerthArgs.
@@ -156,7 +158,7 @@ func (e Engine) NewWorld(t testing.TB, s Setting) *World {
 		scheduler.WithParallelism(parallelism),
 		scheduler.WithNodeInfoSnapshot(w.snapshot),
 		scheduler.WithPodInitialBackoffSeconds(1),
-		scheduler.WithPodMaxBackoffSeconds(1),
+		scheduler.WithPodMaxBackoffSeconds(max(s.MaxBackoff, 1)),
 	)
 	if err != nil {
 		cancel()
