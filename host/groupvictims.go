@@ -57,6 +57,43 @@ func (s *groupSearch) RunPreFilterExtensionRemovePod(ctx context.Context, state 
 	return nil
 }
 
+// RunReservePluginsReserve reserves the copy that is on the node, because a view.Promise belongs to one copy.
+func (s *groupSearch) RunReservePluginsReserve(ctx context.Context, state fwk.CycleState, member *v1.Pod, node string) *fwk.Status {
+	return s.Handle.RunReservePluginsReserve(ctx, state, s.placed(member, node), node)
+}
+
+func (s *groupSearch) RunReservePluginsUnreserve(ctx context.Context, state fwk.CycleState, member *v1.Pod, node string) {
+	s.Handle.RunReservePluginsUnreserve(ctx, state, s.placed(member, node), node)
+}
+
+func (s *groupSearch) placed(member *v1.Pod, node string) *v1.Pod {
+	if s.snapshot == nil {
+		return member
+	}
+	return s.snapshot.placed.on(node, member)
+}
+
+// placedMembers are copies of a group's pods that name their nodes, as assumed pods do. The search puts the queue's own pods on
+// nodes, which policies would take for nominated ones. Filters still get the queue's pod, as in any attempt.
+type placedMembers map[podOnNode]*v1.Pod
+
+func (m placedMembers) on(node string, member *v1.Pod) *v1.Pod {
+	key := podOnNode{node, string(member.UID)}
+	if m[key] == nil {
+		m[key] = new(*member)
+		m[key].Spec.NodeName = node
+	}
+	return m[key]
+}
+
+// placedInfo has such a copy, with the parsed terms and requests of the queue's pod.
+type placedInfo struct {
+	fwk.PodInfo
+	pod *v1.Pod
+}
+
+func (p placedInfo) GetPod() *v1.Pod { return p.pod }
+
 func refusedByOthers(status *fwk.Status) bool { return !status.IsSuccess() && status.Plugin() != Name }
 
 // firstError is a group's search that fails with one error. kube-scheduler joins that error with itself once for each member

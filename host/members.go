@@ -78,7 +78,10 @@ type searchHandle struct {
 func (h *searchHandle) begin() {
 	if h.cycles.HasPolicies() {
 		s := h.Handle.MutableSnapshotSharedLister()
-		h.snapshot = &searchSnapshot{s, sync.OnceValue(func() map[types.UID]stub { return stubsIn(s.NodeInfos()) }), &evictor.Quick{PerNode: true}, nil}
+		h.snapshot = &searchSnapshot{
+			MutableSnapshotSharedLister: s, budgets: &evictor.Quick{PerNode: true}, placed: placedMembers{},
+			stubs: sync.OnceValue(func() map[types.UID]stub { return stubsIn(s.NodeInfos()) }),
+		}
 	}
 }
 
@@ -96,6 +99,7 @@ type searchSnapshot struct {
 	stubs   func() map[types.UID]stub
 	budgets *evictor.Quick // of a lone pod
 	absent  *world.Absent  // of a group, until its simulation
+	placed  placedMembers  // of a group
 }
 
 type stub struct {
@@ -149,9 +153,12 @@ func (s *searchSnapshot) RemovePod(logger klog.Logger, pod *v1.Pod, node string)
 	return s.MutableSnapshotSharedLister.RemovePod(logger, pod, node)
 }
 
-func (s *searchSnapshot) AddPod(victim fwk.PodInfo, node string) error {
-	s.restore(victim)
-	return s.MutableSnapshotSharedLister.AddPod(victim, node)
+// AddPod gets victims, and the members of the group that searches.
+func (s *searchSnapshot) AddPod(info fwk.PodInfo, node string) error {
+	if s.restore(info); info.GetPod().Spec.NodeName == "" {
+		info = placedInfo{info, s.placed.on(node, info.GetPod())}
+	}
+	return s.MutableSnapshotSharedLister.AddPod(info, node)
 }
 
 // loneSearch is the search of a lone pod on one node. It gets no stubs, and the budgets of evictor.Quick.

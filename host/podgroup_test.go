@@ -87,7 +87,7 @@ func TestGroupKeepsNominations(t *testing.T) {
 	}
 }
 
-// A group's preemption reserves the queue's own pod. That must not keep the GPU of a simulation.
+// A group's preemption reserves the same copy of a pod again and again. That must not keep the GPU of a simulation.
 func TestPromiseEndsWithSimulation(t *testing.T) {
 	const milli = "example.com/gpu-milli"
 	x := newCluster(t, settings{wasm: func() (*guestModule, error) { return loadGuest("../examples/gpu-share", "") }, fields: "permissions: [{action: patch}]\n"})

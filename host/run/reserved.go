@@ -177,7 +177,7 @@ func (c *Cycle) Join(wanted []world.Patch) (all world.Patch, _ error) {
 	return all, nil
 }
 
-// takeBackPromises ends those of a simulation. A group's preemption reserves the queue's own pod, which lives on.
+// takeBackPromises ends those of a simulation. A group's preemption reserves the same copy of a pod again and again.
 func (c *Cycle) takeBackPromises(pod *v1.Pod) {
 	for _, cp := range c.Policies {
 		if cp.Promised != nil {

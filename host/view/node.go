@@ -315,7 +315,7 @@ func (e *Encoder) nodePod(off uint32, pi fwk.PodInfo, have fwk.Resource) {
 	e.w.u32(off+abi.NodePodNamespace, e.id(pod.Namespace))
 	e.owner = pod.Namespace
 	flags := uint32(0)
-	if pod.Spec.NodeName == "" { // an assumed pod has one
+	if pod.Spec.NodeName == "" { // an assumed pod has one, and so has a member in a group's search: see host/groupvictims.go
 		flags |= abi.NodePodNominated
 	}
 	if pod.DeletionTimestamp != nil {

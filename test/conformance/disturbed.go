@@ -103,6 +103,29 @@ func testUnsteadyFilter(t *testing.T, e Engine) {
 	}
 }
 
+// testPlacedInSearch has a group whose last pod fits only if the policy sees the GPUs that it promised to the others.
+// kube-scheduler's preemption puts these on the node again beside each pod that it might evict.
+func testPlacedInSearch(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	n := node("n", "a", 8)
+	n.Status.Allocatable[gpuMilli] = resource.MustParse("2000")
+	w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: append(objects(n),
+		pod("victim").Node("n").Priority(0).Req(cpus(6)).Obj(), pod("bystander").Node("n").Priority(1).Req(cpus(1)).Obj(),
+		st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(4).Priority(10).Obj())})
+	w.Load(Policy{Name: "gpus", Module: goGuest(t, gpuShare), Fields: "permissions: [{action: patch}]"})
+	pods := members("g", 4)
+	for i, share := range []string{"500", "500", "600", "400"} {
+		pods[i].Spec.Containers, pods[i].Spec.Priority = pod("").Req(map[v1.ResourceName]string{"cpu": "1", gpuMilli: share}).Obj().Spec.Containers, new(int32(10))
+	}
+	w.Create(pods...)
+	for _, p := range pods {
+		w.Bound(p)
+	}
+	if got := w.evicted(); got.Len() != 1 || !got.Has("victim") {
+		t.Errorf("want only the victim evicted, got %v", got.UnsortedList())
+	}
+}
+
 // testReservedInSearch has a victim push the first pod of a group to the GPU that the second needs. That is no change of data.
 func testReservedInSearch(t *testing.T, e Engine) {
 	const index = "example.com/gpu-index"

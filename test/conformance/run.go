@@ -40,6 +40,7 @@ var cases = []testCase{
 	{"Equal", testEqual},
 	{"Gang", testGang},
 	{"A group that reserves during its search", testReservedInSearch},
+	{"Members that are placed in a group's search", testPlacedInSearch},
 	{"A member on a node that does not exist", testStrays},
 	{"A budget that is too long", testLongBudget},
 	{"Members with long terms", testMemberTerms},
