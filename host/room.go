@@ -147,8 +147,16 @@ func (r *room) search(t roomTalk, i int, refusing [][]string) (*evictor.Preempti
 	return r.decide(t, i, begun, nil)
 }
 
-// maxRounds is how often a policy is asked in one search at most.
+// maxRounds is how often a policy is asked in one search at most, so it takes as many namespaces to stop it.
 const maxRounds = 4
+
+// rounds has one more for sparing terminating pods, or one namespace could use up two.
+func (r *room) rounds() int {
+	if r.sparesEnding {
+		return maxRounds + 1
+	}
+	return maxRounds
+}
 
 // decide asks one policy and checks its victims. Its dry runs keep the spared pods. If disruption
 // budgets protect some victims, it is asked again with their namespaces spared, too. Else one protected
@@ -190,7 +198,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 		if r.uncounted = r.uncounted || no.uncounted; len(no.protected) > 0 {
 			cp.Unsettle()
 		}
-		if !r.tried || !r.spare(no.protected) || round == maxRounds || time.Since(talk.Begun) > run.StepTime/2 {
+		if !r.tried || !r.spare(no.protected) || round >= r.rounds() || time.Since(talk.Begun) > run.StepTime/2 {
 			return nil, refused, nil
 		}
 	}

@@ -133,20 +133,28 @@ func TestGangPreemptsJobs(t *testing.T) {
 }
 
 // A terminating pod is the best victim, but a budget protects the rest of its gang. That must not leave the choice to kube-scheduler, which splits gangs.
+// Two more namespaces have protected pods, too. It takes four to stop the policy: see docs/security.md.
 func TestGangIgnoresEndingDecoy(t *testing.T) {
-	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("decoy", 3, cores("1"))})
+	const namespaces = 3
+	g := openGallery(t, gallerySetup{Nodes: lab.Nodes("decoy", namespaces+2, cores("1"))})
 	g.load("gang", nil)
 	g.classes("decoy-low", 10, "decoy-high", 1000)
 	decoy := labels("example.com/gang", "decoy", "example.com/gang-size", "1")
-	tiny, ending := g.pod("tiny", "0", decoy), g.pod("ending", "1", decoy, lingers)
-	g.placeInOtherNamespace(tiny)
-	g.placeInOtherNamespace(ending)
-	g.apply(`{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: b, namespace: ` + tiny.Namespace + `}, spec: {maxUnavailable: 0, selector: {}}}`)
-	g.until("the protected pod to run", func() bool {
-		p, err := cluster.Client.CoreV1().Pods(tiny.Namespace).Get(g.ctx, tiny.Name, metav1.GetOptions{})
-		return err == nil && lab.Running(p)
-	})
-	g.check(cluster.Client.CoreV1().Pods(ending.Namespace).Delete(g.ctx, ending.Name, metav1.DeleteOptions{}))
+	for i := range namespaces {
+		tiny, ending := g.pod("tiny", "0", decoy), g.pod("ending", "1", decoy, lingers)
+		tiny.Namespace += fmt.Sprint(i)
+		ending.Namespace = tiny.Namespace
+		g.placeInOtherNamespace(tiny)
+		g.placeInOtherNamespace(ending)
+		g.apply(`{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: b, namespace: ` + tiny.Namespace + `}, spec: {maxUnavailable: 0, selector: {}}}`)
+		g.until("the protected pod to run", func() bool {
+			p, err := cluster.Client.CoreV1().Pods(tiny.Namespace).Get(g.ctx, tiny.Name, metav1.GetOptions{})
+			return err == nil && lab.Running(p)
+		})
+		if i == 0 {
+			g.check(cluster.Client.CoreV1().Pods(ending.Namespace).Delete(g.ctx, ending.Name, metav1.DeleteOptions{}))
+		}
+	}
 	g.create(g.gangOf("low", 2, 2, class("decoy-low"))...)
 	g.until("the first gang to be placed", func() bool { return g.placed("example.com/gang=low") == 2 })
 	g.create(g.gangOf("high", 1, 1, class("decoy-high"))...)
