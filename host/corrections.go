@@ -3,11 +3,13 @@
 package host
 
 import (
+	"context"
 	"reflect"
 
 	v1 "k8s.io/api/core/v1"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/events"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -67,6 +69,17 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 				replacePlugin(f, &validBalance{p, cycles})
 			}
 		}
+	}
+}
+
+// CorrectEvents gives the broadcaster of all the scheduler's Events a seriesSink until ctx ends. It is called before
+// the broadcaster starts. TestEventSeries fails if the private fields are renamed.
+//
+// The adapter's other broadcaster writes the Events of the leader election. It has all Events only if the discovery
+// of events.k8s.io failed at the start, and keeps no labels of an answer.
+func CorrectEvents(ctx context.Context, adapter events.EventBroadcasterAdapter) {
+	if b := valueOf[events.EventBroadcaster](fieldOf(reflect.ValueOf(adapter), "eventsv1Broadcaster")); b != nil {
+		wrapField(b, "sink", func(s events.EventSink) any { return newSeriesSink(ctx, s) })
 	}
 }
 

@@ -53,6 +53,7 @@
 //     claims.go keeps pods from holding devices that they can't use, and allocations.go and ownclaims.go from taking those of others.
 //     searchdata.go frees what other plugins keep for a pod that waits, and largeclaims.go bounds the rest.
 //     claimwrites.go has pods take turns at a shared claim. corrections.go lists the parts of kube-scheduler whose errors Berth corrects.
+//     eventseries.go writes the counts of repeated Events without the broadcaster's lock.
 //     Package deviceselector runs the selectors of claims in another process.
 //
 // The life of a pod, and the function to open for each step:

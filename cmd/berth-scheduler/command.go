@@ -231,6 +231,7 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 	}
 	h.SetProfiles(config.ComponentConfig.Profiles)
 	host.Wrap(h, scheduler)
+	host.CorrectEvents(ctx, config.EventBroadcaster)
 	recorder := record.New(ctx, record.DefaultBytes)
 	recorder.Watch(scheduler)
 	if err := recorder.Follow(config.InformerFactory); err != nil {

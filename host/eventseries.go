@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+
+	eventsv1 "k8s.io/api/events/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/client-go/util/workqueue"
+	"k8s.io/klog/v2"
+
+	"github.com/berth-scheduler/berth/host/locked"
+	"github.com/berth-scheduler/berth/host/metrics"
+)
+
+// client-go patches the counts of repeated Events under the lock that each new Event needs, and keeps the answers
+// (event_broadcaster.go, refreshExistingEventSeries and finishSeries). But users can edit the Events of their namespace.
+// [measured] 14 Events with 130,000 labels each took 144 MiB, and an Event of another namespace came 87 seconds late.
+const (
+	seriesWriters = 8      // each for another namespace
+	seriesWaiting = 10_000 // patches of all namespaces. Every 30 minutes there is one for each pod that keeps failing.
+	seriesReserve = 100    // patches that a namespace can have in any case
+)
+
+// seriesSink sends patches in the background. Namespaces take turns, and each has one request at a time, so a
+// slow one holds one writer. Create needs no change: client-go calls it under the lock, and keeps its
+// answer, only after an error of Patch. It is safe for concurrent use.
+type seriesSink struct {
+	events.EventSink
+	turns   *workqueue.Typed[string] // namespaces. Unlike a pace.Line, it gives none to two writers at once.
+	waiting locked.Value[seriesPatches]
+}
+
+type seriesPatches struct {
+	of  map[string][]seriesPatch // by namespace, the oldest first
+	all int
+}
+
+type seriesPatch struct {
+	event *eventsv1.Event
+	data  []byte
+}
+
+func newSeriesSink(ctx context.Context, next events.EventSink) *seriesSink {
+	s := &seriesSink{EventSink: next, turns: workqueue.NewTyped[string]()}
+	s.waiting.Lock().of = map[string][]seriesPatch{}
+	s.waiting.Unlock()
+	context.AfterFunc(ctx, s.turns.ShutDown)
+	for range seriesWriters {
+		go s.write(ctx)
+	}
+	return s
+}
+
+// Patch returns the event that it got, at once.
+func (s *seriesSink) Patch(_ context.Context, event *eventsv1.Event, data []byte) (*eventsv1.Event, error) {
+	w := s.waiting.Lock()
+	defer s.waiting.Unlock()
+	own := w.of[event.Namespace]
+	if w.all >= seriesWaiting && len(own) >= seriesReserve {
+		metrics.EventsDropped.WithLabelValues(event.Reason).Inc()
+		return event, nil
+	}
+	w.of[event.Namespace] = append(own, seriesPatch{event.DeepCopy(), data}) // client-go goes on counting in event
+	if w.all++; len(own) == 0 {                                              // else it has a turn to come, and one more could find nothing to take
+		s.turns.Add(event.Namespace)
+	}
+	return event, nil
+}
+
+func (s *seriesSink) write(ctx context.Context) {
+	for {
+		namespace, ended := s.turns.Get()
+		if ended || ctx.Err() != nil {
+			return
+		}
+		p := s.take(namespace)
+		if err := s.send(ctx, p); err != nil && ctx.Err() == nil {
+			klog.FromContext(ctx).Error(err, "Count of a repeated event not written", "event", klog.KObj(p.event))
+		}
+		s.turns.Done(namespace)
+	}
+}
+
+// take is for a namespace whose turn it is. If more waits, it has its next turn after Done.
+func (s *seriesSink) take(namespace string) (p seriesPatch) {
+	w := s.waiting.Lock()
+	defer s.waiting.Unlock()
+	own := w.of[namespace]
+	w.all--
+	if p, own[0] = own[0], p; len(own) == 1 {
+		delete(w.of, namespace)
+	} else {
+		w.of[namespace] = own[1:]
+		s.turns.Add(namespace)
+	}
+	return p
+}
+
+// send creates an Event that has expired, as client-go does. It doesn't try again after an error: a series that goes on is patched again.
+func (s *seriesSink) send(ctx context.Context, p seriesPatch) error {
+	_, err := s.EventSink.Patch(ctx, p.event, p.data)
+	if !apierrors.IsNotFound(err) {
+		return err
+	}
+	p.event.ResourceVersion = ""
+	if _, err = s.Create(ctx, p.event); apierrors.IsAlreadyExists(err) { // the first Event of the series was still on its way
+		_, err = s.EventSink.Patch(ctx, p.event, p.data)
+	}
+	return err
+}

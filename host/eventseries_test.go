@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	v1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
+
+	"github.com/berth-scheduler/berth/host/hosttest"
+)
+
+// eventServer counts requests by verb and namespace. Its answers have a user's labels.
+type eventServer struct {
+	events.EventSink
+	answer func(verb string, event *eventsv1.Event) error
+
+	mu       sync.Mutex
+	requests map[string]int
+}
+
+func (s *eventServer) serve(verb string, event *eventsv1.Event) (*eventsv1.Event, error) {
+	s.mu.Lock()
+	s.requests[verb+" "+event.Namespace]++
+	s.mu.Unlock()
+	stored := event.DeepCopy()
+	stored.Labels = map[string]string{"added": "by a user"}
+	return stored, s.answer(verb, event)
+}
+
+func (s *eventServer) Create(_ context.Context, event *eventsv1.Event) (*eventsv1.Event, error) {
+	return s.serve("create", event)
+}
+
+func (s *eventServer) Patch(_ context.Context, event *eventsv1.Event, _ []byte) (*eventsv1.Event, error) {
+	return s.serve("patch", event)
+}
+
+// expect compares the requests since its last call.
+func (s *eventServer) expect(t *testing.T, want map[string]int) {
+	t.Helper()
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if diff := cmp.Diff(want, s.requests); diff != "" {
+		t.Fatalf("requests (-want +got):\n%s", diff)
+	}
+	clear(s.requests)
+}
+
+// client-go's broadcaster keeps no answer, and slow patches of one namespace hold up nothing of another.
+func TestEventSeries(t *testing.T) {
+	inBubble(t, "an hour", func(t *testing.T) {
+		const pods = 2 * seriesWriters
+		begun, client := time.Now(), fake.NewClientset()
+		client.Resources = []*metav1.APIResourceList{{GroupVersion: eventsv1.SchemeGroupVersion.String()}}
+		server := &eventServer{requests: map[string]int{}, answer: func(_ string, event *eventsv1.Event) error {
+			if len(event.Labels) > 0 {
+				t.Errorf("want no answer kept, got labels in an Event about %s", event.Regarding.Name)
+			}
+			if event.Namespace == "evil" && time.Since(begun) > 35*time.Minute {
+				<-t.Context().Done()
+			}
+			return nil
+		}}
+		adapter := events.NewEventBroadcasterAdapterWithContext(t.Context(), client)
+		defer adapter.Shutdown()
+		sendEventsTo(adapter, server)
+		CorrectEvents(t.Context(), adapter)
+		adapter.StartRecordingToSink(t.Context().Done())
+		recorder := adapter.NewRecorder("berth")
+		fail := func() {
+			for i := range pods {
+				for _, namespace := range []string{"evil", "other"} {
+					synctest.Wait()
+					recorder.Eventf(hosttest.PodOn("", namespace, fmt.Sprint(i), nil), nil, v1.EventTypeWarning, "FailedScheduling", "Scheduling", "no node")
+				}
+			}
+		}
+		for range 7 { // the second failure is patched, and the series is refreshed after 30 minutes
+			fail()
+			time.Sleep(5 * time.Minute)
+		}
+		server.expect(t, map[string]int{"create evil": pods, "patch evil": 2 * pods, "create other": pods, "patch other": 2 * pods})
+		time.Sleep(8 * time.Minute) // the series end
+		server.expect(t, map[string]int{"patch evil": 1, "patch other": pods})
+		fail()
+		server.expect(t, map[string]int{"create evil": pods, "create other": pods})
+	})
+}
+
+func sendEventsTo(adapter events.EventBroadcasterAdapter, sink events.EventSink) {
+	b := valueOf[events.EventBroadcaster](fieldOf(reflect.ValueOf(adapter), "eventsv1Broadcaster"))
+	wrapField(b, "sink", func(events.EventSink) any { return sink })
+}
+
+// A namespace that has filled the line leaves a reserve to others, and there is room again once it is written.
+func TestEventSeriesBounded(t *testing.T) {
+	inBubble(t, "twice", func(t *testing.T) {
+		server := &eventServer{requests: map[string]int{}, answer: func(string, *eventsv1.Event) error {
+			time.Sleep(time.Second)
+			return nil
+		}}
+		sink := newSeriesSink(t.Context(), server)
+		for range 2 {
+			for _, namespace := range []string{"evil", "other"} {
+				for i := range 2 * seriesWaiting {
+					if _, _ = sink.Patch(t.Context(), &eventsv1.Event{Namespace: namespace}, nil); i == 0 {
+						synctest.Wait() // until it is on its way
+					}
+				}
+			}
+			time.Sleep(2 * seriesWaiting * time.Second)
+			server.expect(t, map[string]int{"patch evil": 1 + seriesWaiting, "patch other": 1 + seriesReserve})
+		}
+	})
+}
+
+func TestEventSeriesErrors(t *testing.T) {
+	gone, exists, down := apierrors.NewNotFound(v1.Resource("events"), "e"), apierrors.NewAlreadyExists(v1.Resource("events"), "e"), errors.New("server is down")
+	for name, c := range map[string]struct {
+		answers []error
+		want    map[string]int
+		logged  bool
+	}{
+		"expired":        {[]error{gone, nil}, map[string]int{"patch a": 1, "create a": 1}, false},
+		"overtaken":      {[]error{gone, exists, nil}, map[string]int{"patch a": 2, "create a": 1}, false},
+		"patch fails":    {[]error{down}, map[string]int{"patch a": 1}, true},
+		"creation fails": {[]error{gone, down}, map[string]int{"patch a": 1, "create a": 1}, true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			logger := ktesting.NewLogger(ktesting.NopTL{}, ktesting.NewConfig(ktesting.BufferLogs(true)))
+			server := &eventServer{requests: map[string]int{}, answer: func(verb string, event *eventsv1.Event) (err error) {
+				if verb == "create" && event.ResourceVersion != "" {
+					t.Errorf("want a new Event without a resourceVersion, got %s", event.ResourceVersion)
+				}
+				err, c.answers = c.answers[0], c.answers[1:]
+				return err
+			}}
+			event := &eventsv1.Event{Namespace: "a", ResourceVersion: "1"}
+			if got, err := newSeriesSink(klog.NewContext(t.Context(), logger), server).Patch(t.Context(), event, nil); got != event || err != nil {
+				t.Errorf("want the same event and no error, got %v and %v", got, err)
+			}
+			server.expect(t, c.want)
+			if log := logger.GetSink().(ktesting.Underlier).GetBuffer().String(); strings.Contains(log, down.Error()) != c.logged {
+				t.Errorf("want the error logged: %t, got %q", c.logged, log)
+			}
+		})
+	}
+}
