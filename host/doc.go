@@ -52,6 +52,7 @@
 //     nominated.go lets attempts share the nominated pods, which the queue would copy for each. localstorage.go indexes volumes by node.
 //     claims.go keeps pods from holding devices that they can't use, and allocations.go and ownclaims.go from taking those of others.
 //     searchdata.go frees what other plugins keep for a pod that waits, and largeclaims.go bounds the rest.
+//     premises.go keeps a pod from being bound with a volume claim that its attempt didn't see.
 //     claimwrites.go has pods take turns at a shared claim. corrections.go lists the parts of kube-scheduler whose errors Berth corrects.
 //     eventseries.go writes the counts of repeated Events without the broadcaster's lock.
 //     Package deviceselector runs the selectors of claims in another process.

@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,10 +25,15 @@ const lostReason = "LostPlacement"
 const maxEnded = 1000
 
 // RunBindPlugins counts the pods that were bound already, and says so in words that help.
+// The request of a plugin or policy is moot if a volume claim is replaced while it waits for its turn.
 func (f *wrapped) RunBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
-	status := f.Framework.RunBindPlugins(ctx, state, pod, node)
-	if err := status.AsError(); alreadyBound(err) {
+	needed := mootIf(ctx, func() error { return f.checkVolumeClaims(state, pod) })
+	status := f.Framework.RunBindPlugins(needed, state, pod, node)
+	switch err := status.AsError(); {
+	case alreadyBound(err):
 		return placedFirst(pod, err).WithPlugin(status.Plugin())
+	case errors.Is(err, errClaimGone): // without the request's URL
+		return fwk.AsStatus(errClaimGone)
 	}
 	return status
 }

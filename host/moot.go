@@ -100,11 +100,11 @@ func uninterrupted(r *http.Request, send func(*http.Request) (*http.Response, er
 	return answer, err
 }
 
-// RunPreBindPlugins ends the requests and the waits for a pod's volumes and claims with the pod, or when its devices are lost.
+// RunPreBindPlugins ends the requests and the waits for a pod's volumes and claims with the pod, or when its devices or volume claims are lost.
 // The plugins would wait for ten minutes, outside all quotas: they look for the pod by name, or not at all.
 // Requests for resource claims go through a claimWriter.
 func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, pod *v1.Pod, node string) *fwk.Status {
-	lost := func() error { return f.claims.checkAllocations(state, pod) }
+	lost := func() error { return cmp.Or(f.claims.checkAllocations(state, pod), f.checkVolumeClaims(state, pod)) }
 	if err := lost(); err != nil {
 		return fwk.AsStatus(err)
 	}
@@ -122,6 +122,9 @@ func (f *wrapped) RunPreBindPlugins(ctx context.Context, state fwk.CycleState, p
 	status := f.Framework.RunPreBindPlugins(needed, state, pod, node)
 	if needed.Err() != nil && ctx.Err() == nil { // also after success: the framework skips parallel plugins if the context has ended
 		return fwk.AsStatus(cmp.Or(moot(needed), needed.Err()))
+	}
+	if err := f.checkVolumeClaims(state, pod); err != nil { // since the last review; an extender would bind without RunBindPlugins
+		return fwk.AsStatus(err)
 	}
 	if status.IsSuccess() { // else Unreserve frees the devices
 		f.wakeIfClaimGone(state, pod)

@@ -14,11 +14,12 @@ import (
 	"github.com/berth-scheduler/berth/host/view"
 )
 
-// premises are a pod's claims as its attempt found them, for recalls.go, released.go and largeclaims.go.
+// premises are a pod's claims as its attempt found them, for recalls.go, released.go, largeclaims.go and checkVolumeClaims.
 type premises struct {
-	claims  sets.Set[types.UID] // for volumes and for devices
-	unbound bool                // one of them has no volume yet
-	bytes   int                 // see claimBytes
+	volumeClaims map[string]types.UID // by name
+	claims       sets.Set[types.UID]  // for volumes and for devices
+	unbound      bool                 // one of them has no volume yet
+	bytes        int                  // see claimBytes
 }
 
 const premisesKey fwk.StateKey = "berth-premises"
@@ -64,7 +65,10 @@ func findPremises(h fwk.Handle, pod *v1.Pod, resourceClaim func(name string) (me
 	for i := range pod.Spec.Volumes {
 		if name := view.ClaimOf(pod, &pod.Spec.Volumes[i]); name != "" {
 			claim, err := h.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace).Get(name)
-			p.add(claim, err)
+			if p.volumeClaims == nil {
+				p.volumeClaims = map[string]types.UID{}
+			}
+			p.volumeClaims[name] = p.add(claim, err)
 			p.unbound = p.unbound || err != nil || claim.Spec.VolumeName == ""
 		}
 	}
@@ -75,6 +79,23 @@ func findPremises(h fwk.Handle, pod *v1.Pod, resourceClaim func(name string) (me
 		p.add(resourceClaim(name))
 	}
 	return p
+}
+
+// checkVolumeClaims fails if a claim isn't the one that filters and policies saw, or is about to go. Kubernetes protects
+// a claim only once its pod is bound, and users can make a pod wait until they have replaced it.
+// A waiting pod calls this each second. It costs one lookup per claim, however many volumes repeat that claim.
+func (f *wrapped) checkVolumeClaims(state fwk.CycleState, pod *v1.Pod) error {
+	seen := premisesOf(state).volumeClaims
+	if len(seen) == 0 { // also without policies
+		return nil
+	}
+	claims := f.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace)
+	for name, uid := range seen {
+		if now, err := claims.Get(name); err != nil || now.UID != uid || now.DeletionTimestamp != nil {
+			return errClaimGone
+		}
+	}
+	return nil
 }
 
 func resourceClaimsOf(pod *v1.Pod) (names []string) {
@@ -94,13 +115,14 @@ func resourceClaimsOf(pod *v1.Pod) (names []string) {
 // noClaim stands for a claim that wasn't found. It may have existed just while a plugin looked.
 const noClaim types.UID = "missing"
 
-func (p *premises) add(claim metav1.Object, err error) {
+func (p *premises) add(claim metav1.Object, err error) types.UID {
 	if p.claims == nil {
 		p.claims = sets.New[types.UID]()
 	}
-	if err != nil {
-		p.claims.Insert(noClaim)
-	} else {
-		p.claims.Insert(claim.GetUID())
+	uid := noClaim
+	if err == nil {
+		uid = claim.GetUID()
 	}
+	p.claims.Insert(uid)
+	return uid
 }

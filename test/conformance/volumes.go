@@ -21,6 +21,7 @@ func testVolumes(t *testing.T, e Engine) {
 	t.Run("claims are slow to read", func(t *testing.T) { slowClaims(t, e) })
 	t.Run("claims have the same name", func(t *testing.T) { namesakeClaims(t, e) })
 	t.Run("two claims want one volume", func(t *testing.T) { heldVolume(t, e) })
+	t.Run("a claim is replaced in PreBind", func(t *testing.T) { replacedVolumeClaim(t, e) })
 }
 
 const diskDriver = "ebs.csi.aws.com"
@@ -128,6 +129,42 @@ func heldVolume(t *testing.T, e Engine) {
 			w.Pending(rival, "persistent volumes to bind")
 			w.remove(pods[0])
 			w.Eventually("the rival waits", func() bool { return w.waits(rival) })
+		})
+	}
+}
+
+// replacedVolumeClaim has a pod wait for the volume of one claim, until its user has replaced another.
+func replacedVolumeClaim(t *testing.T, e Engine) {
+	for name, c := range map[string]struct {
+		pod     *v1.Pod
+		retried bool
+	}{
+		"a pod":            {pod("p").Obj(), true},
+		"a pod group":      {members("g", 1)[0], true},
+		"without policies": {pod("p").Obj(), false}, // as kube-scheduler does; if not, the correction can go
+	} {
+		t.Run(name, func(t *testing.T) {
+			gates(t, features.GenericWorkload)
+			all := slices.Concat(localVolumes(1), boundClaim("default", "data"))
+			w := e.NewWorld(t, Setting{Run: true, Claims: true, VolumeWaitSeconds: 600, Gang: true, Objects: append(all, gang("g", 1))})
+			if c.retried {
+				w.Load(binding(t, "default", "{}", ""))
+			}
+			c.pod.Spec.Volumes = pod("").PVC("data").PVC("v0").Spec.Volumes
+			w.Create(c.pod)
+			w.Eventually("PreBind has taken the volume", func() bool {
+				v, err := w.Client.CoreV1().PersistentVolumes().Get(w.ctx, "v0", metav1.GetOptions{})
+				return err == nil && v.Spec.ClaimRef != nil
+			})
+			w.put(boundClaim("default", "data")[0].(apiObject))
+			slow := boundClaim("default", "v0")[0].(*v1.PersistentVolumeClaim)
+			slow.UID, slow.Spec.VolumeName = all[2].(apiObject).GetUID(), "v0"
+			if w.put(slow); c.retried {
+				w.Pending(c.pod, "was replaced, so the pod is tried again")
+			}
+			if w.Bound(c.pod); !c.retried && w.Events.has(c.pod.Name+": FailedScheduling") {
+				t.Errorf("want the pod bound in its first attempt, got %s", w.Events.all())
+			}
 		})
 	}
 }

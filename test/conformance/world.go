@@ -79,6 +79,8 @@ type Setting struct {
 	Scorers []config.Plugin
 	// Claims adds the plugins for volumes and devices.
 	Claims bool
+	// VolumeWaitSeconds is how long PreBind waits for volumes; with 0 it fails at once.
+	VolumeWaitSeconds int64
 	// Affinities adds NodeAffinity, InterPodAffinity and PodTopologySpread.
 	Affinities bool
 	// Gang adds what schedules pod groups; its feature gate must be on.
@@ -279,7 +281,7 @@ func (w *World) profiles(s Setting) []config.KubeSchedulerProfile {
 			PluginConfig: []config.PluginConfig{
 				{Name: host.Name, Args: &runtime.Unknown{Raw: []byte(args), ContentType: runtime.ContentTypeYAML}},
 				{Name: names.DefaultPreemption, Args: &config.DefaultPreemptionArgs{MinCandidateNodesPercentage: 10, MinCandidateNodesAbsolute: 100}},
-				{Name: names.VolumeBinding, Args: &config.VolumeBindingArgs{Shape: []config.UtilizationShapePoint{{Utilization: 0, Score: 10}}}},
+				{Name: names.VolumeBinding, Args: &config.VolumeBindingArgs{BindTimeoutSeconds: s.VolumeWaitSeconds, Shape: []config.UtilizationShapePoint{{Utilization: 0, Score: 10}}}},
 				{Name: names.NodeAffinity, Args: &config.NodeAffinityArgs{}},
 				{Name: names.InterPodAffinity, Args: &config.InterPodAffinityArgs{}},
 				{Name: names.PodTopologySpread, Args: &config.PodTopologySpreadArgs{DefaultingType: config.ListDefaulting}},
