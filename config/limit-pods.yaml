@@ -278,16 +278,34 @@ spec:
     expression: variables.versions.map(c, c.metadata.?annotations[?"volume.beta.kubernetes.io/storage-class"].orValue("absent") == "")
   - name: completed
     expression: variables.versions.map(c, "pv.kubernetes.io/bind-completed" in c.metadata.?annotations.orValue({}))
+  - name: owners
+    expression: variables.versions.map(c, c.metadata.?ownerReferences.orValue([]))
+  - name: controllers
+    expression: variables.owners.map(list, list.filter(o, o.?controller.orValue(false)).map(o, o.uid))
+  # The claim of an ephemeral volume is named POD-VOLUME. Its owner's kind and name prove nothing, because Kubernetes compares only the UID.
+  - name: mayBeEphemeral
+    expression: object.metadata.name.contains("-")
   # True for accounts that can update claims in all namespaces. Older controllers can't write the status, so that right isn't checked.
   - name: protects
     expression: authorizer.group("").resource("persistentvolumeclaims").check("update").allowed()
   # The right to claims isn't enough here: the controller of StatefulSets has it, and copies users' annotations.
   - name: binds
     expression: authorizer.group("").resource("persistentvolumes").check("update").allowed()
+  # The controller of StatefulSets also copies users' owners to new claims, and removes its pods from the owners of any claim with the right name.
+  - name: setsOwners
+    expression: >-
+      oldObject == null || variables.owners.exists(list, list.exists(o, o.kind == "Pod" && object.metadata.name.startsWith(o.name + "-")))
+      ? variables.binds : variables.protects
   validations:
   # Without the finalizer, the volume is released while its pods run, and can go to another namespace.
   - expression: variables.finalized != [true, false] || variables.protects
     message: want a claim to keep the finalizer kubernetes.io/pvc-protection, got it removed; delete the pods that use the claim
+  # The finalizer protects the claim of an ephemeral volume only while the pod is its controller.
+  - expression: '!variables.mayBeEphemeral || size(variables.controllers[0]) == 0 || variables.controllers[0] == variables.controllers[1] || variables.setsOwners'
+    message: want a claim to keep its controller in ownerReferences, got it removed or replaced; delete the controller with --cascade=orphan, or ask an administrator
+  # With other owners, users can make the garbage collector remove the controller.
+  - expression: '!variables.mayBeEphemeral || size(variables.controllers[1]) == 0 || size(variables.owners[1]) == 1 || variables.owners[0] == variables.owners[1] || variables.setsOwners'
+    message: want a claim with a controller to have no other ownerReferences, got some; remove them, or ask an administrator
   # With an empty annotation, the quota of the storage class doesn't count the claim.
   - expression: variables.classless != [false, true]
     message: want no empty annotation volume.beta.kubernetes.io/storage-class, got one; use spec.storageClassName

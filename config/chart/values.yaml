@@ -78,7 +78,7 @@ assignPods:
   enabled: false
 
 limitPods:
-  # Reject pods with very long lists or huge requests, claims with slow device selectors, and Services with external IPs, in namespaces with the label `berth.dev/limit-pods=true`. Such objects can stop the scheduler. Also limit grace periods, and keep users from forging claims or removing their finalizers.
+  # Reject pods with very long lists or huge requests, claims with slow device selectors, and Services with external IPs, in namespaces with the label `berth.dev/limit-pods=true`. Such objects can stop the scheduler. Also limit grace periods, and keep users from forging claims or removing their finalizers or controllers.
   enabled: false
   # Allow new pods that name their node. No filter or policy checks them, so they can take volumes and host ports that others need.
   allowNodeName: false

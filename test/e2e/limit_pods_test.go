@@ -133,6 +133,7 @@ func TestLimitPods(t *testing.T) {
 	tenant := w.tenant("system:aggregate-to-edit")
 	w.wantClaimsProtected(tenant)
 	w.wantVolumeClaimsProtected(tenant)
+	w.wantOwnersProtected(tenant)
 	w.wantVolumesLimited()
 	named := w.pod("new", "a")
 	named.Spec.NodeName = "any"
@@ -449,6 +450,59 @@ func (w *world) wantVolumeClaimsProtected(tenant kubernetes.Interface) {
 		_, err = c.client.CoreV1().PersistentVolumeClaims(w.name).Update(w.ctx, claim, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			w.t.Errorf("change %d of a volume claim: want %s, got %v", i, c.want, err)
+		}
+	}
+}
+
+// wantOwnersProtected changes the owners of volume claims. Only a name with a hyphen can belong to an ephemeral volume.
+func (w *world) wantOwnersProtected(tenant kubernetes.Interface) {
+	type owners = []metav1.OwnerReference
+	pod := metav1.OwnerReference{APIVersion: "v1", Kind: "Pod", Name: "web-0", UID: "pod", Controller: new(true)}
+	set := metav1.OwnerReference{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "web", UID: "set", Controller: new(true)}
+	other := metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: "other", UID: "other"}
+	forged, demoted := set, pod
+	forged.UID, demoted.Controller = pod.UID, nil
+	const controller, allowed, keep, alone = "system:serviceaccount:kube-system:", "<nil>", "to keep its controller", "no other ownerReferences"
+	sets, collector := w.as(controller+"statefulset-controller"), w.as(controller+"generic-garbage-collector")
+	for what, c := range map[string]struct {
+		client   kubernetes.Interface
+		claim    string
+		from, to owners // the claim is new if from is nil
+		want     string
+	}{
+		"an ephemeral claim":          {w.as(controller + "ephemeral-volume-controller"), "web-0-v", nil, owners{pod}, allowed},
+		"its pod removed":             {tenant, "web-0-v", owners{pod}, nil, keep},
+		"its pod demoted":             {tenant, "web-0-v", owners{pod}, owners{demoted}, keep},
+		"its pod replaced":            {tenant, "web-0-v", owners{pod}, owners{set}, keep},
+		"a forged controller removed": {tenant, "web-0-v", owners{forged}, nil, keep},
+		"another owner added":         {tenant, "web-0-v", owners{pod}, owners{pod, other}, alone},
+		"two owners at once":          {tenant, "web-0-v", nil, owners{forged, other}, alone},
+		"two owners in a template":    {sets, "web-0-v-web-0", nil, owners{forged, other}, alone},
+		"its pod removed by a set":    {sets, "web-0-v-web-0", owners{pod}, nil, keep},
+		"orphaned":                    {collector, "web-0-v", owners{pod}, nil, allowed},
+		"a set scaled down":           {sets, "data-web-0", owners{other, set}, owners{other, pod}, allowed},
+		"a set scaled up":             {sets, "data-web-0", owners{pod}, nil, allowed},
+		"adopted":                     {tenant, "db-1", owners{other}, owners{set}, allowed},
+		"the same UID":                {tenant, "db-1", owners{forged}, owners{pod}, allowed},
+		"two owners unchanged":        {tenant, "db-1", owners{set, other}, owners{set, other}, allowed},
+		"no controller":               {tenant, "db-1", owners{other}, owners{other, demoted}, allowed},
+		"no hyphen":                   {tenant, "db", owners{pod}, owners{set, other}, allowed},
+	} {
+		claim := &corev1.PersistentVolumeClaim{Name: c.claim, OwnerReferences: c.to}
+		claim.Spec.AccessModes, claim.Spec.Resources.Requests = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, corev1.ResourceList{"storage": resource.MustParse("1")}
+		claims, dry := c.client.CoreV1().PersistentVolumeClaims(w.name), []string{metav1.DryRunAll}
+		var err error
+		if c.from == nil {
+			_, err = claims.Create(w.ctx, claim, metav1.CreateOptions{DryRun: dry})
+		} else {
+			claim.Name, claim.OwnerReferences = claim.Name+fmt.Sprintf("%x", what), c.from // a claim for each case
+			claim, err = cluster.Client.CoreV1().PersistentVolumeClaims(w.name).Create(w.ctx, claim, metav1.CreateOptions{})
+			w.check(err)
+			claim.OwnerReferences = c.to
+			_, err = claims.Update(w.ctx, claim, metav1.UpdateOptions{DryRun: dry})
+		}
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			w.t.Errorf("owners of a volume claim, %s: want %s, got %v", what, c.want, err)
 		}
 	}
 }
