@@ -22,10 +22,10 @@ func TestPrecedence(t *testing.T) {
 		queued, want   string
 		placed, errors bool
 	}{
-		"lower keys go first":      {queued: "zbax", want: "abxz"},
-		"only some in vain":        {queued: "fedcbax", want: "abcdxef"},
-		"all that get a node":      {queued: "fedcbax", want: "abcdefx", placed: true},
-		"not those that had error": {queued: "ax", want: "xa", errors: true},
+		"lower keys go first": {queued: "zbax", want: "abxz"},
+		"only some in vain":   {queued: "fedcbax", want: "abcdef"[:mostAhead] + "x" + "abcdef"[mostAhead:]},
+		"all that get a node": {queued: "fedcbax", want: "abcdefx", placed: true},
+		"not after an error":  {queued: "ax", want: "xa", errors: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l, got := newStreet(t, c.queued), ""
