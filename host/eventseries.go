@@ -25,8 +25,8 @@ const (
 )
 
 // seriesSink sends patches in the background. Namespaces take turns, and each has one request at a time, so a
-// slow one holds one writer. Create needs no change: client-go calls it under the lock, and keeps its
-// answer, only after an error of Patch. It is safe for concurrent use.
+// slow one holds one writer. Create needs no change: client-go calls it under its lock only if Patch
+// fails, and this Patch never fails. It is safe for concurrent use.
 type seriesSink struct {
 	events.EventSink
 	turns   *workqueue.Typed[string] // namespaces. Unlike a pace.Line, it gives none to two writers at once.
@@ -60,7 +60,7 @@ func (s *seriesSink) Patch(_ context.Context, event *eventsv1.Event, data []byte
 	defer s.waiting.Unlock()
 	own := w.of[event.Namespace]
 	if w.all >= seriesWaiting && len(own) >= seriesReserve {
-		metrics.EventsDropped.WithLabelValues(event.Reason).Inc()
+		metrics.EventsDropped.WithLabelValues("Repeated").Inc() // policies can make up any number of reasons
 		return event, nil
 	}
 	w.of[event.Namespace] = append(own, seriesPatch{event.DeepCopy(), data}) // client-go goes on counting in event

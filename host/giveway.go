@@ -353,7 +353,9 @@ func (f *wrapped) RunPermitPlugins(ctx context.Context, state fwk.CycleState, po
 	if !status.IsSuccess() && !status.IsWait() {
 		return waits, status
 	}
-	f.way.precedence.placed.Store(true)
+	if status.IsSuccess() { // pods that wait can lose their nodes again and again
+		f.way.precedence.placed.Store(true)
+	}
 	cs := run.StateOf(state)
 	if cs != nil {
 		cs.PassPermit()

@@ -19,7 +19,7 @@ const mostAhead = 4
 // precedence is for the goroutine that makes attempts.
 type precedence struct {
 	ahead  []types.UID // that were let in since another pod was tried
-	placed atomic.Bool // a pod has got a node, so there may be more room
+	placed atomic.Bool // a pod has got a node for good, so there may be more room
 }
 
 // letsAhead says whether pods with lower keys have entered the active queue since a pod was taken from it.

@@ -29,7 +29,8 @@ func TestPrecedence(t *testing.T) {
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l, got := newStreet(t, c.queued), ""
-			l.way.cycles.Active.Store(run.NewActiveSet(2, []*run.Entry{runtest.Entry(runtest.Version(t, "keys", "", abi.QueueKey))}))
+			v := runtest.Version(t, "keys", "", abi.QueueKey)
+			l.way.cycles.Active.Store(run.NewActiveSet(2, []*run.Entry{runtest.Entry(v)}))
 			for range len(c.queued) - 1 {
 				p := l.next()
 				if !c.errors {
@@ -50,7 +51,7 @@ func TestPrecedence(t *testing.T) {
 				p := l.next()
 				got += p.Pod.Namespace
 				l.Done(p.Pod.UID)
-				l.way.precedence.placed.Store(c.placed)
+				l.wrap(permitting{atOnce: c.placed}).RunPermitPlugins(t.Context(), framework.NewCycleState(), p.Pod, "n")
 			}
 			if got != c.want {
 				t.Errorf("want the order %s, got %s", c.want, got)

@@ -91,7 +91,11 @@ func (f *wrapped) checkVolumeClaims(state fwk.CycleState, pod *v1.Pod) error {
 	}
 	claims := f.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace)
 	for name, uid := range seen {
-		if now, err := claims.Get(name); err != nil || now.UID != uid || now.DeletionTimestamp != nil {
+		now, err := claims.Get(name)
+		if err != nil && uid == noClaim { // the profile has no VolumeBinding
+			continue
+		}
+		if err != nil || now.UID != uid || now.DeletionTimestamp != nil {
 			return errClaimGone
 		}
 	}

@@ -147,7 +147,7 @@ func (r *room) search(t roomTalk, i int, refusing [][]string) (*evictor.Preempti
 	return r.decide(t, i, begun, nil)
 }
 
-// maxRounds is how often a policy is asked in one search at most, so it takes as many namespaces to stop it.
+// maxRounds is how many namespaces with protected pods stop a search: the policy is asked once for each.
 const maxRounds = 4
 
 // rounds has one more for sparing terminating pods, or one namespace could use up two.

@@ -44,5 +44,8 @@ func (w *way) mustEnterAgain(pods []*v1.Pod) (again bool) {
 // enterAgain skips the back-off, during which pods of a lower priority would take the room. A group rests all the same.
 func (w *way) enterAgain(logger klog.Logger, entity framework.QueuedEntityInfo, pods []*v1.Pod) {
 	w.handBack(logger, entity, 0)
+	if _, lone := entity.(*framework.QueuedPodInfo); lone {
+		w.desk.Rejections.Clear(pods[0]) // or it would back off after a late answer
+	}
 	w.queue.Activate(logger, map[string]*v1.Pod{"": pods[0]})
 }

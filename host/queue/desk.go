@@ -66,7 +66,9 @@ func (d *Desk) Gone(pod *v1.Pod) { d.leave(pod, d.Rejections.Drop) }
 
 // Bound forgets a pod that has a node. Somebody else may have bound it while it gated its group.
 func (d *Desk) Bound(pod *v1.Pod) {
-	d.Questions.keyed.forget(pod.UID)
+	if pod.Spec.SchedulingGroup == nil { // a member's answer brings its group back
+		d.Questions.Forget(pod.UID)
+	}
 	d.leave(pod, d.Rejections.Forget)
 }
 

@@ -3,11 +3,12 @@
 package queue
 
 import (
-	"container/heap"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/backend/heap"
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/run"
@@ -15,74 +16,50 @@ import (
 
 // keyed has the pods outside of groups that have got a key since their last attempt, also those in their back-off.
 // It is safe for concurrent use.
-type keyed struct{ pods locked.Value[keyHeap] }
-
-// keyHeap has the lowest key first.
-type keyHeap struct {
-	list  []keyedPod
-	place map[types.UID]int
+type keyed struct {
+	pods locked.Value[*heap.Heap[keyedPod]] // the lowest key first
 }
 
 type keyedPod struct {
+	uid types.UID
 	pod *v1.Pod
 	key int64
 }
 
-func (h *keyHeap) Len() int           { return len(h.list) }
-func (h *keyHeap) Less(i, j int) bool { return h.list[i].key < h.list[j].key }
+func (keyedPod) Size() int               { return 1 }
+func (keyedPod) Type() fwk.EntityKeyType { return fwk.PodKeyType }
 
-func (h *keyHeap) Swap(i, j int) {
-	h.list[i], h.list[j] = h.list[j], h.list[i]
-	h.place[h.list[i].pod.UID], h.place[h.list[j].pod.UID] = i, j
-}
-
-func (h *keyHeap) Push(p any) {
-	if h.place == nil {
-		h.place = map[types.UID]int{}
+func (k *keyed) lock() *heap.Heap[keyedPod] {
+	h := k.pods.Lock()
+	if *h == nil {
+		*h = heap.New(func(p keyedPod) string { return string(p.uid) }, func(a, b keyedPod) bool { return a.key < b.key })
 	}
-	h.place[p.(keyedPod).pod.UID] = len(h.list)
-	h.list = append(h.list, p.(keyedPod))
-}
-
-func (h *keyHeap) Pop() any {
-	last := len(h.list) - 1
-	pod := h.list[last].pod
-	h.list[last], h.list = keyedPod{}, h.list[:last]
-	delete(h.place, pod.UID)
-	return pod
+	return *h
 }
 
 // Keyed notes the key of a pod on its way into the queue.
 func (d *Desk) Keyed(pod *v1.Pod, key int64) { d.Questions.keyed.set(pod, key) }
 
 func (k *keyed) set(pod *v1.Pod, key int64) {
-	if InGroup(pod) || len(pod.Spec.SchedulingGates) > 0 {
-		return
+	if !InGroup(pod) && len(pod.Spec.SchedulingGates) == 0 {
+		defer k.pods.Unlock()
+		k.lock().AddOrUpdate(keyedPod{pod.UID, pod, key})
 	}
-	h := k.pods.Lock()
-	defer k.pods.Unlock()
-	if i, known := h.place[pod.UID]; known {
-		heap.Remove(h, i)
-	}
-	heap.Push(h, keyedPod{pod, key})
 }
 
 func (k *keyed) forget(uid types.UID) {
-	h := k.pods.Lock()
 	defer k.pods.Unlock()
-	if i, known := h.place[uid]; known {
-		heap.Remove(h, i)
-	}
+	k.lock().Delete(keyedPod{uid: uid})
 }
 
 // takeBelow takes the first pod, nil unless its key is lower.
 func (k *keyed) takeBelow(key int64) *v1.Pod {
-	h := k.pods.Lock()
+	h := k.lock()
 	defer k.pods.Unlock()
-	if len(h.list) == 0 || h.list[0].key >= key {
-		return nil
+	if first, ok := h.Peek(); ok && first.key < key {
+		return h.Delete(first).pod
 	}
-	return heap.Pop(h).(*v1.Pod)
+	return nil
 }
 
 // LetInBelow ends the back-off of the first pods with a lower key, and returns their UIDs.

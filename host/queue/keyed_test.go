@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -28,17 +29,19 @@ func TestKeyed(t *testing.T) {
 	}
 }
 
-// A late key counts as soon as it is there. A namespace whose keys don't come delays only some attempts, and no others' keys.
+// A late key counts as soon as it is there. A namespace with many late keys delays only some attempts, and doesn't use up the waits for others.
 func TestAwaitKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := runtest.Version(t, "p", "", abi.QueueKey)
 		h, _ := testHost(runtest.Entry(v))
-		askLate := func(namespace string, takes time.Duration) {
-			answer := make(chan Answer, 1)
-			time.AfterFunc(takes, func() { answer <- Answer{Key: -1} })
-			h.desk.AskLate(Question{V: v, point: abi.QueueKey, pod: podsOf(namespace, 1)[0], coming: answer})
+		askLate := func(key int64, pods []*v1.Pod) {
+			for i, pod := range pods {
+				answer := make(chan Answer, 1)
+				time.AfterFunc(time.Duration(i+1)*time.Millisecond, func() { answer <- Answer{Key: key} })
+				h.desk.AskLate(Question{V: v, point: abi.QueueKey, pod: pod, coming: answer})
+			}
 		}
-		askLate("slow", time.Minute)
+		askLate(1, podsOf("many", 1000))
 		begun := time.Now()
 		for range 100 {
 			h.desk.AwaitKeys(v)
@@ -46,7 +49,7 @@ func TestAwaitKeys(t *testing.T) {
 		if took := time.Since(begun); took < KeysBurst || took > KeysBurst+KeysWait {
 			t.Errorf("want attempts delayed by about %s, got %s", KeysBurst, took)
 		}
-		askLate("other", KeysWait/2)
+		askLate(-1, podsOf("other", 1))
 		if h.desk.AwaitKeys(v); len(h.desk.LetInBelow(0, 2)) != 1 {
 			t.Error("want the pod with the late key let in, got none")
 		}

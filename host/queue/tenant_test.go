@@ -299,7 +299,7 @@ func TestHearingBetweenTwo(t *testing.T) {
 func (h *host) answerEvery(pause time.Duration, v *run.Version, pods []*v1.Pod) {
 	for i, p := range pods {
 		answer := make(chan Answer, 1)
-		time.AfterFunc(time.Duration(i)*pause, func() { answer <- Answer{} })
+		time.AfterFunc(time.Duration(i+1)*pause, func() { answer <- Answer{} }) // none before all are asked
 		h.desk.AskLate(Question{V: v, point: abi.PreEnqueue, pod: p, coming: answer})
 	}
 }
@@ -331,7 +331,7 @@ func TestSlowGroup(t *testing.T) {
 			p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
 		}
 		h.answerEvery(lateLife/50, v, pods)
-		time.Sleep(2 * lateLife)
+		time.Sleep(2*lateLife + time.Second)
 		for _, p := range pods {
 			if _, s := h.desk.Questions.find(v, abi.PreEnqueue, p); s != isKnown {
 				t.Fatalf("want an answer about %s", p.Name)
