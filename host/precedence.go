@@ -14,7 +14,8 @@ import (
 // can lengthen by ending pods. Or its key comes late. So the first pod of the queue lets such pods go first.
 
 // mostAhead is how many may do so in vain. Without a limit, events could have the same pods tried for ever.
-const mostAhead = 4
+// All but one also need a rate. That one doesn't, because any tenant can use the rate up.
+const mostAhead = 8
 
 // precedence is for the goroutine that makes attempts.
 type precedence struct {
@@ -35,7 +36,7 @@ func (w *way) letsAhead(entity framework.QueuedEntityInfo) bool {
 	}
 	w.lead.wait() // the event that has ended the wait in Pop
 	w.desk.AwaitKeys(giver.Version)
-	lower := w.desk.LetInBelow(w.keys.ofPod(first.Pod), mostAhead-len(p.ahead))
+	lower := w.desk.LetInBelow(w.keys.ofPod(first.Pod), mostAhead-len(p.ahead), len(p.ahead) == 0)
 	if p.ahead = append(p.ahead, lower...); len(lower) == 0 {
 		p.ahead = nil
 	}

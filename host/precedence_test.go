@@ -3,7 +3,7 @@
 package host
 
 import (
-	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,26 +12,29 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/queue"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/run/runtest"
 )
 
-// The letters are the keys. Only "x" is in the active queue, and the others are in their back-off.
+// The letters are the keys. Only "x" and "y" are in the active queue, and the others are in their back-off.
 func TestPrecedence(t *testing.T) {
 	for name, c := range map[string]struct {
-		queued, want   string
-		placed, errors bool
+		queued, want                     string
+		placed, errors, drained, crowded bool
 	}{
-		"lower keys go first": {queued: "zbax", want: "abxz"},
-		"only some in vain":   {queued: "fedcbax", want: "abcdef"[:mostAhead] + "x" + "abcdef"[mostAhead:]},
-		"all that get a node": {queued: "fedcbax", want: "abcdefx", placed: true},
-		"not after an error":  {queued: "ax", want: "xa", errors: true},
+		"lower keys go first":  {queued: "zbax", want: "abxz"},
+		"only some in vain":    {queued: "9876543210x", want: "0123456789"[:mostAhead] + "x" + "0123456789"[mostAhead:]},
+		"one without the rate": {queued: "cbax", want: "axbc", drained: true},
+		"all that get a node":  {queued: "cbax", want: "abcx", drained: true, placed: true},
+		"not after an error":   {queued: "ax", want: "xa", errors: true},
+		"after a large event":  {queued: "axy", want: "axy", crowded: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l, got := newStreet(t, c.queued), ""
 			v := runtest.Version(t, "keys", "", abi.QueueKey)
 			l.way.cycles.Active.Store(run.NewActiveSet(2, []*run.Entry{runtest.Entry(v)}))
-			for range len(c.queued) - 1 {
+			for range strings.Index(c.queued, "x") {
 				p := l.next()
 				if !c.errors {
 					p.UnschedulablePlugins = sets.New("NodeResourcesFit")
@@ -40,21 +43,25 @@ func TestPrecedence(t *testing.T) {
 			}
 			for _, pod := range l.pods {
 				key := int64(pod.Namespace[0])
-				if slices.Contains(l.PodsInActiveQ(), pod) == (pod.Namespace != "x") {
-					t.Fatalf("want only x in the active queue, got %v", l.PodsInActiveQ())
-				}
 				l.way.keys.set(pod, key, time.Now())
 				l.desk.Keyed(pod, key)
 			}
 			l.MoveAllToActiveOrBackoffQueue(klog.Background(), framework.EventAssignedPodDelete, l.pods[0], nil, nil)
+			if c.drained {
+				l.desk.Early.PerSecond, l.desk.Early.Burst = 1, 0
+			}
+			if c.crowded {
+				l.desk.Served(l.pods[0], 2*queue.ServedAtOnce)
+			}
+			begun := time.Now()
 			for range c.queued {
 				p := l.next()
 				got += p.Pod.Namespace
 				l.Done(p.Pod.UID)
 				l.wrap(permitting{atOnce: c.placed}).RunPermitPlugins(t.Context(), framework.NewCycleState(), p.Pod, "n")
 			}
-			if got != c.want {
-				t.Errorf("want the order %s, got %s", c.want, got)
+			if waited := time.Since(begun) > 0; got != c.want || waited != c.errors {
+				t.Errorf("want the order %s, and a back-off only after an error, got %s after %s", c.want, got, time.Since(begun))
 			}
 		})
 	}

@@ -24,7 +24,7 @@ func TestKeyed(t *testing.T) {
 	h.desk.Keyed(pods[5], 1)
 	h.desk.BeginAttempt(pods[4])
 	h.desk.Bound(pods[2])
-	if got, want := h.desk.LetInBelow(0, len(pods)), []types.UID{pods[3].UID, pods[1].UID}; !slices.Equal(got, want) {
+	if got, want := h.desk.LetInBelow(0, len(pods), true), []types.UID{pods[3].UID, pods[1].UID}; !slices.Equal(got, want) {
 		t.Errorf("want %v let in, got %v", want, got)
 	}
 }
@@ -50,7 +50,7 @@ func TestAwaitKeys(t *testing.T) {
 			t.Errorf("want attempts delayed by about %s, got %s", KeysBurst, took)
 		}
 		askLate(-1, podsOf("other", 1))
-		if h.desk.AwaitKeys(v); len(h.desk.LetInBelow(0, 2)) != 1 {
+		if h.desk.AwaitKeys(v); len(h.desk.LetInBelow(0, 2, true)) != 1 {
 			t.Error("want the pod with the late key let in, got none")
 		}
 		time.Sleep(2 * time.Minute)
