@@ -60,7 +60,7 @@ func TestPrecedence(t *testing.T) {
 				l.Done(p.Pod.UID)
 				l.wrap(permitting{atOnce: c.placed}).RunPermitPlugins(t.Context(), framework.NewCycleState(), p.Pod, "n")
 			}
-			if waited := time.Since(begun) > 0; got != c.want || waited != c.errors {
+			if waited := time.Since(begun) > queue.KeysWait; got != c.want || waited != c.errors {
 				t.Errorf("want the order %s, and a back-off only after an error, got %s after %s", c.want, got, time.Since(begun))
 			}
 		})
