@@ -78,8 +78,12 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 // The adapter's other broadcaster writes the Events of the leader election. It has all Events only if the discovery
 // of events.k8s.io failed at the start, and keeps no labels of an answer.
 func CorrectEvents(ctx context.Context, adapter events.EventBroadcasterAdapter) {
+	wrapSink(adapter, func(s events.EventSink) any { return newSeriesSink(ctx, s) })
+}
+
+func wrapSink(adapter events.EventBroadcasterAdapter, wrap func(events.EventSink) any) {
 	if b := valueOf[events.EventBroadcaster](fieldOf(reflect.ValueOf(adapter), "eventsv1Broadcaster")); b != nil {
-		wrapField(b, "sink", func(s events.EventSink) any { return newSeriesSink(ctx, s) })
+		wrapField(b, "sink", wrap)
 	}
 }
 

@@ -44,9 +44,7 @@ type seriesPatch struct {
 }
 
 func newSeriesSink(ctx context.Context, next events.EventSink) *seriesSink {
-	s := &seriesSink{EventSink: next, turns: workqueue.NewTyped[string]()}
-	s.waiting.Lock().of = map[string][]seriesPatch{}
-	s.waiting.Unlock()
+	s := &seriesSink{EventSink: next, turns: workqueue.NewTyped[string](), waiting: locked.New(seriesPatches{of: map[string][]seriesPatch{}})}
 	context.AfterFunc(ctx, s.turns.ShutDown)
 	for range seriesWriters {
 		go s.write(ctx)

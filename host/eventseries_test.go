@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -81,7 +80,7 @@ func TestEventSeries(t *testing.T) {
 		}}
 		adapter := events.NewEventBroadcasterAdapterWithContext(t.Context(), client)
 		defer adapter.Shutdown()
-		sendEventsTo(adapter, server)
+		wrapSink(adapter, func(events.EventSink) any { return server })
 		CorrectEvents(t.Context(), adapter)
 		adapter.StartRecordingToSink(t.Context().Done())
 		recorder := adapter.NewRecorder("berth")
@@ -103,11 +102,6 @@ func TestEventSeries(t *testing.T) {
 		fail()
 		server.expect(t, map[string]int{"create evil": pods, "create other": pods})
 	})
-}
-
-func sendEventsTo(adapter events.EventBroadcasterAdapter, sink events.EventSink) {
-	b := valueOf[events.EventBroadcaster](fieldOf(reflect.ValueOf(adapter), "eventsv1Broadcaster"))
-	wrapField(b, "sink", func(events.EventSink) any { return sink })
 }
 
 // A namespace that has filled the line leaves a reserve to others, and there is room again once it is written.

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -34,14 +33,7 @@ func TestAwaitKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := runtest.Version(t, "p", "", abi.QueueKey)
 		h, _ := testHost(runtest.Entry(v))
-		askLate := func(key int64, pods []*v1.Pod) {
-			for i, pod := range pods {
-				answer := make(chan Answer, 1)
-				time.AfterFunc(time.Duration(i+1)*time.Millisecond, func() { answer <- Answer{Key: key} })
-				h.desk.AskLate(Question{V: v, point: abi.QueueKey, pod: pod, coming: answer})
-			}
-		}
-		askLate(1, podsOf("many", 1000))
+		h.answerEvery(time.Millisecond, v, abi.QueueKey, Answer{Key: 1}, podsOf("many", 1000))
 		begun := time.Now()
 		for range 100 {
 			h.desk.AwaitKeys(v)
@@ -49,7 +41,7 @@ func TestAwaitKeys(t *testing.T) {
 		if took := time.Since(begun); took < KeysBurst || took > KeysBurst+KeysWait {
 			t.Errorf("want attempts delayed by about %s, got %s", KeysBurst, took)
 		}
-		askLate(-1, podsOf("other", 1))
+		h.answerEvery(time.Millisecond, v, abi.QueueKey, Answer{Key: -1}, podsOf("other", 1))
 		if h.desk.AwaitKeys(v); len(h.desk.LetInBelow(0, 2, true)) != 1 {
 			t.Error("want the pod with the late key let in, got none")
 		}

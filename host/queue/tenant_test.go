@@ -296,11 +296,11 @@ func TestHearingBetweenTwo(t *testing.T) {
 }
 
 // answerEvery has a version asked about pods. It lets one after the other pass, a pause apart.
-func (h *host) answerEvery(pause time.Duration, v *run.Version, pods []*v1.Pod) {
+func (h *host) answerEvery(pause time.Duration, v *run.Version, point abi.Point, a Answer, pods []*v1.Pod) {
 	for i, p := range pods {
 		answer := make(chan Answer, 1)
-		time.AfterFunc(time.Duration(i+1)*pause, func() { answer <- Answer{} }) // none before all are asked
-		h.desk.AskLate(Question{V: v, point: abi.PreEnqueue, pod: p, coming: answer})
+		time.AfterFunc(time.Duration(i+1)*pause, func() { answer <- a }) // none before all are asked
+		h.desk.AskLate(Question{V: v, point: point, pod: p, coming: answer})
 	}
 }
 
@@ -312,7 +312,7 @@ func TestParkedGroupReturns(t *testing.T) {
 		h, handle := testHost(runtest.Entry(v))
 		pods := podsOf("victim", 100)
 		pods[0].Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
-		h.answerEvery(longestParked/10, v, pods)
+		h.answerEvery(longestParked/10, v, abi.PreEnqueue, Answer{}, pods)
 		if time.Sleep(2 * longestParked); !slices.Contains(handle.Activated(), "victim/"+pods[0].Name) {
 			t.Error("want the group back before the last answer")
 		}
@@ -330,7 +330,7 @@ func TestSlowGroup(t *testing.T) {
 		for _, p := range pods {
 			p.Spec.SchedulingGroup = &v1.PodSchedulingGroup{PodGroupName: new("g")}
 		}
-		h.answerEvery(lateLife/50, v, pods)
+		h.answerEvery(lateLife/50, v, abi.PreEnqueue, Answer{}, pods)
 		time.Sleep(2*lateLife + time.Second)
 		for _, p := range pods {
 			if _, s := h.desk.Questions.find(v, abi.PreEnqueue, p); s != isKnown {

@@ -121,9 +121,7 @@ func testPlacedInSearch(t *testing.T, e Engine) {
 	for _, p := range pods {
 		w.Bound(p)
 	}
-	if got := w.evicted(); got.Len() != 1 || !got.Has("victim") {
-		t.Errorf("want only the victim evicted, got %v", got.UnsortedList())
-	}
+	w.wantEvicted("victim")
 }
 
 // testReservedInSearch has a victim push the first pod of a group to the GPU that the second needs. That is no change of data.
