@@ -35,8 +35,7 @@ func (w *way) letsAhead(entity framework.QueuedEntityInfo) bool {
 		p.ahead = nil
 	}
 	w.lead.wait() // the event that has ended the wait in Pop
-	w.desk.AwaitKeys(giver.Version)
-	lower := w.desk.LetInBelow(w.keys.ofPod(first.Pod), mostAhead-len(p.ahead), len(p.ahead) == 0)
+	lower := w.desk.LetInBelow(giver.Version, w.keys.ofPod(first.Pod), mostAhead-len(p.ahead), len(p.ahead) == 0)
 	if p.ahead = append(p.ahead, lower...); len(lower) == 0 {
 		p.ahead = nil
 	}

@@ -88,6 +88,9 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 			h.keys.unset(pod)
 			return q.pass(pod)
 		}
+		if h.takeover.standby.Load() {
+			return standbyWaits
+		}
 		h.desk.Served(pod, 1)
 		v, blocked := e.AvailableAt(abi.QueueKey, pod.Namespace, h.world.Clock())
 		if blocked != nil {

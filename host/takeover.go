@@ -3,20 +3,41 @@
 package host
 
 import (
+	"slices"
 	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
+	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 )
 
 // takeover has the pods that a standby let into its queue. It makes no attempts, so they passed
 // pre_enqueue at any time since its start, and maybe before the policy existed.
+//
+// Pods that need a key wait outside instead, because a key can't change in the queue and would be outdated by then.
 type takeover struct {
-	due    atomic.Bool         // the next attempt is the first of a new leader
-	queued sets.Set[types.UID] // only for the goroutine that makes attempts
+	standby atomic.Bool
+	due     atomic.Bool         // the next attempt is the first of a new leader
+	queued  sets.Set[types.UID] // only for the goroutine that makes attempts
+}
+
+var standbyWaits = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "this scheduler is a standby, and orders pods when it becomes the leader")
+
+// StandBy tells the host that it makes no attempts before CatchUp.
+func (h *Host) StandBy() { h.takeover.standby.Store(true) }
+
+// endStandby lets in the pods that have waited for their keys.
+func (h *Host) endStandby() {
+	if !h.takeover.standby.Swap(false) || !h.keys.enabled.Load() {
+		return
+	}
+	h.mu.Lock()
+	profiles := h.profiles
+	h.mu.Unlock()
+	h.admit(slices.DeleteFunc(h.desk.Pending(""), func(pod *v1.Pod) bool { return !slices.Contains(profiles, pod.Spec.SchedulerName) }))
 }
 
 // noteTakeover comes before each attempt.

@@ -248,6 +248,7 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 
 	if config.LeaderElection != nil {
 		config.LeaderElection.Name = config.ComponentConfig.LeaderElection.ResourceName // in the metrics; else it is kube-scheduler's
+		h.StandBy()
 		config.LeaderElection.Lock = watchLock(config.LeaderElection.Lock, h.SetLeading, h.CatchUp)
 	} else {
 		h.SetLeading(true)

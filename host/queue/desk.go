@@ -33,7 +33,7 @@ type Desk struct {
 	excuses    Retries // see Excuse
 	Hearings   hearings
 	Questions  questions
-	keyWaits   pace.Shares // see AwaitKeys
+	keyWaits   pace.Shares // see awaitKeys
 	asking     locked.Value[lockTime]
 	backlog    backlog
 	floors     *floors

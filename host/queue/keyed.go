@@ -64,9 +64,11 @@ func (k *keyed) firstBelow(key int64) *v1.Pod {
 // forKeys has its own rate in Desk.Early. No policy can have this name.
 const forKeys = "queue_key"
 
-// LetInBelow ends the back-off of the first pods with a lower key, and returns their UIDs. Only the first is free, if any.
+// LetInBelow waits for late keys, ends the back-off of the first pods with a lower key, and returns their UIDs.
+// Only the first is free, if any. It is for the goroutine that makes attempts.
 // [measured] With four free ones, 100 pods that never fit failed 7 times as often, and 50 jobs per second waited for up to 2 seconds.
-func (d *Desk) LetInBelow(key int64, most int, free bool) (uids []types.UID) {
+func (d *Desk) LetInBelow(giver *run.Version, key int64, most int, free bool) (uids []types.UID) {
+	d.awaitKeys(giver)
 	var pods []*v1.Pod
 	for len(pods) < most {
 		pod := d.Questions.keyed.firstBelow(key)
@@ -93,8 +95,7 @@ const (
 	KeysShare = 0.05
 )
 
-// AwaitKeys waits for the late answers of a version. It is for the goroutine that makes attempts.
-func (d *Desk) AwaitKeys(v *run.Version) {
+func (d *Desk) awaitKeys(v *run.Version) {
 	end := time.Now().Add(KeysWait)
 	for _, namespace := range d.Questions.askers(v) {
 		begun := time.Now()

@@ -23,7 +23,7 @@ func TestKeyed(t *testing.T) {
 	h.desk.Keyed(pods[5], 1)
 	h.desk.BeginAttempt(pods[4])
 	h.desk.Bound(pods[2])
-	if got, want := h.desk.LetInBelow(0, len(pods), true), []types.UID{pods[3].UID, pods[1].UID}; !slices.Equal(got, want) {
+	if got, want := h.desk.LetInBelow(nil, 0, len(pods), true), []types.UID{pods[3].UID, pods[1].UID}; !slices.Equal(got, want) {
 		t.Errorf("want %v let in, got %v", want, got)
 	}
 }
@@ -36,13 +36,13 @@ func TestAwaitKeys(t *testing.T) {
 		h.answerEvery(time.Millisecond, v, abi.QueueKey, Answer{Key: 1}, podsOf("many", 1000))
 		begun := time.Now()
 		for range 100 {
-			h.desk.AwaitKeys(v)
+			h.desk.LetInBelow(v, 0, 2, true)
 		}
 		if took := time.Since(begun); took < KeysBurst || took > KeysBurst+KeysWait {
 			t.Errorf("want attempts delayed by about %s, got %s", KeysBurst, took)
 		}
 		h.answerEvery(time.Millisecond, v, abi.QueueKey, Answer{Key: -1}, podsOf("other", 1))
-		if h.desk.AwaitKeys(v); len(h.desk.LetInBelow(0, 2, true)) != 1 {
+		if len(h.desk.LetInBelow(v, 0, 2, true)) != 1 {
 			t.Error("want the pod with the late key let in, got none")
 		}
 		time.Sleep(2 * time.Minute)

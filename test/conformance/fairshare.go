@@ -8,9 +8,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/berth-scheduler/berth/host"
 )
 
 // testFairShareFlood has a pod with too many labels to be shown to examples/fair-share. With the
@@ -77,5 +81,41 @@ func testFairShareOfFreedRoom(t *testing.T, e Engine) {
 	}
 	if lost > 1 {
 		t.Errorf("want the room for the team without a share, got it lost in %d of 3 rounds", lost)
+	}
+}
+
+// testKeysAfterTakeover has a standby hear of one team's pods a round before those of another. As the leader, it gives each team half of the room.
+func testKeysAfterTakeover(t *testing.T, e Engine) {
+	var ahead atomic.Int64
+	clock := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	w := e.NewWorld(t, Setting{Watch: true, Fit: true, Sort: true, Objects: objects(node("n1", "a", 10)), Options: host.Options{Clock: clock}})
+	w.Host.StandBy()
+	w.Load(Policy{Name: "fair-share", Module: goGuest(t, fairShare), Config: `{capacity: {cpu: "10"}}`})
+	w.Eventually("the start gate opens", w.gateOpen)
+	var pods []*v1.Pod
+	for _, team := range []string{"early", "late"} {
+		for i := range 10 {
+			pods = append(pods, pod(fmt.Sprint(team, "-", i)).Namespace(team).Req(cpus(1)).Obj())
+		}
+		w.Create(pods[len(pods)-10:]...)
+		w.Eventually("the standby has the pods", func() bool {
+			queued, _ := w.Scheduler.SchedulingQueue.PendingPods()
+			return len(queued) == len(pods)
+		})
+		ahead.Add(int64(5 * time.Minute))
+	}
+	defer w.takeOver()()
+	placed := map[string]int{}
+	w.Eventually("the node is full", func() bool {
+		clear(placed)
+		for _, p := range pods {
+			if w.boundTo(p.Namespace, p.Name) != "" {
+				placed[p.Namespace]++
+			}
+		}
+		return placed["early"]+placed["late"] == 10
+	})
+	if placed["late"] != 5 {
+		t.Errorf("want 5 pods of each team placed, got %v", placed)
 	}
 }

@@ -100,6 +100,18 @@ func testQueueing(t *testing.T, e Engine) {
 	})
 }
 
+// takeOver has a world that only watches begin to schedule, until end is called.
+func (w *World) takeOver() (end func()) {
+	w.Host.CatchUp(w.ctx)
+	ctx, stop := context.WithCancel(w.ctx)
+	var running sync.WaitGroup
+	running.Go(func() { w.Scheduler.Run(ctx) })
+	return func() {
+		stop()
+		running.Wait()
+	}
+}
+
 // testGateAfterTakeover has a standby queue pods before their policy exists. As the leader it asks that policy first.
 func testGateAfterTakeover(t *testing.T, e Engine) {
 	w := e.NewWorld(t, Setting{Watch: true, Objects: objects(node("n1", "a", 64))})
@@ -120,12 +132,7 @@ func testGateAfterTakeover(t *testing.T, e Engine) {
 	before := place()
 	gate := func(config string) Policy { return Policy{Name: "gate", Module: goGuest(t, queueing), Config: config} }
 	w.Load(gate("{gate: true}"))
-	w.Host.CatchUp(w.ctx)
-	ctx, stop := context.WithCancel(w.ctx)
-	var running sync.WaitGroup
-	running.Go(func() { w.Scheduler.Run(ctx) })
-	defer running.Wait()
-	defer stop()
+	defer w.takeOver()()
 	w.Bound(free)
 	bound := func() bool { return w.boundTo(gated.Namespace, gated.Name) != "" }
 	w.Eventually("the policy is asked about both pods", func() bool { return bound() || w.calls(w.Named("gate"), "pre_enqueue") >= 2 })

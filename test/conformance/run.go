@@ -169,6 +169,7 @@ var longCases = []testCase{
 	{"Objects of a tenant", testTenant},
 	{"A flood of labels, and fair shares", testFairShareFlood},
 	{"Fair shares of freed room", testFairShareOfFreedRoom},
+	{"Fair shares after a takeover", testKeysAfterTakeover},
 	{"Any tenant", testAnyTenant},
 }
 

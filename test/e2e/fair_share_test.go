@@ -13,10 +13,18 @@ import (
 
 // Two teams want more than there is. The one that came last gets its share, by
 // weight, and when pods end, those who hold less than they are due are next.
-func TestFairShare(t *testing.T) {
+func TestFairShare(t *testing.T) { fairShares(t, "fair", "") }
+
+// With an election, the pods wait for their keys until the scheduler leads.
+func TestFairShareElected(t *testing.T) {
+	fairShares(t, "elected", "leaderElection: {leaderElect: true, resourceName: fair-share, resourceNamespace: default, leaseDuration: 12s, renewDeadline: 10s, retryPeriod: 500ms}\n")
+}
+
+func fairShares(t *testing.T, nodes, config string) {
 	const cpus = 6
 	g := openGallery(t, gallerySetup{
-		Nodes: lab.Nodes("fair", 1, lab.Capacity("cpu", fmt.Sprint(cpus))),
+		Config: config,
+		Nodes:  lab.Nodes(nodes, 1, lab.Capacity("cpu", fmt.Sprint(cpus))),
 		Plugins: map[string]string{
 			"queueSort":  `{disabled: [{name: "*"}], enabled: [{name: BerthQueueSort}]}`,
 			"preEnqueue": `{enabled: [{name: BerthQueueSort}]}`,

@@ -44,6 +44,15 @@ func (w *world) bound(set string) int {
 	return n
 }
 
+// client-go uses the sink only after minutes, so this looks for its goroutines. TestEventSeries shows what they do.
+func TestEventSeriesInstalled(t *testing.T) {
+	w := newWorld(t)
+	stacks, err := w.start(lab.SchedulerOptions{}).Get(w.ctx, "/debug/pprof/goroutine?debug=1")
+	if w.check(err); !strings.Contains(string(stacks), "(*seriesSink).write") {
+		t.Error("want goroutines that write the counts of repeated events, got none")
+	}
+}
+
 // When the leader is killed the standby takes over, with the same policies, and
 // it alone writes the status.
 func TestStandbyTakesOver(t *testing.T) {
