@@ -13,17 +13,15 @@ import (
 
 // Two teams want more than there is. The one that came last gets its share, by
 // weight, and when pods end, those who hold less than they are due are next.
-func TestFairShare(t *testing.T) { fairShares(t, "fair", "") }
+func TestFairShare(t *testing.T) { fairShares(t, "fair", false) }
 
 // With an election, the pods wait for their keys until the scheduler leads.
-func TestFairShareElected(t *testing.T) {
-	fairShares(t, "elected", "leaderElection: {leaderElect: true, resourceName: fair-share, resourceNamespace: default, leaseDuration: 12s, renewDeadline: 10s, retryPeriod: 500ms}\n")
-}
+func TestFairShareElected(t *testing.T) { fairShares(t, "elected", true) }
 
-func fairShares(t *testing.T, nodes, config string) {
+func fairShares(t *testing.T, nodes string, elects bool) {
 	const cpus = 6
 	g := openGallery(t, gallerySetup{
-		Config: config,
+		Elects: elects,
 		Nodes:  lab.Nodes(nodes, 1, lab.Capacity("cpu", fmt.Sprint(cpus))),
 		Plugins: map[string]string{
 			"queueSort":  `{disabled: [{name: "*"}], enabled: [{name: BerthQueueSort}]}`,

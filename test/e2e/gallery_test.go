@@ -50,6 +50,7 @@ type gallerySetup struct {
 	Nodes   []*corev1.Node    // made for the test and deleted after it
 	Plugins map[string]string // of the profile, beside or instead of the usual: point: YAML of what is enabled and disabled there
 	Config  string            // more lines of the scheduler's configuration
+	Elects  bool              // the scheduler takes a lease
 	Args    []string          // of the scheduler, as --feature-gates=GenericWorkload=true
 }
 
@@ -67,7 +68,7 @@ func openGallery(t *testing.T, setup gallerySetup) *gallery {
 	g.apply(string(config.RBAC))
 	kubeconfig, err := cluster.ServiceAccountKubeconfig(g.ctx, g.policies(), "berth-scheduler")
 	g.check(err)
-	g.options = lab.SchedulerOptions{ConfigYAML: g.profile(setup.Plugins) + setup.Config, Kubeconfig: kubeconfig, Args: append(setup.Args, "--berth-cache-dir="+compiled)}
+	g.options = lab.SchedulerOptions{ConfigYAML: g.profile(setup) + setup.Config, Kubeconfig: kubeconfig, Args: append(setup.Args, "--berth-cache-dir="+compiled)}
 	g.scheduler = g.start(g.options)
 	return g
 }
@@ -82,11 +83,15 @@ func (g *gallery) whileDown(do func()) {
 }
 
 // profile is the scheduler's configuration with more plugins.
-func (g *gallery) profile(plugins map[string]string) string {
+func (g *gallery) profile(setup gallerySetup) string {
+	election := noElection
+	if setup.Elects {
+		election = "leaderElection: {leaderElect: true, resourceName: berth-scheduler, resourceNamespace: " + g.policies() + "}"
+	}
 	var doc map[string]any
-	g.check(yaml.Unmarshal([]byte(g.config(noElection)), &doc))
+	g.check(yaml.Unmarshal([]byte(g.config(election)), &doc))
 	profile := doc["profiles"].([]any)[0].(map[string]any)
-	for point, text := range plugins {
+	for point, text := range setup.Plugins {
 		var set map[string]any
 		g.check(yaml.Unmarshal([]byte(text), &set))
 		profile["plugins"].(map[string]any)[point] = set
