@@ -91,7 +91,13 @@ func (a around) TryOutdated(policy string) {
 
 // TryPending has the pods tried again that have no node and that a policy may match.
 func (a around) TryPending(p *policy.Policy, namespace string) {
-	a.h.desk.Activate(matchedBy(p, a.h.desk.Pending(namespace)))
+	a.h.desk.Activate(slices.DeleteFunc(a.h.desk.Pending(namespace), func(pod *v1.Pod) bool {
+		var ns *v1.Namespace // one that isn't known matches
+		if a.h.namespaces != nil && p.SelectsNamespaces() {
+			ns, _ = a.h.namespaces.Get(pod.Namespace)
+		}
+		return !p.Matches(pod.Spec.SchedulerName, pod, run.LabelsOf(ns))
+	}))
 }
 
 // Unasked says why the scheduler's configuration keeps a policy from being asked.

@@ -93,7 +93,7 @@ func (h *Host) openGate(why string) {
 
 // admit activates all pods that have waited for the scheduler to begin, by their keys if a policy gives any.
 func (h *Host) admit(pods []*v1.Pod) {
-	if h.keys.enabled.Load() && h.cycles.Active.Load().KeyGiver() != nil {
+	if h.keys.giver(h.cycles.Active.Load()) != nil {
 		h.world.Closing.Go(func() { h.desk.ActivateInOrder(pods) })
 		return
 	}

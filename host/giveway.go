@@ -286,7 +286,7 @@ func (w *way) failed(uid types.UID, recurs bool) {
 func (w *way) recurs(p *framework.QueuedPodInfo) bool {
 	again := p.Attempts > 1 || hasFailed(p.Pod)
 	by := p.UnschedulablePlugins // none after an error, and if the pod's group fails
-	return again && (len(by) == 0 || by.Has(Name) || w.mayWake(p.Pod)) || w.cycles.Active.Load().KeyGiver() != nil
+	return again && (len(by) == 0 || by.Has(Name) || w.mayWake(p.Pod)) || w.keys.giver(w.cycles.Active.Load()) != nil
 }
 
 // mayWake says whether a policy can have a pod tried again that other plugins reject.

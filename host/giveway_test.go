@@ -638,6 +638,7 @@ func TestEndOfCycleCounts(t *testing.T) {
 }
 
 func TestRepeatedFailures(t *testing.T) {
+	const unsorted = "no plugin asks for keys"
 	for name, c := range map[string]struct {
 		by            string
 		point         abi.Point
@@ -645,6 +646,7 @@ func TestRepeatedFailures(t *testing.T) {
 		again, behind bool
 	}{
 		"a policy orders the queue": {"NodePorts", abi.QueueKey, ordinaryAttempt, true, true},
+		unsorted:                    {"NodePorts", abi.QueueKey, ordinaryAttempt, true, false},
 		"first failures":            {Name, abi.Filter, ordinaryAttempt, false, false},
 		"new pods may come first":   {"NodePorts", abi.QueueKey, ordinaryAttempt, false, true},
 		"the status stays":          {"NodePorts", abi.QueueKey, 0, true, false},
@@ -661,6 +663,7 @@ func TestRepeatedFailures(t *testing.T) {
 			if c.point == abi.PreFilter {
 				e.Version.Desc.Intents = []string{abi.IntentActivate}
 			}
+			l.way.keys.enabled.Store(name != unsorted)
 			l.way.cycles.Swap(run.NewActiveSet(2, []*run.Entry{e}))
 			before := 0
 			for p := l.next(); p.Pod.Namespace == "a"; p = l.next() {

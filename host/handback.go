@@ -101,19 +101,23 @@ func (w *way) handBack(logger klog.Logger, entity framework.QueuedEntityInfo, ah
 		}
 		pending = append(pending, p.Pod)
 		w.desk.Rejections.BacksOff(p.Pod)
-		untried(&p.QueueingParams, slower)
-		if keepPlace {
-			w.keys.keep(p.Pod, true)
-			w.places.returning.Store(&place{p.Pod.UID, p, p.Timestamp})
-		}
-		if err := w.putBack(logger, p, w.queue.SchedulingCycle()); err != nil {
-			utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
-		}
+		w.putBackUntried(logger, p, keepPlace, slower)
 		return true
 	})
-	w.places.returning.Store(nil)
 	if group, ok := entity.(*framework.QueuedPodGroupInfo); ok {
 		w.handBackGroup(logger, group, pending, keepPlace, slower)
+	}
+}
+
+func (w *way) putBackUntried(logger klog.Logger, p *framework.QueuedPodInfo, keepPlace bool, earlierErrors int) {
+	untried(&p.QueueingParams, earlierErrors)
+	if keepPlace {
+		w.keys.keep(p.Pod, true)
+		w.places.returning.Store(&place{p.Pod.UID, p, p.Timestamp})
+		defer w.places.returning.Store(nil)
+	}
+	if err := w.putBack(logger, p, w.queue.SchedulingCycle()); err != nil {
+		utilruntime.HandleErrorWithLogger(logger, err, "Let other pods go first")
 	}
 }
 

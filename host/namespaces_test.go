@@ -90,3 +90,19 @@ func TestTryPending(t *testing.T) {
 		}
 	}
 }
+
+// The labels of a namespace count, unless it isn't known yet.
+func TestTryPendingBySelector(t *testing.T) {
+	h, _, _ := testHost()
+	handle, namespaces := knowing(hosttest.PodOn("", "own", "p", nil), hosttest.PodOn("", "other", "p", nil), hosttest.PodOn("", "unknown", "p", nil)), cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
+	for _, name := range []string{"own", "other"} {
+		if err := namespaces.Add(&v1.Namespace{Name: name, Labels: map[string]string{"team": name}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h.world.Handle, h.namespaces = handle, corelisters.NewNamespaceLister(namespaces)
+	around{h}.TryPending(hosttest.Policy(t, "p", "match: {namespaceSelector: {matchLabels: {team: own}}}"), "")
+	if diff := cmp.Diff([]string{"own/p", "unknown/p"}, handle.Activated()); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
+	}
+}

@@ -26,9 +26,13 @@ type precedence struct {
 // letsAhead says whether pods with lower keys have entered the active queue since a pod was taken from it.
 // A group lets nobody ahead: it would rest for a second each time.
 func (w *way) letsAhead(entity framework.QueuedEntityInfo) bool {
-	p, giver := &w.precedence, w.cycles.Active.Load().KeyGiver()
+	p, giver := &w.precedence, w.keys.giver(w.cycles.Active.Load())
 	first, lone := entity.(*framework.QueuedPodInfo)
-	if giver == nil || !lone || slices.Contains(p.ahead, first.Pod.UID) {
+	if giver == nil || !lone {
+		return false
+	}
+	if i := slices.Index(p.ahead, first.Pod.UID); i >= 0 {
+		p.ahead[i] = "" // it still counts, but goes first only once
 		return false
 	}
 	if p.placed.Swap(false) {

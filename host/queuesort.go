@@ -153,6 +153,14 @@ type sortKeys struct {
 	book locked.Value[keyBook]
 }
 
+// giver is the policy that orders the queue. It is nil without the plugin, whatever points policies have.
+func (k *sortKeys) giver(set *run.ActiveSet) *run.Entry {
+	if !k.enabled.Load() {
+		return nil
+	}
+	return set.KeyGiver()
+}
+
 // keyBook has the keys.
 type keyBook struct {
 	pods   map[types.UID]podKey

@@ -87,18 +87,15 @@ func (b *Berth) SignPod(_ context.Context, pod *v1.Pod) ([]fwk.SignFragment, *fw
 	return append(keys, fwk.SignFragment{Key: signKey, Value: hash}), nil
 }
 
-// outdated says whether policies match a pod that wasn't signed for them. The queue signs a pod only when the pod
+// outdated says whether a cycle has policies that its pod wasn't signed for. The queue signs a pod only when the pod
 // changes. Pods that were equal before a policy came would share its scores, whatever their namespaces.
-func (f *wrapped) outdated(pod *v1.Pod, signature fwk.PodSignature) bool {
-	var buf [8]*run.Entry
-	set := f.cycles.Active.Load()
-	return signature != nil && f.signs && len(set.Matching(buf[:0], f.ProfileName(), pod)) > 0 &&
-		!bytes.Contains(signature, fmt.Appendf(nil, `"%s":"%d"`, setKey, set.Serial))
+func (f *wrapped) outdated(cs *run.CycleState, signature fwk.PodSignature) bool {
+	return signature != nil && f.signs && cs != nil && !bytes.Contains(signature, fmt.Appendf(nil, `"%s":"%d"`, setKey, cs.Serial))
 }
 
 // GetNodeHint names the next node of the last pod's ranking, if the pod is equal to that one.
 func (f *wrapped) GetNodeHint(ctx context.Context, pod *v1.Pod, signature fwk.PodSignature, state fwk.CycleState, cycle int64) string {
-	if f.unsigned = f.outdated(pod, signature); f.unsigned {
+	if f.unsigned = f.outdated(f.cycles.StateOf(state), signature); f.unsigned {
 		signature = nil
 	}
 	hint := f.Framework.GetNodeHint(ctx, pod, signature, state, cycle)

@@ -63,10 +63,16 @@ func (w *way) mustEnterAgain(pods []*v1.Pod) (again bool) {
 }
 
 // enterAgain skips the back-off, during which pods of a lower priority would take the room. A group rests all the same.
+// A lone pod keeps the length of its next back-off, or a tenant's pods could shorten that for each other.
 func (w *way) enterAgain(logger klog.Logger, entity framework.QueuedEntityInfo, pods []*v1.Pod) {
-	w.handBack(logger, entity, 0)
-	if _, lone := entity.(*framework.QueuedPodInfo); lone {
-		w.desk.Rejections.Clear(pods[0]) // or it would back off after a late answer
+	switch p, lone := entity.(*framework.QueuedPodInfo); {
+	case !lone:
+		w.handBack(logger, entity, 0)
+	case w.refresh(p):
+		w.desk.Rejections.Updated(p.Pod)
+		w.putBackUntried(logger, p, true, p.ConsecutiveErrorsCount-1) // the queue counts one more
+	default:
+		w.queue.Done(p.Pod.UID)
 	}
 	w.queue.Activate(logger, map[string]*v1.Pod{"": pods[0]})
 }

@@ -166,15 +166,26 @@ func (p *crossNode) PostFilter(c *berth.PostFilterCycle, pod berth.Pod) (*berth.
 	}
 	var nodes []string
 	var choices [][]berth.Victim
-	tried := int64(0)
-	for node := range c.Candidates() {
-		if tried++; tried > p.candidates {
-			break
-		}
+	try := func(node berth.Node) {
 		name := string([]byte(node.Name()))
 		victims, s := c.FewestVictims(name, o.around(node, pod))
 		if s == nil && int64(len(victims)) <= p.victims {
 			nodes, choices = append(nodes, name), append(choices, victims)
+		}
+	}
+	// Pods were evicted from a nominated node already. Other candidates would lose theirs, too, whenever a new pod is in the way.
+	if name := pod.NominatedNode(); name != "" {
+		if node, ok := c.Node(name); ok {
+			try(node)
+		}
+	}
+	if len(nodes) == 0 {
+		tried := int64(0)
+		for node := range c.Candidates() {
+			if tried++; tried > p.candidates {
+				break
+			}
+			try(node)
 		}
 	}
 	best := berth.PickNode(choices)

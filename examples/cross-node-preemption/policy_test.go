@@ -50,6 +50,17 @@ func TestOneNode(t *testing.T) {
 	}
 }
 
+// A pod keeps its nominated node, unless no eviction helps there.
+func TestNominatedFirst(t *testing.T) {
+	for nominated, want := range map[string]string{"": "n1", "n2": "n2", "n3": "n1", "gone": "n1"} {
+		pod := quiet(10).Request("cpu", 4000).NominatedNode(nominated)
+		got := victims(t, nil, pod, node("n1", "a", loud("x", 1)), node("n2", "b", loud("y", 2)), node("n3", "c", loud("z", 20)))
+		if got.Node != want {
+			t.Errorf("nominated to %q: want the node %s, got %q", nominated, want, got.Node)
+		}
+	}
+}
+
 // More victims than the budget has are none.
 func TestBudget(t *testing.T) {
 	pod := berthtest.Pod("default", "big").Priority(10).Request("cpu", 4000).AvoidPods(zoneKey, map[string]string{"noise": "loud"})

@@ -4,13 +4,14 @@ package hold
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/berth-scheduler/berth/host/world"
 )
 
 // noticeAfter is how long a pod waits in Permit until an Event says so: most waits are
@@ -19,12 +20,6 @@ const noticeAfter = 2 * time.Second
 
 // noticeAgain is when a pod is looked at again for which there was no room.
 const noticeAgain = 10 * time.Second
-
-// waitReason is the reason of that Event.
-const waitReason = "WaitingForApproval"
-
-// otherPolicy is how the reason of the next policy begins in it.
-var otherPolicy = regexp.MustCompile(`; ([a-z0-9.-]+): `)
 
 // tellWaiting writes an Event about a pod that waits in Permit: for which policies, why,
 // and how long at most. If there is no room for the Event, its time
@@ -39,7 +34,7 @@ func (h *Holds) tellWaiting(w *Waiting) {
 		return
 	}
 	note := func() string { return strings.Join(reasons, "; ") + ", at most " + duration.HumanDuration(latest) }
-	if !h.world.Tell(pod, v1.EventTypeNormal, waitReason, note) {
+	if !h.world.Tell(pod, v1.EventTypeNormal, world.WaitReason, note) {
 		time.AfterFunc(noticeAgain, func() { h.tellWaiting(w) })
 	}
 }
@@ -53,7 +48,7 @@ func (h *Holds) reasons(w *Waiting) (list []string, latest time.Duration) {
 	}
 	for _, policy := range slices.Sorted(maps.Keys(w.by)) {
 		x := w.by[policy]
-		list = append(list, otherPolicy.ReplaceAllString(x.reason, ", $1 - "))
+		list = append(list, world.OfOnePolicy(x.reason))
 		if latest == 0 || x.timeout < latest {
 			latest = x.timeout
 		}

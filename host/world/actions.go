@@ -73,11 +73,11 @@ func (a *Asking) CarryOut(r *guest.Result) error {
 	if err := a.Check(r); err != nil {
 		return err
 	}
-	if r.Code == abi.Error || a.World.Shadow || a.Client.Orphaned() {
+	if r.Code == abi.Error || a.World.Shadow {
 		return nil
 	}
 	for _, in := range r.Intents {
-		if do := actions[in.Kind].do; do != nil {
+		if do := actions[in.Kind].do; do != nil && !a.Client.Orphaned() { // or its values would go to the next policy of this name
 			do(a, in.Value)
 		}
 	}

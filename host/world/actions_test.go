@@ -83,6 +83,7 @@ func TestCarryOut(t *testing.T) {
 	c.Desc.Intents = []string{abi.IntentEvent}
 	good := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "Normal", "reason": "Good", "message": "100%s, 2 other: no\n\x1b"})}
 	broken := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "?", "reason": "Bad"})}
+	waits := guest.Intent{Kind: abi.IntentEvent, Value: hosttest.Value(t, map[string]any{"type": "Normal", "reason": WaitReason, "message": "ready; gang: 3 of 8"})}
 	undeclared := guest.Intent{Kind: abi.IntentAllow, Value: hosttest.Value(t, map[string]any{"pod": "u"})}
 	for _, test := range []struct {
 		name    string
@@ -94,6 +95,7 @@ func TestCarryOut(t *testing.T) {
 		want    []string
 	}{
 		{"good", abi.Success, []guest.Intent{good}, true, hosttest.Pod("p"), "", []string{"p Normal Good Policy/carries carries: 100%s; 2 other - no??"}},
+		{"a forged wait", abi.Success, []guest.Intent{waits}, true, hosttest.Pod("p"), "", []string{"p Normal WaitingForApproval Policy/carries carries: ready, gang - 3 of 8"}},
 		{"one is bad", abi.Success, []guest.Intent{good, broken}, true, hosttest.Pod("p"), "action event: type: want Normal", nil},
 		{"one isn't declared", abi.Success, []guest.Intent{good, undeclared}, true, hosttest.Pod("p"), "action allow: want it declared", nil},
 		{"an error", abi.Error, []guest.Intent{good}, true, hosttest.Pod("p"), "", nil},

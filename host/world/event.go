@@ -105,9 +105,22 @@ func writeEvent(a *Asking, v abi.Value) {
 		return
 	}
 	kind, reason, message := eventParts(v)
-	a.World.Handle.EventRecorder().Eventf(a.Pod, nil, kind, reason, actionOf(name), "%s", CutNote(name+": "+guest.Said(message)))
+	note := name + ": " + guest.Said(message)
+	if reason == WaitReason {
+		note = OfOnePolicy(note)
+	}
+	a.World.Handle.EventRecorder().Eventf(a.Pod, nil, kind, reason, actionOf(name), "%s", CutNote(note))
 	metrics.PolicyEvents.WithLabelValues(name, "written").Inc()
 }
+
+// WaitReason is the reason of the Event about a pod that waits in Permit. It lists what each policy says.
+const WaitReason = "WaitingForApproval"
+
+// otherPolicy is how the words of the next policy begin in that list.
+var otherPolicy = regexp.MustCompile(`; ([a-z0-9.-]+): `)
+
+// OfOnePolicy keeps a policy's words from looking like those of several.
+func OfOnePolicy(text string) string { return otherPolicy.ReplaceAllString(text, ", $1 - ") }
 
 // CutNote is a text as the note of an Event.
 func CutNote(text string) string { return clip.Head(text, MaxNote) }

@@ -33,6 +33,7 @@ type Reading struct {
 	Kept     *Intake                  // bytes of all steps of a conversation, whose guest keeps what it reads; nil outside of one
 	Withheld []string                 // namespaces whose declared objects the policy fails on: they read as too large
 	Screen   *Screen                  // nil unless the call is played again
+	at       time.Time                // see now
 	what     abi.Read
 	key      []string
 	purse    fuel.Purse   // what the read may take
@@ -287,12 +288,16 @@ func (r *Reading) namespace() string {
 	return NamespaceOf(r.Pod)
 }
 
-// now is the time by which ages are told: in a cycle that of its begin.
+// now is the time by which ages are told: in a cycle that of its begin, and else that of the call's first
+// such read. With a running time, ages and times to live would be a clock.
 func (r *Reading) now() time.Time {
 	if r.Scene != nil {
 		return r.Scene.Now
 	}
-	return r.World.Clock()
+	if r.at.IsZero() {
+		r.at = r.World.Clock()
+	}
+	return r.at
 }
 
 // part is part i of the key, empty where it has fewer.

@@ -327,3 +327,42 @@ func TestHintsHaveOwnShare(t *testing.T) {
 		t.Errorf("want a hint to update a value that doesn't grow, got %v", err)
 	}
 }
+
+// A policy is deleted between two actions of a call. The next policy of its name must not find the value.
+func TestStateEndsWithPolicy(t *testing.T) {
+	w, _ := testWorld(nil)
+	c := testClient(t, "p", "")
+	c.Desc.Intents = []string{abi.IntentState}
+	c.Log = func(string, uint32, string) { // of the empty key
+		c.Orphan()
+		w.State.Drop("p")
+	}
+	var r guest.Result
+	for _, key := range []string{"", "k"} {
+		r.Intents = append(r.Intents, guest.Intent{Kind: abi.IntentState, Value: hosttest.Value(t, map[string]any{"key": key, "value": "v"})})
+	}
+	if err := (&Asking{World: w, Client: c, Point: abi.PostBind}).CarryOut(&r); err != nil || w.State.get("p", "k", w.Clock()) != nil {
+		t.Errorf("want no error and no value, got the error %v or a value", err)
+	}
+}
+
+// Values don't expire for a call outside of a cycle while it runs, but for the next one.
+func TestTimeStandsStill(t *testing.T) {
+	w, _ := testWorld(nil)
+	now := w.Clock()
+	w.Clock = func() time.Time { return now }
+	if _, err := w.State.Put("p", "k", []byte("v"), time.Hour, now, 100); err != nil {
+		t.Fatal(err)
+	}
+	defer w.State.Drop("p")
+	var r Reading
+	for _, want := range []bool{true, false} {
+		r.Begin(Reading{World: w, Client: testClient(t, "p", "")})
+		for range 2 {
+			if record, _, _ := r.Read(abi.ReadState, "k"); (record != nil) != want {
+				t.Errorf("want the value found: %t, got %q", want, record)
+			}
+			now = now.Add(time.Hour)
+		}
+	}
+}

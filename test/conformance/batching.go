@@ -197,17 +197,23 @@ func testBatch(t *testing.T, e Engine) {
 
 // testOldSignatures has two tenants' pods signed before there is a policy. One of them must not get the other's scores.
 func testOldSignatures(t *testing.T, e Engine) {
-	w := e.NewWorld(t, Setting{Fit: true, Exact: true})
-	w.AddNodes(node("n1", "a", 1), node("n2", "a", 1), node("n3", "a", 1))
-	evil, victim := pod("p").Namespace("evil").Req(cpus(1)).Obj(), pod("p").Req(cpus(1)).Obj()
-	f := w.framework(evil)
-	first, second := f.SignPod(w.ctx, evil), f.SignPod(w.ctx, victim)
-	w.Load(Policy{Name: "pure", Module: goGuest(t, chameleonPure), Config: "{values: {n1: 10, n2: 50, n3: 90}}", Fields: inNamespace("evil")})
-	f.GetNodeHint(w.ctx, evil, first, w.Filter(evil, 0).State, 1)
-	f.StoreScheduleResults(w.ctx, first, "", "n3", ranking{}, 1)
-	w.AddPods(pod("placed").Node("n3").Req(cpus(1)).Obj())
-	if hint := f.GetNodeHint(w.ctx, victim, second, w.Filter(victim, 0).State, 2); hint != "" {
-		t.Errorf("want no node of another tenant's ranking, got %s", hint)
+	for _, removed := range []bool{false, true} { // during the attempt
+		w := e.NewWorld(t, Setting{Fit: true, Exact: true})
+		w.AddNodes(node("n1", "a", 1), node("n2", "a", 1), node("n3", "a", 1))
+		evil, victim := pod("p").Namespace("evil").Req(cpus(1)).Obj(), pod("p").Req(cpus(1)).Obj()
+		f := w.framework(evil)
+		first, second := f.SignPod(w.ctx, evil), f.SignPod(w.ctx, victim)
+		name := w.Load(Policy{Name: "pure", Module: goGuest(t, chameleonPure), Config: "{values: {n1: 10, n2: 50, n3: 90}}", Fields: inNamespace("evil")})
+		attempt := w.Filter(evil, 0)
+		if removed {
+			w.Remove(name)
+		}
+		f.GetNodeHint(w.ctx, evil, first, attempt.State, 1)
+		f.StoreScheduleResults(w.ctx, first, "", "n3", ranking{}, 1)
+		w.AddPods(pod("placed").Node("n3").Req(cpus(1)).Obj())
+		if hint := f.GetNodeHint(w.ctx, victim, second, w.Filter(victim, 0).State, 2); hint != "" {
+			t.Errorf("policy removed %t: want no node of another tenant's ranking, got %s", removed, hint)
+		}
 	}
 }
 
