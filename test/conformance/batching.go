@@ -203,10 +203,10 @@ func testOldSignatures(t *testing.T, e Engine) {
 		evil, victim := pod("p").Namespace("evil").Req(cpus(1)).Obj(), pod("p").Req(cpus(1)).Obj()
 		f := w.framework(evil)
 		first, second := f.SignPod(w.ctx, evil), f.SignPod(w.ctx, victim)
-		name := w.Load(Policy{Name: "pure", Module: goGuest(t, chameleonPure), Config: "{values: {n1: 10, n2: 50, n3: 90}}", Fields: inNamespace("evil")})
+		w.Load(Policy{Name: "pure", Module: goGuest(t, chameleonPure), Config: "{values: {n1: 10, n2: 50, n3: 90}}", Fields: inNamespace("evil")})
 		attempt := w.Filter(evil, 0)
 		if removed {
-			w.Remove(name)
+			w.Remove("pure")
 		}
 		f.GetNodeHint(w.ctx, evil, first, attempt.State, 1)
 		f.StoreScheduleResults(w.ctx, first, "", "n3", ranking{}, 1)
