@@ -88,12 +88,7 @@ func (h *Host) openGate(why string) {
 		return
 	}
 	h.world.Logger.Info("Start gate open", "why", why, "pods", len(pods))
-	h.admit(pods)
-}
-
-// admit activates all pods that have waited for the scheduler to begin, by their keys if a policy gives any.
-func (h *Host) admit(pods []*v1.Pod) {
-	if h.keys.giver(h.cycles.Active.Load()) != nil {
+	if !h.takeover.standby.Load() && h.keys.giver(h.cycles.Active.Load()) != nil {
 		h.world.Closing.Go(func() { h.desk.ActivateInOrder(pods) })
 		return
 	}

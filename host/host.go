@@ -387,7 +387,6 @@ func (h *Host) CatchUp(ctx context.Context) {
 		m.CatchUp(ctx)
 	}
 	h.takeover.due.Store(true)
-	h.endStandby()
 }
 
 // PolicyBytes is the memory that all policies' instances take now.

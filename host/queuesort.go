@@ -72,6 +72,9 @@ func (q *QueueSort) Less(a, b fwk.QueuedEntityInfo) bool {
 // whatever becomes of the policy. It runs under the queue's lock.
 func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 	h := q.host
+	if h.takeover.standby.Load() {
+		return standbyWaits
+	}
 	if rests := h.places.preEnqueue(pod); rests != nil {
 		return rests
 	}
@@ -87,9 +90,6 @@ func (q *QueueSort) PreEnqueue(_ context.Context, pod *v1.Pod) *fwk.Status {
 		if e == nil || !set.Matches(e, q.profile, pod) {
 			h.keys.unset(pod)
 			return q.pass(pod)
-		}
-		if h.takeover.standby.Load() {
-			return standbyWaits
 		}
 		h.desk.Served(pod, 1)
 		v, blocked := e.AvailableAt(abi.QueueKey, pod.Namespace, h.world.Clock())

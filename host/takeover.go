@@ -3,7 +3,6 @@
 package host
 
 import (
-	"slices"
 	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
@@ -17,7 +16,7 @@ import (
 // takeover has the pods that a standby let into its queue. It makes no attempts, so they passed
 // pre_enqueue at any time since its start, and maybe before the policy existed.
 //
-// Pods that need a key wait outside instead, because a key can't change in the queue and would be outdated by then.
+// With BerthQueueSort, pods wait outside instead, because a key can't change in the queue and would be outdated by then.
 type takeover struct {
 	standby atomic.Bool
 	due     atomic.Bool         // the next attempt is the first of a new leader
@@ -26,19 +25,8 @@ type takeover struct {
 
 var standbyWaits = fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "this scheduler is a standby, and orders pods when it becomes the leader")
 
-// StandBy tells the host that it makes no attempts before CatchUp.
+// StandBy tells the host that it waits for an election. That ends with the first attempt after CatchUp.
 func (h *Host) StandBy() { h.takeover.standby.Store(true) }
-
-// endStandby lets in the pods that have waited for their keys.
-func (h *Host) endStandby() {
-	if !h.takeover.standby.Swap(false) || !h.keys.enabled.Load() {
-		return
-	}
-	h.mu.Lock()
-	profiles := h.profiles
-	h.mu.Unlock()
-	h.admit(slices.DeleteFunc(h.desk.Pending(""), func(pod *v1.Pod) bool { return !slices.Contains(profiles, pod.Spec.SchedulerName) }))
-}
 
 // noteTakeover comes before each attempt.
 func (w *way) noteTakeover() {
@@ -48,6 +36,14 @@ func (w *way) noteTakeover() {
 	w.takeover.queued = sets.New[types.UID]()
 	for _, pod := range w.queue.PodsInActiveQ() { // without attempts, none backs off
 		w.takeover.queued.Insert(pod.UID)
+	}
+	if !w.takeover.standby.Swap(false) || !w.keys.enabled.Load() {
+		return
+	}
+	if pods := w.queue.UnschedulablePods(); w.keys.giver(w.cycles.Active.Load()) != nil {
+		w.desk.ActivateInOrder(pods) // no attempt begins meanwhile
+	} else {
+		w.desk.Activate(pods)
 	}
 }
 

@@ -84,38 +84,70 @@ func testFairShareOfFreedRoom(t *testing.T, e Engine) {
 	}
 }
 
-// testKeysAfterTakeover has a standby hear of one team's pods a round before those of another. As the leader, it gives each team half of the room.
+// queue creates pods one after the other, and waits until the scheduler has each.
+func (w *World) queue(pods ...*v1.Pod) {
+	for _, p := range pods {
+		w.Create(p)
+		w.Eventually("the scheduler has "+p.Name, func() bool {
+			_, queued := w.Scheduler.SchedulingQueue.GetPod(p.Name, p.Namespace, nil)
+			return queued
+		})
+	}
+}
+
+// testKeysAfterTakeover has a standby hear of one team's pods a round before those of another, or before the policy.
+// As the leader, it gives each team half of the room.
 func testKeysAfterTakeover(t *testing.T, e Engine) {
-	var ahead atomic.Int64
-	clock := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-	w := e.NewWorld(t, Setting{Watch: true, Fit: true, Sort: true, Objects: objects(node("n1", "a", 10)), Options: host.Options{Clock: clock}})
+	for _, loadBefore := range []string{"early", "late"} {
+		t.Run("loaded before "+loadBefore, func(t *testing.T) {
+			var ahead atomic.Int64
+			clock := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			w := e.NewWorld(t, Setting{Watch: true, Fit: true, Sort: true, Objects: objects(node("n1", "a", 10)), Options: host.Options{Clock: clock}})
+			w.Host.StandBy()
+			w.Eventually("the start gate opens", w.gateOpen)
+			var pods []*v1.Pod
+			for _, team := range []string{"early", "late"} {
+				if team == loadBefore {
+					w.Load(Policy{Name: "fair-share", Module: goGuest(t, fairShare), Config: `{capacity: {cpu: "10"}}`})
+				}
+				for i := range 10 {
+					pods = append(pods, pod(fmt.Sprint(team, "-", i)).Namespace(team).Req(cpus(1)).Obj())
+				}
+				w.queue(pods[len(pods)-10:]...)
+				ahead.Add(int64(5 * time.Minute))
+			}
+			defer w.takeOver()()
+			placed := map[string]int{}
+			w.Eventually("the node is full", func() bool {
+				clear(placed)
+				for _, p := range pods {
+					if w.boundTo(p.Namespace, p.Name) != "" {
+						placed[p.Namespace]++
+					}
+				}
+				return placed["early"]+placed["late"] == 10
+			})
+			if placed["late"] != 5 {
+				t.Errorf("want 5 pods of each team placed, got %v", placed)
+			}
+		})
+	}
+}
+
+// testUrgentAfterTakeover has a pod come while the new leader asks for the keys of those that have waited.
+func testUrgentAfterTakeover(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Watch: true, Fit: true, Sort: true, Objects: objects(node("n1", "a", 1))})
 	w.Host.StandBy()
 	w.Load(Policy{Name: "fair-share", Module: goGuest(t, fairShare), Config: `{capacity: {cpu: "10"}}`})
 	w.Eventually("the start gate opens", w.gateOpen)
-	var pods []*v1.Pod
-	for _, team := range []string{"early", "late"} {
-		for i := range 10 {
-			pods = append(pods, pod(fmt.Sprint(team, "-", i)).Namespace(team).Req(cpus(1)).Obj())
-		}
-		w.Create(pods[len(pods)-10:]...)
-		w.Eventually("the standby has the pods", func() bool {
-			queued, _ := w.Scheduler.SchedulingQueue.PendingPods()
-			return len(queued) == len(pods)
-		})
-		ahead.Add(int64(5 * time.Minute))
+	urgent, newcomer := pod("urgent").Priority(2_000_000_000).Req(cpus(1)).Obj(), pod("newcomer").Namespace("other").Req(cpus(1)).Obj()
+	w.queue(urgent)
+	for i := range 300 {
+		w.queue(pod(fmt.Sprint("large-", i)).Req(cpus(2)).Obj())
 	}
 	defer w.takeOver()()
-	placed := map[string]int{}
-	w.Eventually("the node is full", func() bool {
-		clear(placed)
-		for _, p := range pods {
-			if w.boundTo(p.Namespace, p.Name) != "" {
-				placed[p.Namespace]++
-			}
-		}
-		return placed["early"]+placed["late"] == 10
-	})
-	if placed["late"] != 5 {
-		t.Errorf("want 5 pods of each team placed, got %v", placed)
+	w.Create(newcomer)
+	if w.Bound(urgent); w.evicted().Len() > 0 {
+		t.Errorf("want the urgent pod placed first, got %v evicted", w.evicted().UnsortedList())
 	}
 }

@@ -170,6 +170,7 @@ var longCases = []testCase{
 	{"A flood of labels, and fair shares", testFairShareFlood},
 	{"Fair shares of freed room", testFairShareOfFreedRoom},
 	{"Fair shares after a takeover", testKeysAfterTakeover},
+	{"An urgent pod after a takeover", testUrgentAfterTakeover},
 	{"Any tenant", testAnyTenant},
 }
 
