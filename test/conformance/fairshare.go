@@ -116,7 +116,7 @@ func testKeysAfterTakeover(t *testing.T, e Engine) {
 				w.queue(pods[len(pods)-10:]...)
 				ahead.Add(int64(5 * time.Minute))
 			}
-			defer w.takeOver()()
+			w.takeOver()
 			placed := map[string]int{}
 			w.Eventually("the node is full", func() bool {
 				clear(placed)
@@ -145,7 +145,7 @@ func testUrgentAfterTakeover(t *testing.T, e Engine) {
 	for i := range 300 {
 		w.queue(pod(fmt.Sprint("large-", i)).Req(cpus(2)).Obj())
 	}
-	defer w.takeOver()()
+	w.takeOver()
 	w.Create(newcomer)
 	if w.Bound(urgent); w.evicted().Len() > 0 {
 		t.Errorf("want the urgent pod placed first, got %v evicted", w.evicted().UnsortedList())

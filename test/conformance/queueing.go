@@ -100,16 +100,16 @@ func testQueueing(t *testing.T, e Engine) {
 	})
 }
 
-// takeOver has a world that only watches begin to schedule, until end is called.
-func (w *World) takeOver() (end func()) {
+// takeOver has a world that only watches begin to schedule, until the test ends.
+func (w *World) takeOver() {
 	w.Host.CatchUp(w.ctx)
 	ctx, stop := context.WithCancel(w.ctx)
 	var running sync.WaitGroup
 	running.Go(func() { w.Scheduler.Run(ctx) })
-	return func() {
+	w.Cleanup(func() {
 		stop()
 		running.Wait()
-	}
+	})
 }
 
 // testGateAfterTakeover has a standby queue pods before their policy exists. As the leader it asks that policy first.
@@ -132,7 +132,7 @@ func testGateAfterTakeover(t *testing.T, e Engine) {
 	before := place()
 	gate := func(config string) Policy { return Policy{Name: "gate", Module: goGuest(t, queueing), Config: config} }
 	w.Load(gate("{gate: true}"))
-	defer w.takeOver()()
+	w.takeOver()
 	w.Bound(free)
 	bound := func() bool { return w.boundTo(gated.Namespace, gated.Name) != "" }
 	w.Eventually("the policy is asked about both pods", func() bool { return bound() || w.calls(w.Named("gate"), "pre_enqueue") >= 2 })
