@@ -77,7 +77,7 @@ func (a *Asking) CarryOut(r *guest.Result) error {
 		return nil
 	}
 	for _, in := range r.Intents {
-		if do := actions[in.Kind].do; do != nil && !a.Client.Orphaned() { // or its values would go to the next policy of this name
+		if do := actions[in.Kind].do; do != nil && !a.Client.Orphaned() { // the name may be another policy's by now
 			do(a, in.Value)
 		}
 	}

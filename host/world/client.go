@@ -4,6 +4,7 @@ package world
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	v1 "k8s.io/api/core/v1"
@@ -26,6 +27,7 @@ type Client struct {
 
 	stopped  atomic.Bool
 	orphaned atomic.Bool
+	naming   sync.Mutex // see whileNamed
 	Counts   []abi.PodCount
 	own      map[string]*ownResource // declared resources that the scheduler has itself
 	queries  queries                 // for lists of them
@@ -70,7 +72,16 @@ func (c *Client) Stopped() bool { return c.stopped.Load() }
 
 // Orphan is for a version whose policy is deleted or renamed. Its last calls do nothing under the name, and read no
 // stored values or waiting pods: these may be another policy's by then.
-func (c *Client) Orphan() { c.orphaned.Store(true) }
+func (c *Client) Orphan() { c.whileNamed(func() { c.orphaned.Store(true) }) }
+
+// whileNamed changes what is kept under the policy's name, unless Orphan was called. Orphan waits for that.
+func (c *Client) whileNamed(change func()) {
+	c.naming.Lock()
+	defer c.naming.Unlock()
+	if !c.Orphaned() {
+		change()
+	}
+}
 
 // Orphaned says whether Orphan was called.
 func (c *Client) Orphaned() bool { return c.orphaned.Load() }

@@ -251,11 +251,7 @@ func (s *policyState) Drop(policy string) {
 }
 
 // DropState forgets the values of a version's policy, unless the name may be another's.
-func (w *World) DropState(c *Client) {
-	if !c.Orphaned() {
-		w.State.Drop(c.Name)
-	}
-}
+func (w *World) DropState(c *Client) { c.whileNamed(func() { w.State.Drop(c.Name) }) }
 
 func checkState(_ *Asking, v abi.Value) error {
 	if ttl, _ := v.Get("ttl_ns"); ttl.Int() < 0 { // kept for ever it would be the opposite of what was meant
@@ -288,7 +284,12 @@ func keepState(a *Asking, v abi.Value) {
 	if a.Point == abi.QueueingHint {
 		owner = allHints
 	}
-	changed, err := a.World.State.putFor(owner, a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), a.World.Clock(), int(a.Client.Policy.Limits.State))
+	var changed bool
+	var err error
+	now := a.World.Clock()
+	a.Client.whileNamed(func() {
+		changed, err = a.World.State.putFor(owner, a.Client.Name, key.Text(), record, time.Duration(ttl.Int()), now, int(a.Client.Policy.Limits.State))
+	})
 	if err != nil {
 		a.Client.Over(metrics.LimitState)
 		a.Client.Log(a.Namespace, abi.LogError, err.Error())

@@ -328,20 +328,18 @@ func TestHintsHaveOwnShare(t *testing.T) {
 	}
 }
 
-// A policy is deleted between two actions of a call. The next policy of its name must not find the value.
+// A policy is deleted just before its value is stored. The next policy of its name must not find the value.
 func TestStateEndsWithPolicy(t *testing.T) {
 	w, _ := testWorld(nil)
 	c := testClient(t, "p", "")
 	c.Desc.Intents = []string{abi.IntentState}
-	c.Log = func(string, uint32, string) { // of the empty key
+	w.Clock = func() time.Time {
 		c.Orphan()
 		w.State.Drop("p")
+		return hosttest.Now
 	}
-	var r guest.Result
-	for _, key := range []string{"", "k"} {
-		r.Intents = append(r.Intents, guest.Intent{Kind: abi.IntentState, Value: hosttest.Value(t, map[string]any{"key": key, "value": "v"})})
-	}
-	if err := (&Asking{World: w, Client: c, Point: abi.PostBind}).CarryOut(&r); err != nil || w.State.get("p", "k", w.Clock()) != nil {
+	r := guest.Result{Intents: []guest.Intent{{Kind: abi.IntentState, Value: hosttest.Value(t, map[string]any{"key": "k", "value": "v"})}}}
+	if err := (&Asking{World: w, Client: c, Point: abi.PostBind}).CarryOut(&r); err != nil || w.State.get("p", "k", hosttest.Now) != nil {
 		t.Errorf("want no error and no value, got the error %v or a value", err)
 	}
 }
