@@ -242,7 +242,7 @@ func (r *room) begin(plan *evictor.Preemption, verdict guest.Verdict) *fwk.Statu
 func (r *room) cohort() string {
 	names := make([]string, len(r.cs.Policies))
 	for i, cp := range r.cs.Policies {
-		names[i] = cp.Name
+		names[i] = cp.Entry.Name // one that is quarantined or failed has no version
 	}
 	return cohortOf(r.cs.About().Namespace, names)
 }
