@@ -193,6 +193,7 @@ func (p *policies) plan(d *source.Document) (before standing, build bool, err er
 	s := p.known[d.Key]
 	if s == nil {
 		s = p.add(d)
+		s.unseen = true
 	}
 	if d.Err != nil || s.current != nil && !s.lost && s.current.Module.Digest == d.ModuleDigest && s.current.Policy.Equal(d.Policy) {
 		return *s, false, d.Err
@@ -212,6 +213,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	if next != nil && p.doubted[s.key] {
 		return p.reload(s.key)
 	}
+	s.unseen = false
 	e := effects{standing: s, retry: s.retryIn(err), report: true}
 	if next != nil {
 		if taken := p.taken(next.Name, d); taken != nil { // another loader was quicker
@@ -321,6 +323,16 @@ func (p *policies) unused(name string) (e effects) {
 	return e
 }
 
+// ended is for a name whose last version is closed. A namesake that is being loaded has metrics already.
+func (p *policies) ended(name string) effects {
+	for _, d := range p.loading {
+		if d.Name == name {
+			return effects{}
+		}
+	}
+	return p.unused(name)
+}
+
 // wanting has the other policies loaded again that want a name: it became free, or is taken now.
 func (p *policies) wanting(name, but string) []string {
 	keys := p.again(func(key string, d *source.Document) bool { return key != but && d.Name == name }).load
@@ -362,6 +374,7 @@ func (p *policies) entries() (active, shadows []*run.Entry) {
 	active = make([]*run.Entry, 0, len(p.known))
 	for _, s := range p.known {
 		switch e := s.entry(p.off); {
+		case s.unseen:
 		case !s.shadow():
 			active = append(active, e)
 		case e.Version != nil && e.Version.Policy.Mode == policy.Shadow: // else it was made to decide

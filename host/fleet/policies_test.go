@@ -112,8 +112,14 @@ func TestDecisions(t *testing.T) {
 		},
 		"the first load is forbidden before it ends": {
 			[]input{told("a", pinned, false)},
-			good("a", ""), "a without version", "",
+			good("a", ""), "", "",
 		},
+		"another policy's change doesn't hold the pods of a first load": {
+			[]input{told("a", "", false), begin, func(p *policies) effects { p.plan(doc("a", "")); return effects{} }},
+			good("b", ""), "b", "changed b; next b; report",
+		},
+		"the last version of a name is closed":    {nil, func(p *policies) effects { return p.ended("a") }, "", "forget a"},
+		"a namesake that loads keeps its metrics": {[]input{told("a", "", false), begin}, func(p *policies) effects { return p.ended("a") }, "", ""},
 		"an update is taken back before it is loaded": {
 			[]input{good("a", "mode: Shadow"), told("a", "mode: Shadow", false)},
 			good("a", "weight: 2"), "", "",

@@ -71,7 +71,7 @@ func (m *Manager) newVersion(key string, shared *SharedModule, p *policy.Policy,
 			defer m.open.End()
 			m.Awake.Remove(v)
 			if m.countLive(p.Name, -1) == 0 {
-				go m.change(func(all *policies) effects { return all.unused(p.Name) }) // a policy that was removed before its last cycles ended
+				go m.change(func(all *policies) effects { return all.ended(p.Name) }) // a policy that was removed before its last cycles ended
 			}
 			v.World.Uncount(&v.Client)
 			m.Mods.put(shared)

@@ -19,12 +19,14 @@ import (
 type decoder struct {
 	problems Problems
 	lines    map[string]int // line of each field that was given
+	badRules bool           // a problem is outside of spec.config
 }
 
 // maxProblems bounds what a hostile file can make us remember.
 const maxProblems = 100
 
 func (d *decoder) fail(line int, field, format string, args ...any) {
+	d.badRules = d.badRules || field != "spec.config" && !strings.HasPrefix(field, "spec.config.")
 	if len(d.problems) >= maxProblems {
 		return
 	}

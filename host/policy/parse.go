@@ -61,12 +61,32 @@ func ParseNamed(data []byte, name string) (*Policy, error) {
 		p.check(d)
 	}
 	if len(d.problems) > 0 {
-		return nil, fmt.Errorf("policy.yaml: %w", d.problems.sorted())
+		err := fmt.Errorf("policy.yaml: %w", d.problems.sorted())
+		if p.Config = nil; !d.badRules && p.seal() == nil {
+			err = &configError{err, p}
+		}
+		return nil, err
 	}
 	if err := p.seal(); err != nil {
 		return nil, fmt.Errorf("policy.yaml: %w", err)
 	}
 	return p, nil
+}
+
+// configError is that of a policy.yaml of which only the config is wrong.
+type configError struct {
+	error
+	rules *Policy
+}
+
+func (e *configError) Unwrap() error { return e.error }
+
+// Rules is the policy without its config if only that caused err, else nil. It can't run, but takes rights back.
+func Rules(err error) *Policy {
+	if e, ok := errors.AsType[*configError](err); ok {
+		return e.rules
+	}
+	return nil
 }
 
 // clean drops what says nothing, so that equal policies have equal bytes.

@@ -374,3 +374,21 @@ func TestCommentLines(t *testing.T) {
 		}
 	}
 }
+
+// A config that can't be read doesn't keep the rest of the file from taking rights back.
+func TestRules(t *testing.T) {
+	for name, c := range map[string]struct {
+		spec     map[string]any
+		readable bool
+	}{
+		"a long key in config": {map[string]any{"suspend": true, "config": map[string]any{"a": map[string]any{strings.Repeat("k", maxKey+1): "x"}}}, true},
+		"a list as config":     {map[string]any{"suspend": true, "config": []any{}}, true},
+		"also another field":   {map[string]any{"suspend": true, "config": []any{}, "weight": "x"}, false},
+		"a misspelled config":  {map[string]any{"suspend": true, "configs": []any{}}, false},
+	} {
+		p, _, err := ParseResource("p", c.spec)
+		if rules := Rules(err); p != nil || !errors.As(err, new(Problems)) || (rules != nil) != c.readable || c.readable && !rules.Suspend {
+			t.Errorf("%s: want problems, and rules: %t, got %v and %v", name, c.readable, err, rules)
+		}
+	}
+}

@@ -59,6 +59,9 @@ func (d *Document) assemble(files Files) error {
 	d.PolicyYAML = text
 	p, err := policy.ParseNamed(text, d.Name)
 	if err != nil {
+		if d.Policy = policy.Rules(err); d.Policy != nil {
+			d.Name = d.Policy.Name
+		}
 		return err
 	}
 	d.Name, d.Policy = p.Name, p

@@ -57,5 +57,8 @@ func FromResource(obj *unstructured.Unstructured) Document {
 	d := Document{Name: obj.GetName(), Generation: obj.GetGeneration()}
 	d.from(policy.Resource.GroupVersion().WithKind(policy.Kind), obj)
 	d.Policy, d.PolicyYAML, d.Err = policy.ParseResource(obj.GetName(), obj.Object["spec"])
+	if d.Err != nil {
+		d.Policy = policy.Rules(d.Err)
+	}
 	return d
 }

@@ -58,6 +58,18 @@ func testRevoked(t *testing.T, e Engine) {
 			}
 		})
 	}
+	t.Run("a config that can't be read", func(t *testing.T) {
+		const ns = "unreadable-config"
+		w.Load(binding(t, ns, "{preBind: patch}", "failurePolicy: Ignore"))
+		less := binding(t, ns, "{preBind: patch, tag: yes}", "failurePolicy: Ignore")
+		less.Fields = strings.Replace(less.Fields, all, fewer, 1)
+		w.Refuse(less)
+		w.failure(ns, "may mean a boolean", "doesn't run any more")
+		p := create(ns, 1)
+		if w.Bound(p); len(w.live(p).Labels) != 0 {
+			t.Errorf("want the pod not patched, got %v", w.live(p).Labels)
+		}
+	})
 	t.Run("a version that only a waiting pod has", func(t *testing.T) {
 		for ns, take := range map[string]func(fields string) string{
 			"earlier-grant": func(fields string) string { return strings.Replace(fields, all, fewer, 1) },
