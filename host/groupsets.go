@@ -108,13 +108,17 @@ func (s *fittingSets) keep(p framework.PlacementProgress) {
 		if run.StateOf(pod) != nil {
 			s.kept += scoreBytes * s.nodes
 		}
+		for _, claim := range unboundOf(volumeClaimsIn(pod)) { // Reserve has copied them, and the state keeps the copies
+			bytes, _ := data.Weigh(claim, math.MaxInt)
+			s.kept += bytes
+		}
 		for _, key := range searchKeys {
 			state, _ := pod.Read(key)
 			s.kept += entryBytes * entriesIn(reflect.ValueOf(state))
 		}
 		for _, f := range searchFields {
 			s.kept += entryBytes * entriesIn(reflect.ValueOf(valueOf[any](privateField(pod, f.key, f.unused))))
-			if f.key == pluginnames.DynamicResources { // the results for volumes point to objects that all share
+			if f.key == pluginnames.DynamicResources { // the other results for volumes point to objects that all share
 				results, _ := data.Weigh(valueOf[any](privateField(pod, f.key, f.byNode)), math.MaxInt)
 				s.kept += results
 			}

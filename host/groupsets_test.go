@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumebinding"
 	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -78,6 +80,7 @@ type spreading struct {
 	domains map[int]int
 	results map[string][]byte
 	nodes   []fwk.NodeInfo // of each set
+	claims  *volumebinding.PodVolumeClaims
 }
 
 // spreadState also has fields of DynamicResources and VolumeBinding.
@@ -85,6 +88,14 @@ type spreadState struct {
 	counts                            []map[int]int
 	allocator                         any
 	nodeAllocations, podVolumesByNode map[string][]byte
+	podVolumeClaims                   *volumebinding.PodVolumeClaims
+}
+
+// unboundClaim is what VolumeBinding keeps of a pod with one claim of some size.
+func unboundClaim(bytes int) *volumebinding.PodVolumeClaims {
+	claims, claim := &volumebinding.PodVolumeClaims{}, &v1.PersistentVolumeClaim{Annotations: map[string]string{"a": strings.Repeat("x", bytes)}}
+	fieldOf(reflect.ValueOf(claims), "unboundClaimsDelayBinding").Set(reflect.ValueOf([]*v1.PersistentVolumeClaim{claim}))
+	return claims
 }
 
 func (s *spreadState) Clone() fwk.StateData { return s }
@@ -95,7 +106,7 @@ func (f spreading) RunPlacementGeneratePlugins(context.Context, fwk.PodGroupCycl
 
 func (f spreading) RunPreFilterPlugins(_ context.Context, state fwk.CycleState, _ *v1.Pod) (*fwk.PreFilterResult, *fwk.Status, sets.Set[string]) {
 	counts := slices.Repeat([]map[int]int{f.domains}, 1000)
-	state.Write(f.key, &spreadState{counts, &spreadState{counts: counts}, f.results, f.results})
+	state.Write(f.key, &spreadState{counts, &spreadState{counts: counts}, f.results, f.results, f.claims})
 	return nil, nil, nil
 }
 
@@ -119,12 +130,16 @@ func TestFittingSets(t *testing.T) {
 		"many devices":     {fwk.Success, policy, "DynamicResources", 0, domains, 0, better, 27},
 		"large claims":     {fwk.Success, policy, "DynamicResources", 0, 0, half, better, 27},
 		"shared volumes":   {fwk.Success, policy, "VolumeBinding", 0, 0, half, room, 32},
+		"unbound claims":   {fwk.Success, policy, "VolumeBinding", 0, 0, 0, better, 27},
 		"huge states":      {fwk.Success, policy, "DynamicResources", 0, (maxBetterBytes/maxSetBytes + 1) * domains, 0, []int{1, 3}, 16},
 		"no set fits":      {fwk.Wait, policy, "", half, 0, 0, nil, 32},
 		"without policies": {fwk.Success, nil, "", half, 0, 0, room, 32},
 	} {
 		h, _, _ := testHost(c.policies...)
-		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}, map[string][]byte{"n": make([]byte, c.results)}, nil}
+		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}, map[string][]byte{"n": make([]byte, c.results)}, nil, nil}
+		if name == "unbound claims" {
+			plugins.claims = unboundClaim(half)
+		}
 		for i := range c.domains {
 			plugins.domains[i] = 0
 		}

@@ -162,6 +162,30 @@ func TestDeadlineOfGroups(t *testing.T) {
 	})
 }
 
+// Only a group copies its claims again and again. That doesn't use up its namespace's time for large pods.
+func TestDeadlineOfLargeClaims(t *testing.T) {
+	for name, c := range map[string]struct {
+		group bool
+		bytes int
+		late  bool
+	}{"large claims": {true, run.HeavyText, true}, "small claims": {true, 1000, false}, "no group": {false, run.HeavyText, false}} {
+		featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, c.group)
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "a")
+			pod, large := l.pods[0], l.way.largePods
+			pod.Spec.Volumes = []v1.Volume{{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "c"}}}
+			f := &wrapped{Framework: spreading{key: "VolumeBinding", claims: unboundClaim(c.bytes)}, cycles: l.way.cycles, way: l.way}
+			large.begin(l.pods)
+			f.RunPreFilterPlugins(t.Context(), framework.NewCycleState(), pod)
+			time.Sleep(time.Minute)
+			_, status, _ := f.RunPreFilterPlugins(t.Context(), framework.NewCycleState(), pod)
+			if large.end(pod.Namespace, time.Minute); strings.Contains(status.Message(), "large claims within 20.1s") != c.late || large.shares.Spent(pod.Namespace) {
+				t.Errorf("want a deadline: %t, and time left for large pods, got %v", c.late, status)
+			}
+		})
+	}
+}
+
 // Large placed pods of others can make an attempt late. The pod may have evicted for its nomination.
 func TestLatePodKeepsNomination(t *testing.T) {
 	inBubble(t, "late", func(t *testing.T) {

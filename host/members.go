@@ -33,6 +33,7 @@ import (
 type correctedPreemption struct {
 	*defaultpreemption.DefaultPreemption
 	handle *searchHandle
+	large  *largePods
 }
 
 func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycles, large *largePods) fwk.Plugin {
@@ -43,7 +44,7 @@ func correctPreemption(p *defaultpreemption.DefaultPreemption, cycles *run.Cycle
 		p.Evaluator.Handler, groups.Handle = h, &groupSearch{searchHandle: h, large: large}
 		wrapField(p, "podGroupEvaluator", func(e *preemption.PodGroupEvaluator) any { return firstError{e} })
 	}
-	return correctedPreemption{p, h}
+	return correctedPreemption{p, h, large}
 }
 
 func (p correctedPreemption) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Pod, nodes fwk.NodeToStatusReader) (*fwk.PostFilterResult, *fwk.Status) {
@@ -59,6 +60,7 @@ func (p correctedPreemption) PodGroupPostFilter(ctx context.Context, state fwk.P
 	if s == nil {
 		return p.DefaultPreemption.PodGroupPostFilter(ctx, state, group, schedule)
 	}
+	p.large.limitGroup("kube-scheduler's search for the group's victims", "use a smaller group, or a policy with pod_group_post_filter")
 	p.handle.group, s.absent = group, &world.Absent{}
 	simulate := p.handle.cycles.Without(s.absent, schedule)
 	return p.DefaultPreemption.PodGroupPostFilter(ctx, state, group, func(ctx context.Context) (*fwk.PodGroupAssignments, *fwk.Status) {

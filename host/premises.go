@@ -10,7 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	fwk "k8s.io/kube-scheduler/framework"
+	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 
+	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -52,7 +54,9 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 	if p.claims == nil || !status.IsSuccess() && status.Code() != fwk.Unschedulable { // preemption filters, too
 		return result, status, plugins
 	}
-	p.bytes = claimBytes(state)
+	if p.bytes = claimBytes(state); p.bytes > run.HeavyText {
+		f.way.largePods.limitGroup("the attempt of a group with large claims", "use fewer labels and annotations in the claims of pod "+pod.Name)
+	}
 	// Reserve would be late: the pod could evict in vain, and its Unreserve would free the volumes that it shares.
 	if err := f.way.large.check(pod, p.bytes); err != nil {
 		return nil, fwk.AsStatus(err), nil
@@ -90,9 +94,10 @@ func (f *wrapped) checkVolumeClaims(state fwk.CycleState, pod *v1.Pod) error {
 		return nil
 	}
 	claims := f.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace)
+	_, unread := state.Read(pluginnames.VolumeBinding)
 	for name, uid := range seen {
 		now, err := claims.Get(name)
-		if err != nil && uid == noClaim { // the profile has no VolumeBinding
+		if err != nil && uid == noClaim && unread != nil { // the profile has no VolumeBinding
 			continue
 		}
 		if err != nil || now.UID != uid || now.DeletionTimestamp != nil {

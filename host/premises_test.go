@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/informers"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
+	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 )
 
 // requesting is a framework that sends one request in PreBind, and one in Bind.
@@ -35,16 +36,19 @@ func (r requesting) RunBindPlugins(ctx context.Context, state fwk.CycleState, po
 // A pod's volume claim changes while its request waits for a minute.
 func TestRequestsEndWithVolumeClaim(t *testing.T) {
 	type claim = v1.PersistentVolumeClaim
+	const withoutPlugin = "no plugin needs it"
 	seen := &claim{Namespace: "a", Name: "c", UID: "seen"}
 	for name, c := range map[string]struct {
 		before, after *claim
 		want          error
 	}{
-		"it is edited":          {seen, &claim{Namespace: "a", Name: "c", UID: "seen", Generation: 1}, nil},
-		"it is replaced":        {seen, &claim{Namespace: "a", Name: "c", UID: "another"}, errClaimGone},
-		"it is being deleted":   {seen, &claim{Namespace: "a", Name: "c", UID: "seen", DeletionTimestamp: &metav1.Time{}}, errClaimGone},
-		"it is gone":            {seen, &claim{}, errClaimGone},
-		"it was missing before": {&claim{}, seen, errClaimGone},
+		"it is edited":           {seen, &claim{Namespace: "a", Name: "c", UID: "seen", Generation: 1}, nil},
+		"it is replaced":         {seen, &claim{Namespace: "a", Name: "c", UID: "another"}, errClaimGone},
+		"it is being deleted":    {seen, &claim{Namespace: "a", Name: "c", UID: "seen", DeletionTimestamp: &metav1.Time{}}, errClaimGone},
+		"it is gone":             {seen, &claim{}, errClaimGone},
+		"it was missing before":  {&claim{}, seen, errClaimGone},
+		"only the plugin saw it": {&claim{}, &claim{}, errClaimGone},
+		withoutPlugin:            {&claim{}, &claim{}, nil},
 	} {
 		for point, run := range map[string]func(*wrapped, context.Context, fwk.CycleState, *v1.Pod, string) *fwk.Status{
 			"PreBind": (*wrapped).RunPreBindPlugins, "Bind": (*wrapped).RunBindPlugins,
@@ -60,6 +64,9 @@ func TestRequestsEndWithVolumeClaim(t *testing.T) {
 				claims := l.handle.Factory.Core().V1().PersistentVolumeClaims().Informer().GetStore()
 				l.must(claims.Add(c.before))
 				state.Write(premisesKey, findPremises(l.handle, pod, nil))
+				if name != withoutPlugin {
+					state.Write(pluginnames.VolumeBinding, &spreadState{})
+				}
 				time.AfterFunc(time.Millisecond, func() { _ = claims.Replace([]any{c.after}, "") })
 				f, begun := &wrapped{Framework: requesting{claiming{jammed: j}, l.handle.Factory}, requests: j.requests}, time.Now()
 				err := run(f, j.ctx, state, pod, "n").AsError()

@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"sync"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -255,6 +257,22 @@ func testBystanders(t *testing.T, e Engine) {
 	}
 	if w.Events.has("p: FailedScheduling: ", "not found\npod p stopped fitting") { // it would double with each member that fits
 		t.Errorf("want the error once, got %s", w.Events.all())
+	}
+}
+
+// testLateSearch has a search for a group's victims that takes too long. It evicts nobody, and the next one succeeds.
+func testLateSearch(t *testing.T, e Engine) {
+	gates(t, features.GenericWorkload)
+	const most = 20100 * time.Millisecond
+	w := e.NewWorld(t, Setting{Run: true, Gang: true, Fit: true, Objects: []runtime.Object{
+		node("n", "a", 1), pod("low").Node("n").Req(cpus(1)).Obj(), st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(1).Priority(10).Obj(),
+	}})
+	w.Load(binding(t, "other", "{}", ""))
+	w.Scheduler.Profiles[profile] = afterSimulation{w.Scheduler.Profiles[profile], sync.OnceFunc(func() { time.Sleep(most) })}
+	p := pod("p").PodGroupName("g").Priority(10).Req(cpus(1)).Obj()
+	w.Create(p)
+	if w.Bound(p); !w.Events.has("p: FailedScheduling: ", "search for the group's victims within "+most.String()) {
+		t.Errorf("want the first search ended, got %s", w.Events.all())
 	}
 }
 

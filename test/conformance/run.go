@@ -134,6 +134,7 @@ var longCases = []testCase{
 	{"A preemptor that others disturb", testDisturbedPreemptor},
 	{"A filter that changes its answer", testUnsteadyFilter},
 	{"Counts of pods in a group's search", testGroupCounts},
+	{"A group's search that takes too long", testLateSearch},
 	{"Large gang", testLargeGang},
 	{"Large gang as a pod group", testLargePodGroup},
 	{"Bystander of gangs", testGangsBystander},
