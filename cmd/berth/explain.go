@@ -74,6 +74,8 @@ namespace ` + policyNamespace + ` uses, or from --config. Pods with schedulerNam
 explained with kube-scheduler's defaults if the configuration has no such profile.
 
 You need permission to list what the scheduler lists, such as nodes, pods and volumes.
+A policy can't run on your machine if you may not read its module or its resources.
+Its failurePolicy then applies, and the answer has a note.
 ` + moreFlags,
 		Example: `  berth explain pod train-1
   berth explain pod train-1 -n ml --node gpu-node-7
@@ -216,7 +218,7 @@ func decided(ctx context.Context, in snapshot, pod *v1.Pod, o explainOptions, no
 	}
 	failed, err := s.Policies(ctx)
 	for _, name := range sortedKeys(failed) {
-		e.Notes = append(e.Notes, fmt.Sprintf("the newest version of policy %s can't run: %s", name, failed[name]))
+		e.Notes = append(e.Notes, fmt.Sprintf("the newest version of policy %s can't run here: %s", name, failed[name]))
 	}
 	e.Answer = e.Sentence()
 	return e, err
@@ -239,13 +241,11 @@ func shadowOf(ctx context.Context, in snapshot, cfg *config.KubeSchedulerConfigu
 // simulator reads the cluster, and can't write to it.
 func (l *liveCluster) simulator(ctx context.Context, cfg *config.KubeSchedulerConfiguration, o host.Options) (*simulator.Simulator, error) {
 	ctx, refused := context.WithCancelCause(ctx)
-	rest := rest.CopyConfig(l.config)
-	rest.Wrap(func(next http.RoundTripper) http.RoundTripper { return &reader{next, refused} })
-	client, err := kubernetes.NewForConfig(rest)
+	client, err := kubernetes.NewForConfig(l.reading(refused))
 	if err != nil {
 		return nil, err
 	}
-	objects, err := data.NewClient(rest)
+	objects, err := data.NewClient(l.reading(func(error) {})) // a refusal fails only the policy that declares the resource
 	if err != nil {
 		return nil, err
 	}
@@ -257,6 +257,12 @@ func (l *liveCluster) simulator(ctx context.Context, cfg *config.KubeSchedulerCo
 		err = context.Cause(ctx)
 	}
 	return s, err
+}
+
+func (l *liveCluster) reading(refused context.CancelCauseFunc) *rest.Config {
+	c := rest.CopyConfig(l.config)
+	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &reader{next, refused} })
+	return c
 }
 
 // reader lets requests pass that change nothing. Informers ask again for ever where an answer
@@ -276,6 +282,7 @@ func (r *reader) RoundTrip(q *http.Request) (*http.Response, error) {
 	}
 	switch {
 	case !builtIn(q.URL.Path): // the policies' matter, which they are asked about
+	case path.Base(path.Dir(q.URL.Path)) == "configmaps": // one policy's module
 	case answer.StatusCode == http.StatusForbidden:
 		r.refused(fmt.Errorf("want permission to list %s, which the scheduler reads, too", path.Base(q.URL.Path)))
 	case answer.StatusCode == http.StatusNotFound:

@@ -3,13 +3,19 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 
+	berthconfig "github.com/berth-scheduler/berth/config"
 	"github.com/berth-scheduler/berth/host/source"
 )
 
@@ -139,5 +145,58 @@ spec: {min: {cpu: 3500m}, max: {cpu: 3500m}}`
 	got := berth(t, aDump+"---\n"+string(policy)+"---\n"+quota, "explain", "pod", "train", "-n", "ml", "-f", "-").want(t, exitOK)
 	if want := "with 2500m of cpu requested instead of 9: node large"; !strings.Contains(got.out, want) {
 		t.Errorf("want %q, got %s", want, got.out)
+	}
+}
+
+// What only a policy needs is a note in the answer. What the scheduler itself lists is an error.
+func TestExplainRefused(t *testing.T) {
+	wasm, err := os.ReadFile("../../test/conformance/wat/resource-ungranted.wasm")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const own, note = "/api/v1/namespaces/" + policyNamespace + "/configmaps", "Note: the newest version of policy other can't run here: "
+	config := writeTemp(t, "config.yaml", berthconfig.SchedulerConfig)
+	reads := recordedPolicy(t, "other", "permissions: [{resource: v1/configmaps}]", wasm).Other
+	refers := recordedPolicy(t, "other", "module: {configMap: {name: module}}", nil).Other
+	for name, c := range map[string]struct {
+		policy       any
+		path         string
+		status, exit int
+		want         string
+	}{
+		"missing module":     {refers, own + "/module", http.StatusNotFound, exitOK, note},
+		"missing resource":   {reads, "/api/v1/configmaps", http.StatusNotFound, exitOK, note},
+		"forbidden resource": {reads, "/api/v1/configmaps", http.StatusForbidden, exitOK, note},
+		"forbidden policies": {reads, own, http.StatusForbidden, exitProblem, "want permission to list configmaps"},
+		"forbidden nodes":    {reads, "/api/v1/nodes", http.StatusForbidden, exitProblem, "want permission to list nodes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+				w.Header().Set("Content-Type", "application/json")
+				switch query := q.URL.Query(); {
+				case q.URL.Path == c.path:
+					w.WriteHeader(c.status)
+				case strings.Contains(q.URL.Path, "berth.dev"):
+					w.WriteHeader(http.StatusNotFound)
+				case path.Base(q.URL.Path) == "web":
+					fmt.Fprint(w, `{"metadata": {"name": "web", "namespace": "shop", "uid": "1"}, "spec": {"schedulerName": "berth"}}`)
+				case query.Has("sendInitialEvents"): // the client then lists
+					w.WriteHeader(http.StatusBadRequest)
+				case query.Has("watch"):
+					_ = http.NewResponseController(w).Flush()
+					<-q.Context().Done()
+				case q.URL.Path == own && strings.HasPrefix(query.Get("labelSelector"), source.LabelPolicy+","):
+					_ = json.NewEncoder(w).Encode(map[string]any{"items": []any{c.policy}})
+				default:
+					fmt.Fprint(w, "{}")
+				}
+			}))
+			defer server.Close()
+			defer server.CloseClientConnections()
+			got := berth(t, "", "explain", "pod", "web", "-n", "shop", "--server", server.URL, "--config", config).want(t, c.exit)
+			if !strings.Contains(got.out+got.err, c.want) {
+				t.Errorf("want %q, got %s%s", c.want, got.out, got.err)
+			}
+		})
 	}
 }
