@@ -289,7 +289,8 @@ func TestRecordShares(t *testing.T) {
 	r.add(&watched{attempt: Attempt{Pod: "default/own", UID: "own"}})
 	r.history.deleted(pod("own", "1").Obj())
 	for i := range 5000 {
-		r.add(&watched{attempt: Attempt{Pod: fmt.Sprint("tenant/pod-", i), PreFilter: strings.Repeat("x", i)}})
+		chosen := []Deciding{{Policy: fmt.Sprint(i % 50)}} // by labels, so that no policy has much
+		r.add(&watched{attempt: Attempt{Pod: fmt.Sprint("tenant/pod-", i), Policies: chosen, PreFilter: strings.Repeat("x", i)}})
 	}
 	for i := range 50 {
 		r.history.deleted(pod(fmt.Sprint("large-", i), "2").Node("a").Annotation("text", strings.Repeat("x", 1<<20)).Obj())
@@ -303,6 +304,24 @@ func TestRecordShares(t *testing.T) {
 	}
 	if o := got.Objects[1]; !o.Cut || o.Pod.Spec.NodeName != "a" || o.Pod.Spec.Containers[0].Resources.Requests.Cpu().Value() != 2 {
 		t.Errorf("want node and requests of a large pod, got %+v", o.Pod.Spec)
+	}
+}
+
+// A policy's long reasons don't take the place of attempts in which it has no say.
+func TestRecordSharesOfPolicies(t *testing.T) {
+	for _, namespaces := range []int{1, 8, 20} { // each has more than its share, about as much, less
+		r := New(t.Context(), 1<<20)
+		for i := range 20 {
+			r.add(&watched{attempt: Attempt{Pod: "ns0/own", Number: i, Policies: []Deciding{{Policy: "all"}}}})
+		}
+		for i := range 1000 {
+			r.add(&watched{attempt: Attempt{
+				Pod: fmt.Sprintf("ns%d/pod", i%namespaces), Policies: []Deciding{{Policy: "all"}, {Policy: "loud"}}, PreFilter: strings.Repeat("x", 2000),
+			}})
+		}
+		if got := len(r.Attempts("ns0/own")); got != 20 {
+			t.Errorf("policy in %d namespaces: want 20 attempts of the other pod, got %d", namespaces, got)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@
 package record
 
 import (
+	"hash/maphash"
 	"slices"
 	"strings"
 	"unsafe"
@@ -74,21 +75,34 @@ func (r *ring) add(a *stored) {
 
 // trim frees an eighth of the room. The oldest attempts go, and first those of namespaces that
 // have more than an eighth: a tenant with many pods forgets its own past, not that of others.
+// So do pods with the same policies, whose reasons may be long: within such a namespace, and then in all.
 func (r *ring) trim() {
-	owned := map[string]int{}
-	for _, a := range r.attempts {
-		owned[a.namespace()] += a.size()
+	ofNamespace, ofPolicies, ofBoth := map[string]int{}, map[uint64]int{}, map[owner]int{}
+	count := func(o owner, size int) {
+		ofNamespace[o.namespace] += size
+		ofPolicies[o.policies] += size
+		ofBoth[o] += size
 	}
-	for _, share := range []int{r.most / 8, 0} {
+	for _, a := range r.attempts {
+		count(a.owner(), a.size())
+	}
+	share := r.most / 8
+	for _, goes := range []func(owner) bool{
+		// Half a share, or one policy could keep the namespace above its share by itself.
+		func(o owner) bool { return ofNamespace[o.namespace] > share && ofBoth[o] > share/2 },
+		func(o owner) bool { return ofNamespace[o.namespace] > share },
+		func(o owner) bool { return ofPolicies[o.policies] > share },
+		func(owner) bool { return true },
+	} {
 		if r.size <= r.most/16*15 { // enough for a while
 			break
 		}
 		r.attempts = slices.DeleteFunc(r.attempts, func(a *stored) bool {
-			if r.size <= r.most/8*7 || owned[a.namespace()] <= share {
+			if r.size <= r.most/8*7 || !goes(a.owner()) {
 				return false
 			}
 			size := a.size()
-			owned[a.namespace()] -= size
+			count(a.owner(), -size)
 			r.size -= size
 			return true
 		})
@@ -106,9 +120,20 @@ func (r *ring) trim() {
 	}
 }
 
-func (a *stored) namespace() string {
-	namespace, _, _ := strings.Cut(a.Pod, "/")
-	return namespace
+// owner is who can make an attempt large.
+type owner struct {
+	namespace string
+	policies  uint64 // a hash of their names
+}
+
+var ownerSeed = maphash.MakeSeed()
+
+func (a *stored) owner() (o owner) {
+	o.namespace, _, _ = strings.Cut(a.Pod, "/")
+	for _, p := range a.Policies {
+		o.policies += maphash.String(ownerSeed, p.Policy)
+	}
+	return o
 }
 
 // What is added to the strings' own bytes: a name is in a list and in a map, which is up to half
