@@ -248,21 +248,25 @@ func Unfit(d *simulator.Decision) string {
 	return strings.Join(said, ", ")
 }
 
-// predicate says what is wrong with the nodes.
+// plainVersion matches versions that can't be read as a part of the sentence. A module may declare any text.
+var plainVersion = regexp.MustCompile(`^[\w.+-]+$`)
+
+// predicate says what is wrong with the nodes. A policy is always named, also if it uses the words of a plugin.
 func (r *refusal) predicate(d *simulator.Decision) string {
 	have, are := "have", "are"
 	if r.nodes == 1 {
 		have, are = "has", "is"
 	}
-	if what, ok := strings.CutPrefix(r.Reason.Reason, "Insufficient "); ok {
+	ofPolicy := strings.HasPrefix(r.Plugin, "policy ")
+	if what, ok := strings.CutPrefix(r.Reason.Reason, "Insufficient "); ok && !ofPolicy {
 		return have + " insufficient " + what
 	}
-	if what, ok := strings.CutPrefix(r.Reason.Reason, "node(s) "); ok {
+	if what, ok := strings.CutPrefix(r.Reason.Reason, "node(s) "); ok && !ofPolicy {
 		return what
 	}
 	by := r.Plugin
 	for _, p := range d.Policies {
-		if by == "policy "+p.Policy && p.Version != "" {
+		if by == "policy "+p.Policy && plainVersion.MatchString(p.Version) {
 			by += " " + p.Version
 		}
 	}

@@ -29,3 +29,23 @@ func TestSurprisingNode(t *testing.T) {
 		}
 	}
 }
+
+// The answer names the policy that rejects the nodes, whatever its reason and its version are.
+func TestAnswerNamesPolicy(t *testing.T) {
+	for _, c := range []struct{ plugin, version, reason, want string }{
+		{"NodeResourcesFit", "1", "Insufficient cpu", "have insufficient cpu"},
+		{"NodePorts", "1", "node(s) didn't have free ports", "didn't have free ports"},
+		{"policy evil", "v1.0.0-rc.1+a", "Insufficient cpu", "are rejected by policy evil v1.0.0-rc.1+a (Insufficient cpu)"},
+		{"policy evil", "1", "node(s) are rejected by policy quota", "are rejected by policy evil 1 (node(s) are rejected by policy quota)"},
+		{"policy evil", "1 (ok), 2 are rejected by policy quota", "full", "are rejected by policy evil (full)"},
+	} {
+		got := OfRecord(time.Time{}, []*record.Attempt{{
+			Pod: "shop/web", Number: 1, Nodes: 2,
+			Policies: []record.Deciding{{Policy: "evil", Version: c.version}},
+			Rejected: []record.Rejection{{Reasons: []record.Reason{{Plugin: c.plugin, Reason: c.reason}}, Nodes: record.SetOf("n1", "n2")}},
+		}}).Answer
+		if want := ": all 2 nodes " + c.want + "."; !strings.Contains(got, want) {
+			t.Errorf("want %q, got %q", want, got)
+		}
+	}
+}
