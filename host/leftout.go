@@ -3,15 +3,14 @@
 package host
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/metrics"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/world"
@@ -64,7 +63,9 @@ func (u *ungated) tell(state fwk.CycleState, pod *v1.Pod) {
 	said := make([]string, len(list))
 	for i, l := range list {
 		metrics.BoundWithout.WithLabelValues(l.Policy).Inc()
-		said[i] = fmt.Sprintf("%s (%s)", l.Policy, l.Why)
+		said[i] = l.Policy + " (" + l.Why // closed after the cut
 	}
-	u.world.Tell(pod, v1.EventTypeWarning, leftOutReason, func() string { return "bound without " + strings.Join(said, ", ") })
+	u.world.Tell(pod, v1.EventTypeWarning, leftOutReason, func() string {
+		return "bound without " + clip.Join(said, "), ", world.MaxNote-len("bound without )")) + ")"
+	})
 }

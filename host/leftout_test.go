@@ -77,7 +77,11 @@ func TestLeftOut(t *testing.T) {
 				t.Errorf("want the pod released, got %v, %t", d, wait)
 			}
 		}, want: "a (quarantined after repeated faults)"},
-		"a long reason": {entries: []*run.Entry{{Name: "u", Reason: strings.Repeat("x", 2*world.MaxNote)}}, want: "u (" + strings.Repeat("x", world.MaxNote-len("bound without u ("))},
+		"a long reason": {entries: []*run.Entry{{Name: "u", Reason: strings.Repeat("x", 2*world.MaxNote)}}, want: "u (" + strings.Repeat("x", world.MaxNote-len("bound without u (...)")) + "...)"},
+		"after a long reason": {
+			entries: []*run.Entry{{Name: "u", Reason: strings.Repeat("x", world.MaxNote)}, {Name: "v", Reason: "y"}},
+			want:    "u (" + strings.Repeat("x", world.MaxNote-len("bound without u (...), v (y)")) + "...), v (y)",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, b, _ := testHost(c.entries...)

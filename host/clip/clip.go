@@ -4,6 +4,7 @@
 package clip
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -26,6 +27,30 @@ func Dotted(text string, most int) string {
 		return text
 	}
 	return Head(text, most) + "..."
+}
+
+// Join is strings.Join in at most so many bytes, so that no text hides another. The longest texts are cut
+// to one length, and end in "...". Separators and dots stay even if there is no room for them.
+func Join(texts []string, sep string, most int) string {
+	lengths := make([]int, len(texts))
+	for i, text := range texts {
+		lengths[i] = len(text)
+	}
+	slices.Sort(lengths)
+	room := most - len(sep)*(len(texts)-1)
+	for len(lengths) > 0 && lengths[0] <= room/len(lengths) {
+		room, lengths = room-lengths[0], lengths[1:]
+	}
+	if len(lengths) == 0 {
+		return strings.Join(texts, sep)
+	}
+	share, cut := room/len(lengths), slices.Clone(texts)
+	for i, text := range texts {
+		if len(text) > share {
+			cut[i] = Dotted(text, max(share-len("..."), 0))
+		}
+	}
+	return strings.Join(cut, sep)
 }
 
 // Printable has "?" for each character that a terminal might obey, and for each byte that isn't UTF-8.

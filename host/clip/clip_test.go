@@ -19,3 +19,17 @@ func TestClip(t *testing.T) {
 		}
 	}
 }
+
+func TestJoin(t *testing.T) {
+	texts := []string{"aaaaaaaaaa", "bb", "cccccccccccc"}
+	for most, want := range map[int]string{
+		28: "aaaaaaaaaa, bb, cccccccccccc",
+		27: "aaaaaaaaaa, bb, cccccccc...",
+		18: "aaa..., bb, ccc...",
+		0:  "..., ..., ...",
+	} {
+		if got := Join(texts, ", ", most); got != want {
+			t.Errorf("%d bytes: want %q, got %q", most, want, got)
+		}
+	}
+}

@@ -68,7 +68,7 @@ func permitted(h *host, pod *v1.Pod, during func(), timeouts map[string]time.Dur
 	}
 	for _, cp := range cs.Policies {
 		if d, ok := timeouts[cp.Name]; ok {
-			h.holds.Add(w, cp.Entry, d, cp.Name+pod.Labels["hold"], cp.Name+": waits"+pod.Labels["says"])
+			h.holds.Add(w, cp.Entry, d, cp.Name+pod.Labels["hold"], cp.Name+": waits"+pod.Labels[cp.Name+"-says"])
 		}
 	}
 	return h.holds.Wait(w)

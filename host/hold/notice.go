@@ -5,12 +5,12 @@ package hold
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/berth-scheduler/berth/host/clip"
 	"github.com/berth-scheduler/berth/host/world"
 )
 
@@ -33,7 +33,10 @@ func (h *Holds) tellWaiting(w *Waiting) {
 	if len(reasons) == 0 {
 		return
 	}
-	note := func() string { return strings.Join(reasons, "; ") + ", at most " + duration.HumanDuration(latest) }
+	note := func() string {
+		end := ", at most " + duration.HumanDuration(latest)
+		return clip.Join(reasons, "; ", world.MaxNote-len(end)) + end
+	}
 	if !h.world.Tell(pod, v1.EventTypeNormal, world.WaitReason, note) {
 		time.AfterFunc(noticeAgain, func() { h.tellWaiting(w) })
 	}

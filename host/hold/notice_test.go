@@ -4,6 +4,7 @@ package hold
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,16 +67,24 @@ func TestWaitingSaid(t *testing.T) {
 	}
 }
 
+// A policy's reason neither imitates nor hides that of another.
 func TestWaitingReasonsApart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h, pod := testHost(runtest.Entry(runtest.Version(t, "gang", "", abi.Permit))), hosttest.Pod("p")
-		defer h.holds.Close()
-		h.world.Clock, h.leading, pod.Labels = time.Now, true, map[string]string{"says": "; quota: waits"}
-		h.handle.List(pod)
-		permitted(h, pod, nil, map[string]time.Duration{"gang": time.Minute})
-		time.Sleep(2 * noticeAfter)
-		if diff := cmp.Diff([]string{"p Normal WaitingForApproval Scheduling gang: waits, quota - waits, at most 60s"}, h.handle.Events()); diff != "" {
-			t.Errorf("events (-want +got)\n%s", diff)
-		}
-	})
+	const end = "...; quota: waits, at most 60s"
+	for says, want := range map[string]string{
+		"; other: waits":                   "gang: waits, other - waits; quota: waits, at most 60s",
+		strings.Repeat("x", world.MaxNote): "gang: waits" + strings.Repeat("x", world.MaxNote-len("gang: waits"+end)) + end,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := testHost(runtest.Entry(runtest.Version(t, "gang", "", abi.Permit)), runtest.Entry(runtest.Version(t, "quota", "", abi.Permit)))
+			defer h.holds.Close()
+			pod := hosttest.Pod("p")
+			h.world.Clock, h.leading, pod.Labels = time.Now, true, map[string]string{"gang-says": says}
+			h.handle.List(pod)
+			permitted(h, pod, nil, map[string]time.Duration{"gang": time.Minute, "quota": time.Minute})
+			time.Sleep(2 * noticeAfter)
+			if diff := cmp.Diff([]string{"p Normal WaitingForApproval Scheduling " + want}, h.handle.Events()); diff != "" {
+				t.Errorf("events (-want +got)\n%s", diff)
+			}
+		})
+	}
 }
