@@ -28,8 +28,8 @@ type largePods struct {
 	deadline atomic.Pointer[deadline] // nil unless one is under way
 
 	// What follows is for the scheduling goroutine.
-	shares pace.Shares
-	group  time.Duration // the time of the group that is being tried, if it gets a deadline; 0 without a group
+	shares    pace.Shares
+	groupTime time.Duration // what limitGroup allows the current group; 0 for a single pod
 }
 
 type deadline struct {
@@ -66,10 +66,10 @@ func (l *largePods) spent(pods []*v1.Pod) bool {
 
 func (l *largePods) begin(pods []*v1.Pod) {
 	if slices.ContainsFunc(pods, queue.InGroup) { // a policy's own limit comes first, because that keeps what was found
-		l.group = largeAttempt + run.GroupTime + time.Duration(len(pods))*run.MemberTime
+		l.groupTime = largeAttempt + run.GroupTime + time.Duration(len(pods))*run.MemberTime
 	}
 	if i := slices.IndexFunc(pods, IsLarge); i >= 0 {
-		most := max(largeAttempt, l.group)
+		most := max(largeAttempt, l.groupTime)
 		why := fmt.Sprintf("pod %s is large: want its attempt within %s, got a longer one; use fewer terms, volumes or ports, or faster policies", pods[i].Name, most)
 		l.deadline.Store(&deadline{time.Now().Add(most), why, true})
 	}
@@ -77,16 +77,16 @@ func (l *largePods) begin(pods []*v1.Pod) {
 
 // limitGroup gives the rest of a group's attempt a deadline, unless it has one. kube-scheduler reserves each member again for
 // each set of nodes and for each pod of a lower priority in the cluster, and copies its unbound claims each time.
-// [measured] One pod with eight large claims stopped all scheduling for 87 s, with 500 such pods.
+// [measured] One pod with eight large claims stopped all scheduling for 87 s, with 500 pods of a lower priority.
 func (l *largePods) limitGroup(what, help string) {
-	if l.group > 0 && l.deadline.Load() == nil {
-		l.deadline.Store(&deadline{at: time.Now().Add(l.group), why: fmt.Sprintf("want %s within %s, got a longer one; %s", what, l.group, help)})
+	if l.groupTime > 0 && l.deadline.Load() == nil {
+		l.deadline.Store(&deadline{at: time.Now().Add(l.groupTime), why: fmt.Sprintf("want %s within %s, got a longer one; %s", what, l.groupTime, help)})
 	}
 }
 
 // end counts the delay that the attempt has caused.
 func (l *largePods) end(namespace string, delay time.Duration) {
-	l.group = 0
+	l.groupTime = 0
 	if d := l.deadline.Swap(nil); d != nil && d.large && delay > stallingAttempt {
 		l.shares.Took(namespace, time.Now().Add(-delay), delay)
 	}

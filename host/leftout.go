@@ -63,7 +63,7 @@ func (u *ungated) tell(state fwk.CycleState, pod *v1.Pod) {
 	said := make([]string, len(list))
 	for i, l := range list {
 		metrics.BoundWithout.WithLabelValues(l.Policy).Inc()
-		said[i] = l.Policy + " (" + l.Why // closed after the cut
+		said[i] = l.Policy + " (" + l.Why // ")" is added below, so that a cut reason keeps it
 	}
 	u.world.Tell(pod, v1.EventTypeWarning, leftOutReason, func() string {
 		return "bound without " + clip.Join(said, "), ", world.MaxNote-len("bound without )")) + ")"

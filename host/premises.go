@@ -94,10 +94,11 @@ func (f *wrapped) checkVolumeClaims(state fwk.CycleState, pod *v1.Pod) error {
 		return nil
 	}
 	claims := f.SharedInformerFactory().Core().V1().PersistentVolumeClaims().Lister().PersistentVolumeClaims(pod.Namespace)
-	_, unread := state.Read(pluginnames.VolumeBinding)
+	_, err := state.Read(pluginnames.VolumeBinding)
+	noPlugin := err != nil
 	for name, uid := range seen {
 		now, err := claims.Get(name)
-		if err != nil && uid == noClaim && unread != nil { // the profile has no VolumeBinding
+		if err != nil && uid == noClaim && noPlugin {
 			continue
 		}
 		if err != nil || now.UID != uid || now.DeletionTimestamp != nil {

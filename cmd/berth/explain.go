@@ -74,8 +74,8 @@ namespace ` + policyNamespace + ` uses, or from --config. Pods with schedulerNam
 explained with kube-scheduler's defaults if the configuration has no such profile.
 
 You need permission to list what the scheduler lists, such as nodes, pods and volumes.
-A policy can't run on your machine if you may not read its module or its resources.
-Its failurePolicy then applies, and the answer has a note.
+If you don't have permission to read a policy's module or resources, the policy can't
+run on your machine. Its failurePolicy then applies, and the answer shows a note.
 ` + moreFlags,
 		Example: `  berth explain pod train-1
   berth explain pod train-1 -n ml --node gpu-node-7
@@ -241,11 +241,11 @@ func shadowOf(ctx context.Context, in snapshot, cfg *config.KubeSchedulerConfigu
 // simulator reads the cluster, and can't write to it.
 func (l *liveCluster) simulator(ctx context.Context, cfg *config.KubeSchedulerConfiguration, o host.Options) (*simulator.Simulator, error) {
 	ctx, refused := context.WithCancelCause(ctx)
-	client, err := kubernetes.NewForConfig(l.reading(refused))
+	client, err := kubernetes.NewForConfig(l.readOnlyConfig(refused))
 	if err != nil {
 		return nil, err
 	}
-	objects, err := data.NewClient(l.reading(func(error) {})) // a refusal fails only the policy that declares the resource
+	objects, err := data.NewClient(l.readOnlyConfig(func(error) {})) // a refusal fails only the policy that declares the resource
 	if err != nil {
 		return nil, err
 	}
@@ -259,7 +259,7 @@ func (l *liveCluster) simulator(ctx context.Context, cfg *config.KubeSchedulerCo
 	return s, err
 }
 
-func (l *liveCluster) reading(refused context.CancelCauseFunc) *rest.Config {
+func (l *liveCluster) readOnlyConfig(refused context.CancelCauseFunc) *rest.Config {
 	c := rest.CopyConfig(l.config)
 	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return &reader{next, refused} })
 	return c

@@ -165,6 +165,7 @@ func TestExplainRefused(t *testing.T) {
 		want         string
 	}{
 		"missing module":     {refers, own + "/module", http.StatusNotFound, exitOK, note},
+		"forbidden module":   {refers, own + "/module", http.StatusForbidden, exitOK, note},
 		"missing resource":   {reads, "/api/v1/configmaps", http.StatusNotFound, exitOK, note},
 		"forbidden resource": {reads, "/api/v1/configmaps", http.StatusForbidden, exitOK, note},
 		"forbidden policies": {reads, own, http.StatusForbidden, exitProblem, "want permission to list configmaps"},

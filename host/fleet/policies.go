@@ -193,7 +193,7 @@ func (p *policies) plan(d *source.Document) (before standing, build bool, err er
 	s := p.known[d.Key]
 	if s == nil {
 		s = p.add(d)
-		s.unseen = true
+		s.firstLoad = true
 	}
 	if d.Err != nil || s.current != nil && !s.lost && s.current.Module.Digest == d.ModuleDigest && s.current.Policy.Equal(d.Policy) {
 		return *s, false, d.Err
@@ -213,7 +213,7 @@ func (p *policies) loaded(d *source.Document, next *run.Version, err error) effe
 	if next != nil && p.doubted[s.key] {
 		return p.reload(s.key)
 	}
-	s.unseen = false
+	s.firstLoad = false
 	e := effects{standing: s, retry: s.retryIn(err), report: true}
 	if next != nil {
 		if taken := p.taken(next.Name, d); taken != nil { // another loader was quicker
@@ -323,7 +323,7 @@ func (p *policies) unused(name string) (e effects) {
 	return e
 }
 
-// ended is for a name whose last version is closed. A namesake that is being loaded has metrics already.
+// ended is called when a name's last version is closed. It keeps the metrics if another policy of that name is being loaded.
 func (p *policies) ended(name string) effects {
 	for _, d := range p.loading {
 		if d.Name == name {
@@ -374,7 +374,7 @@ func (p *policies) entries() (active, shadows []*run.Entry) {
 	active = make([]*run.Entry, 0, len(p.known))
 	for _, s := range p.known {
 		switch e := s.entry(p.off); {
-		case s.unseen:
+		case s.firstLoad: // in neither set yet
 		case !s.shadow():
 			active = append(active, e)
 		case e.Version != nil && e.Version.Policy.Mode == policy.Shadow: // else it was made to decide

@@ -34,7 +34,7 @@ type standing struct {
 	rules       *policy.Policy // the newest policy.yaml that could be read: see heed
 	narrow      *policy.Policy // that of current, if rules leaves it fewer pods
 	off         bool           // the operator turned the policy off
-	unseen      bool           // by pods: they don't wait for its first load, which hasn't ended
+	firstLoad   bool           // its first load hasn't ended, and pods don't wait for that
 	outcome     Report         // of the last document
 	config      bool           // which failed because the config was refused
 	broken      bool           // it has its name but no version, and only another document can change that

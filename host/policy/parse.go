@@ -62,7 +62,8 @@ func ParseNamed(data []byte, name string) (*Policy, error) {
 	}
 	if len(d.problems) > 0 {
 		err := fmt.Errorf("policy.yaml: %w", d.problems.sorted())
-		if p.Config = nil; !d.badRules && p.seal() == nil {
+		p.Config = nil
+		if !d.badRules && p.seal() == nil {
 			err = &configError{err, p}
 		}
 		return nil, err
@@ -73,7 +74,7 @@ func ParseNamed(data []byte, name string) (*Policy, error) {
 	return p, nil
 }
 
-// configError is that of a policy.yaml of which only the config is wrong.
+// configError is the error of a policy.yaml in which only spec.config is wrong.
 type configError struct {
 	error
 	rules *Policy
@@ -81,8 +82,8 @@ type configError struct {
 
 func (e *configError) Unwrap() error { return e.error }
 
-// Rules is the policy without its config if only that caused err, else nil. It can't run, but takes rights back.
-func Rules(err error) *Policy {
+// WithoutConfig returns the rest of the policy if err is only about spec.config, else nil. That policy can't run, but it takes rights back.
+func WithoutConfig(err error) *Policy {
 	if e, ok := errors.AsType[*configError](err); ok {
 		return e.rules
 	}

@@ -376,7 +376,7 @@ func TestCommentLines(t *testing.T) {
 }
 
 // A config that can't be read doesn't keep the rest of the file from taking rights back.
-func TestRules(t *testing.T) {
+func TestWithoutConfig(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec     map[string]any
 		readable bool
@@ -387,7 +387,7 @@ func TestRules(t *testing.T) {
 		"a misspelled config":  {map[string]any{"suspend": true, "configs": []any{}}, false},
 	} {
 		p, _, err := ParseResource("p", c.spec)
-		if rules := Rules(err); p != nil || !errors.As(err, new(Problems)) || (rules != nil) != c.readable || c.readable && !rules.Suspend {
+		if rules := WithoutConfig(err); p != nil || !errors.As(err, new(Problems)) || (rules != nil) != c.readable || c.readable && !rules.Suspend {
 			t.Errorf("%s: want problems, and rules: %t, got %v and %v", name, c.readable, err, rules)
 		}
 	}

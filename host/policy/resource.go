@@ -83,7 +83,7 @@ func ParseResource(name string, spec any) (*Policy, []byte, error) {
 		for i := range problems {
 			problems[i].Line = 0 // of a text that nobody has seen
 		}
-		if rules := Rules(err); rules != nil {
+		if rules := WithoutConfig(err); rules != nil {
 			return nil, text, &configError{problems, rules}
 		}
 		return nil, text, problems

@@ -73,9 +73,8 @@ func (r *ring) add(a *stored) {
 	}
 }
 
-// trim frees an eighth of the room. The oldest attempts go, and first those of namespaces that
-// have more than an eighth: a tenant with many pods forgets its own past, not that of others.
-// So do pods with the same policies, whose reasons may be long: within such a namespace, and then in all.
+// trim frees an eighth of the room, oldest attempts first. It begins with owners that use more than an eighth,
+// so that many pods or long reasons don't remove the attempts of others.
 func (r *ring) trim() {
 	ofNamespace, ofPolicies, ofBoth := map[string]int{}, map[uint64]int{}, map[owner]int{}
 	count := func(o owner, size int) {
@@ -120,7 +119,7 @@ func (r *ring) trim() {
 	}
 }
 
-// owner is who can make an attempt large.
+// owner is an attempt's namespace and set of policies. Each of the two can make attempts large.
 type owner struct {
 	namespace string
 	policies  uint64 // a hash of their names

@@ -59,7 +59,7 @@ func (d *Document) assemble(files Files) error {
 	d.PolicyYAML = text
 	p, err := policy.ParseNamed(text, d.Name)
 	if err != nil {
-		if d.Policy = policy.Rules(err); d.Policy != nil {
+		if d.Policy = policy.WithoutConfig(err); d.Policy != nil {
 			d.Name = d.Policy.Name
 		}
 		return err

@@ -58,7 +58,7 @@ func FromResource(obj *unstructured.Unstructured) Document {
 	d.from(policy.Resource.GroupVersion().WithKind(policy.Kind), obj)
 	d.Policy, d.PolicyYAML, d.Err = policy.ParseResource(obj.GetName(), obj.Object["spec"])
 	if d.Err != nil {
-		d.Policy = policy.Rules(d.Err)
+		d.Policy = policy.WithoutConfig(d.Err)
 	}
 	return d
 }

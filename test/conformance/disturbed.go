@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -268,11 +268,16 @@ func testLateSearch(t *testing.T, e Engine) {
 		node("n", "a", 1), pod("low").Node("n").Req(cpus(1)).Obj(), st.MakePodGroup().Namespace("default").Name("g").UID("g").MinCount(1).Priority(10).Obj(),
 	}})
 	w.Load(binding(t, "other", "{}", ""))
-	w.Scheduler.Profiles[profile] = afterSimulation{w.Scheduler.Profiles[profile], sync.OnceFunc(func() { time.Sleep(most) })}
+	var searches atomic.Int32
+	w.Scheduler.Profiles[profile] = afterSimulation{w.Scheduler.Profiles[profile], func() {
+		if searches.Add(1) == 1 {
+			time.Sleep(most) // only real time ends the deadline
+		}
+	}}
 	p := pod("p").PodGroupName("g").Priority(10).Req(cpus(1)).Obj()
 	w.Create(p)
-	if w.Bound(p); !w.Events.has("p: FailedScheduling: ", "search for the group's victims within "+most.String()) {
-		t.Errorf("want the first search ended, got %s", w.Events.all())
+	if w.Bound(p); searches.Load() < 2 || !w.Events.has("p: FailedScheduling: ", "search for the group's victims within "+most.String()) {
+		t.Errorf("want the first search ended and the victim left to a second one, got %d searches and %s", searches.Load(), w.Events.all())
 	}
 }
 
