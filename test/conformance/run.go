@@ -124,6 +124,7 @@ var cases = []testCase{
 	{"State that can't be copied", testStateless},
 	{"Failure policies", testFailures},
 	{"Failure policies of pod groups", testGroupFailures},
+	{"Blocked policies", testBlocked},
 }
 
 // longCases take over four seconds each, and are about the host. go test -short leaves them out.
