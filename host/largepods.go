@@ -30,6 +30,7 @@ type largePods struct {
 	// What follows is for the scheduling goroutine.
 	shares    pace.Shares
 	groupTime time.Duration // what limitGroup allows the current group; 0 for a single pod
+	copied    int           // bytes of claims in all cycles of that group so far
 }
 
 type deadline struct {
@@ -84,9 +85,22 @@ func (l *largePods) limitGroup(what, help string) {
 	}
 }
 
+// maxCopied is how many bytes of claims a group's attempt copies without a deadline. That takes some seconds at most.
+const maxCopied = 16 << 20
+
+// copies counts the claims of a pod that is tried in one set of nodes.
+func (l *largePods) copies(bytes int) {
+	if l.groupTime == 0 {
+		return
+	}
+	if l.copied += bytes; l.copied > maxCopied {
+		l.limitGroup("the attempt of a group with large claims", "use fewer labels and annotations in its claims, or fewer sets of nodes")
+	}
+}
+
 // end counts the delay that the attempt has caused.
 func (l *largePods) end(namespace string, delay time.Duration) {
-	l.groupTime = 0
+	l.groupTime, l.copied = 0, 0
 	if d := l.deadline.Swap(nil); d != nil && d.large && delay > stallingAttempt {
 		l.shares.Took(namespace, time.Now().Add(-delay), delay)
 	}

@@ -165,18 +165,20 @@ func TestDeadlineOfGroups(t *testing.T) {
 // Only a group copies its claims again and again. That doesn't use up its namespace's time for large pods.
 func TestDeadlineOfLargeClaims(t *testing.T) {
 	for name, c := range map[string]struct {
-		group bool
-		bytes int
-		late  bool
-	}{"large claims": {true, run.HeavyText, true}, "small claims": {true, 1000, false}, "no group": {false, run.HeavyText, false}} {
+		group  bool
+		cycles int
+		late   bool
+	}{"many copies": {true, 1024, true}, "few copies": {true, 512, false}, "no group": {false, 1024, false}} {
 		featuregatetesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, c.group)
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "a")
 			pod, large := l.pods[0], l.way.largePods
 			pod.Spec.Volumes = []v1.Volume{{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "c"}}}
-			f := &wrapped{Framework: spreading{key: "VolumeBinding", claims: unboundClaim(c.bytes)}, cycles: l.way.cycles, way: l.way}
+			f := &wrapped{Framework: spreading{key: "VolumeBinding", claims: unboundClaim(maxCopied / 1024)}, cycles: l.way.cycles, way: l.way}
 			large.begin(l.pods)
-			f.RunPreFilterPlugins(t.Context(), framework.NewCycleState(), pod)
+			for range c.cycles {
+				f.RunPreFilterPlugins(t.Context(), framework.NewCycleState(), pod)
+			}
 			time.Sleep(time.Minute)
 			_, status, _ := f.RunPreFilterPlugins(t.Context(), framework.NewCycleState(), pod)
 			if large.end(pod.Namespace, time.Minute); strings.Contains(status.Message(), "large claims within 20.1s") != c.late || large.shares.Spent(pod.Namespace) {

@@ -12,7 +12,6 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	pluginnames "k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 
-	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/view"
 )
 
@@ -54,9 +53,8 @@ func (f *wrapped) RunPreFilterPlugins(ctx context.Context, state fwk.CycleState,
 	if p.claims == nil || !status.IsSuccess() && status.Code() != fwk.Unschedulable { // preemption filters, too
 		return result, status, plugins
 	}
-	if p.bytes = claimBytes(state); p.bytes > run.HeavyText {
-		f.way.largePods.limitGroup("the attempt of a group with large claims", "use fewer labels and annotations in the claims of pod "+pod.Name)
-	}
+	p.bytes = claimBytes(state)
+	f.way.largePods.copies(p.bytes)
 	// Reserve would be late: the pod could evict in vain, and its Unreserve would free the volumes that it shares.
 	if err := f.way.large.check(pod, p.bytes); err != nil {
 		return nil, fwk.AsStatus(err), nil

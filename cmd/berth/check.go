@@ -191,7 +191,7 @@ func (c *checker) folder(ctx context.Context, dir string) error {
 // no module among them: it is often elsewhere than policy.yaml.
 func assembleFolder(name string, f files) source.Document {
 	doc := source.Assemble(name, f)
-	if doc.Err != nil && doc.Policy != nil && policy.WithoutConfig(doc.Err) == nil && len(f) == 1 {
+	if doc.Err != nil && doc.Policy != nil && len(f) == 1 {
 		doc.Err = fmt.Errorf("%w; one elsewhere is given by --module", doc.Err)
 	}
 	return doc

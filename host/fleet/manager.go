@@ -189,7 +189,7 @@ func (m *Manager) Set(d source.Document) {
 	if err := m.enforce(&d); err != nil {
 		d.Err = err
 	}
-	m.boundCopy(&d, d.Policy)
+	m.boundCopy(&d, d.Rules())
 	m.change(func(p *policies) effects { return p.told(d.Key, &d, m.Scheduler.Waits()) })
 	m.sourceChanged(d.Key)
 	m.tryGate() // it may turn off the policy that pods wait for

@@ -27,7 +27,7 @@ type policies struct {
 	readable  map[string]*policy.Policy     // the newest policy.yaml that could be read, for policies that aren't known yet
 	pending   map[string]*source.Document   // to be loaded; nil where the source is gone
 	fetching  map[string]context.CancelFunc // of pending documents
-	loading   map[string]*source.Document   // that loaders are at
+	loading   map[string]*source.Document   // that loaders are at; nil where the source is gone
 	doubted   map[string]bool               // of those, the loads that have to begin again
 	unsettled map[string]struct{}           // told of by a source, and not decided on yet
 	unsynced  int                           // sources whose first list isn't complete
@@ -56,8 +56,8 @@ func (p *policies) told(key string, d *source.Document, waits bool) effects {
 	p.pending[key], p.unsettled[key] = d, struct{}{}
 	if d == nil {
 		delete(p.readable, key)
-	} else if d.Policy != nil {
-		p.readable[key] = d.Policy
+	} else if rules := d.Rules(); rules != nil {
+		p.readable[key] = rules
 	}
 	e := effects{load: []string{key}}
 	s := p.known[key]
@@ -326,7 +326,7 @@ func (p *policies) unused(name string) (e effects) {
 // ended is called when a name's last version is closed. It keeps the metrics if another policy of that name is being loaded.
 func (p *policies) ended(name string) effects {
 	for _, d := range p.loading {
-		if d.Name == name {
+		if d != nil && d.Name == name {
 			return effects{}
 		}
 	}

@@ -11,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/run"
 	"github.com/berth-scheduler/berth/host/source"
 )
@@ -119,6 +122,7 @@ func TestDecisions(t *testing.T) {
 			good("b", ""), "b", "changed b; next b; report",
 		},
 		"the last version of a name is closed":    {nil, func(p *policies) effects { return p.ended("a") }, "", "forget a"},
+		"a loader is at a deletion meanwhile":     {[]input{tell(nil), begin}, func(p *policies) effects { return p.ended("a") }, "", "forget a"},
 		"a namesake that loads keeps its metrics": {[]input{told("a", "", false), begin}, func(p *policies) effects { return p.ended("a") }, "", ""},
 		"an update is taken back before it is loaded": {
 			[]input{good("a", "mode: Shadow"), told("a", "mode: Shadow", false)},
@@ -216,5 +220,23 @@ func TestLoadErrorInReason(t *testing.T) {
 	got := p.known[d.Key].entry(false).Reason
 	if !strings.HasPrefix(got, "no version can run: x; 3 quota - over ?[2Jyyy") || len(got) > 2<<10 {
 		t.Errorf("want one short line in which no other policy speaks, got %d bytes: %.100q", len(got), got)
+	}
+}
+
+// No version works, and only the config can't be read.
+func TestUnreadableConfig(t *testing.T) {
+	for _, c := range []struct {
+		field, label policy.FailurePolicy
+		holds        bool
+	}{{policy.Fail, "", true}, {policy.Ignore, "", false}, {policy.Ignore, policy.Fail, true}, {policy.Fail, policy.Ignore, false}} {
+		d, p := source.FromConfigMap(&v1.ConfigMap{Name: "p", Data: map[string]string{
+			source.PolicyFile: fmt.Sprintf("%sspec: {failurePolicy: %s, config: {tag: yes}}", head, c.field),
+		}}), newPolicies(false)
+		d.FailurePolicy = c.label
+		_, _, err := p.plan(&d)
+		p.loaded(&d, nil, err)
+		if active, _ := p.entries(); active[0].Fail != c.holds {
+			t.Errorf("%+v: got pods held: %t", c, active[0].Fail)
+		}
 	}
 }

@@ -28,8 +28,8 @@ const LongestGrace = time.Minute
 // heed takes the rights from a document, and whether the policy is off. While a document waits to
 // be loaded it can only turn the policy off: what turns it on again may be a mended module.
 func (s *standing) heed(d *source.Document) {
-	if d.Policy != nil {
-		s.rules = d.Policy
+	if rules := d.Rules(); rules != nil {
+		s.rules = rules
 	}
 	s.off = s.off || d.Suspend || s.rules != nil && s.rules.Suspend
 }

@@ -59,9 +59,6 @@ func (d *Document) assemble(files Files) error {
 	d.PolicyYAML = text
 	p, err := policy.ParseNamed(text, d.Name)
 	if err != nil {
-		if d.Policy = policy.WithoutConfig(err); d.Policy != nil {
-			d.Name = d.Policy.Name
-		}
 		return err
 	}
 	d.Name, d.Policy = p.Name, p

@@ -57,8 +57,5 @@ func FromResource(obj *unstructured.Unstructured) Document {
 	d := Document{Name: obj.GetName(), Generation: obj.GetGeneration()}
 	d.from(policy.Resource.GroupVersion().WithKind(policy.Kind), obj)
 	d.Policy, d.PolicyYAML, d.Err = policy.ParseResource(obj.GetName(), obj.Object["spec"])
-	if d.Err != nil {
-		d.Policy = policy.WithoutConfig(d.Err)
-	}
 	return d
 }
