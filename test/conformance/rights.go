@@ -158,6 +158,7 @@ func testRevokedRestart(t *testing.T, e Engine) {
 	}
 	for _, c := range []struct{ name, grants, more, why string }{
 		{"permission", "{action: event}, {action: bind}", "", "permissions: want [{action: patch}]"},
+		{"config", "{action: event}, {action: bind}", "\n# the config can't be read", "permissions: want [{action: patch}]"},
 		{"digest", all, "\nmodule: {digest: sha256:" + strings.Repeat("0", 64) + "}", "spec.module.digest: want sha256:000"},
 	} {
 		update(t, text(all, "", module))
@@ -180,7 +181,11 @@ func testRevokedRestart(t *testing.T, e Engine) {
 				w.Eventually("the copy runs", func() bool { return liveInstances(w, "taken") > 0 })
 			})
 		}
-		update(t, text(c.grants, c.more, module[:1000]))
+		less := text(c.grants, c.more, module[:1000])
+		if c.name == "config" {
+			less.Data["policy.yaml"] = strings.Replace(less.Data["policy.yaml"], "preBind: patch", "tag: yes", 1)
+		}
+		update(t, less)
 		t.Run(c.name, func(t *testing.T) {
 			w := start(t)
 			p := pod("back-" + c.name).Obj()
