@@ -344,6 +344,21 @@ func TestStateEndsWithPolicy(t *testing.T) {
 	}
 }
 
+// A policy is deleted between two actions of a call. The second is left out.
+func TestActionsEndWithPolicy(t *testing.T) {
+	w, _ := testWorld(nil)
+	c, done := testClient(t, "p", ""), 0
+	c.Desc.Intents = []string{abi.IntentState}
+	c.Log = func(string, uint32, string) { // of the empty key
+		done++
+		c.Orphan()
+	}
+	logged := guest.Intent{Kind: abi.IntentState, Value: hosttest.Value(t, map[string]any{"key": "", "value": "v"})}
+	if err := (&Asking{World: w, Client: c, Point: abi.PostBind}).CarryOut(&guest.Result{Intents: []guest.Intent{logged, logged}}); err != nil || done != 1 {
+		t.Errorf("want one action and no error, got %d and %v", done, err)
+	}
+}
+
 // Values don't expire for a call outside of a cycle while it runs, but for the next one.
 func TestTimeStandsStill(t *testing.T) {
 	w, _ := testWorld(nil)
