@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
-	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -53,17 +52,4 @@ func TestPatchAfterNewRules(t *testing.T) {
 			t.Errorf("%s: patched labels -want +got\n%s", name, diff)
 		}
 	}
-}
-
-// A profile has the plugin at preBind and bind, but not at reserve, where the pod's node is noted.
-func TestBindingWithoutReserve(t *testing.T) {
-	pod, state := hosttest.Pod("p"), framework.NewCycleState()
-	h, b, _ := testHost(runtest.Entry(runtest.Version(t, "a", "", abi.PreBind, abi.Bind, abi.PostBind)))
-	h.cycles.Begin(state, "berth", pod, hosttest.Nodes("n0"))
-	for _, s := range []*fwk.Status{b.PreBind(t.Context(), state, pod, "n0"), b.Bind(t.Context(), state, pod, "n0")} {
-		if !strings.Contains(s.Message(), "want plugin Berth enabled at reserve") {
-			t.Errorf("want an error that names reserve, got %v", s)
-		}
-	}
-	b.PostBind(t.Context(), state, pod, "n0")
 }

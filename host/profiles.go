@@ -3,6 +3,8 @@
 package host
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
@@ -15,8 +17,8 @@ import (
 // SetProfiles tells the host which profiles the scheduler has, and logs what in their
 // configuration would surprise: whether Berth comes before the plugins that would take
 // its turn, and scores that are rounded. Without it Berth's weight counts as 1. It is
-// called after the plugins are made and before the first cycle.
-func (h *Host) SetProfiles(profiles []config.KubeSchedulerProfile) {
+// called after the plugins are made and before the first cycle. After an error the scheduler must not run.
+func (h *Host) SetProfiles(profiles []config.KubeSchedulerProfile) (err error) {
 	h.mu.Lock()
 	for _, p := range profiles {
 		h.profiles = append(h.profiles, p.SchedulerName)
@@ -26,6 +28,7 @@ func (h *Host) SetProfiles(profiles []config.KubeSchedulerProfile) {
 		}
 		if plugins != nil {
 			h.checkPlugins(p.SchedulerName, plugins, h.scales)
+			err = cmp.Or(err, checkReserve(p.SchedulerName, plugins))
 		}
 	}
 	m := h.manager
@@ -33,6 +36,23 @@ func (h *Host) SetProfiles(profiles []config.KubeSchedulerProfile) {
 	if m != nil {
 		m.ReportAll()
 	}
+	return err
+}
+
+// checkReserve refuses a profile that calls Berth after reserve, but not there. Only Reserve notes the pod's node for the later points.
+func checkReserve(profile string, p *config.Plugins) error {
+	if enables(p.Reserve, Name) || enables(p.MultiPoint, Name) {
+		return nil
+	}
+	for _, later := range []struct {
+		name string
+		set  config.PluginSet
+	}{{"permit", p.Permit}, {"preBind", p.PreBind}, {"bind", p.Bind}, {"postBind", p.PostBind}} {
+		if enables(later.set, Name) {
+			return fmt.Errorf("profile %s: want plugin %s enabled at reserve, got it at %s without reserve; enable it with multiPoint, and don't disable it at reserve", profile, Name, later.name)
+		}
+	}
+	return nil
 }
 
 // checkPlugins notes the scales of a profile, and logs what would surprise.

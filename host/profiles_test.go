@@ -3,9 +3,11 @@
 package host
 
 import (
+	"strings"
 	"testing"
 
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
+	tf "k8s.io/kubernetes/pkg/scheduler/testing/framework"
 )
 
 func TestWeights(t *testing.T) {
@@ -31,6 +33,27 @@ func TestWeights(t *testing.T) {
 	for profile, want := range map[string][2]int64{"a": {4, 2}, "b": {}, "c": {}, "never heard of": {}} {
 		if s := h.scalesOf(profile); [2]int64{s.Nodes.Plugin, s.Placements.Plugin} != want {
 			t.Errorf("profile %s: want %d for nodes and placements, got %+v", profile, want, s)
+		}
+	}
+}
+
+// What the framework calls counts, not what the configuration lists.
+func TestProfileWithoutReserve(t *testing.T) {
+	for points, want := range map[string]string{
+		"Filter":           "",
+		"Reserve PreBind":  "",
+		"Permit":           "got it at permit without reserve",
+		"PreBind PostBind": "got it at preBind without reserve",
+		"Bind":             "got it at bind without reserve",
+		"PostBind":         "profile berth: want plugin Berth enabled at reserve, got it at postBind",
+	} {
+		h, b, _ := testHost()
+		newFramework(t, tf.RegisterPluginAsExtensions(Name, made(b), strings.Fields(points)...))
+		h.plugins = []*Berth{b}
+		listed := &config.Plugins{MultiPoint: config.PluginSet{Enabled: []config.Plugin{{Name: Name}}}}
+		err := h.SetProfiles([]config.KubeSchedulerProfile{{SchedulerName: "berth", Plugins: listed}, {SchedulerName: "plain", Plugins: &config.Plugins{}}})
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: want the error %q, got %v", points, want, err)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func TestNamesOfTheTable(t *testing.T) {
 // status.
 func TestUnaskedInStatus(t *testing.T) {
 	h, b, _ := testHost()
-	newFramework(t, tf.RegisterPluginAsExtensions(Name, made(b), "PreFilter", "Filter", "Permit"))
+	newFramework(t, tf.RegisterPluginAsExtensions(Name, made(b), "PreFilter", "Filter"))
 	h.plugins = []*Berth{b}
 	for name, c := range map[string]struct {
 		fields string

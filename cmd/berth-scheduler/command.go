@@ -229,7 +229,9 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 	if err != nil {
 		return err
 	}
-	h.SetProfiles(config.ComponentConfig.Profiles)
+	if err := h.SetProfiles(config.ComponentConfig.Profiles); err != nil {
+		return err
+	}
 	host.Wrap(h, scheduler)
 	host.CorrectEvents(ctx, config.EventBroadcaster)
 	recorder := record.New(ctx, record.DefaultBytes)

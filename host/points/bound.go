@@ -37,7 +37,7 @@ func bound() []Info {
 			Ignore:  "The failure is reported. Other policies are still called.",
 		},
 		{
-			Point: abi.Permit, Family: "binding", EnabledAt: "preFilter permit reserve", State: Needs,
+			Point: abi.Permit, Family: "binding", EnabledAt: "preFilter permit", State: Needs,
 			Use:      "let a pod wait for the rest of its group",
 			Called:   "after reserve. For a pod group, when the whole group has nodes",
 			Parallel: onePod,
@@ -54,7 +54,7 @@ func bound() []Info {
 			Ignore:  "The pod is bound.",
 		},
 		{
-			Point: abi.PreBindPreFlight, Family: "binding", EnabledAt: "preFilter preBind reserve", State: Needs, Outside: true,
+			Point: abi.PreBindPreFlight, Family: "binding", EnabledAt: "preFilter preBind", State: Needs, Outside: true,
 			Use:      "leave out pre_bind for pods that don't need it",
 			Called:   "before pre_bind, if the feature gate NominatedNodeNameForExpectation is on",
 			Parallel: binding,
@@ -68,7 +68,7 @@ func bound() []Info {
 			Ignore:  "Pre_bind isn't called.",
 		},
 		{
-			Point: abi.PreBind, Family: "binding", EnabledAt: "preFilter preBind reserve", State: Needs, Outside: true,
+			Point: abi.PreBind, Family: "binding", EnabledAt: "preFilter preBind", State: Needs, Outside: true,
 			Use:      "label the pod with its node's zone",
 			Called:   "before the pod is bound, after all waiting",
 			Parallel: binding,
@@ -83,7 +83,7 @@ func bound() []Info {
 			Ignore:  "The pod is bound without the patch that this policy requests here.",
 		},
 		{
-			Point: abi.Bind, Family: "binding", EnabledAt: "preFilter bind reserve", State: Needs, Outside: true,
+			Point: abi.Bind, Family: "binding", EnabledAt: "preFilter bind", State: Needs, Outside: true,
 			Use:      "bind the pod and add labels in one step",
 			Called:   "to bind the pod. The first policy that doesn't answer skip decides",
 			Parallel: binding,
@@ -97,7 +97,7 @@ func bound() []Info {
 			Ignore:  "The next policy is called, and then the scheduler's own binder.",
 		},
 		{
-			Point: abi.PostBind, Family: "binding", EnabledAt: "preFilter postBind reserve", Outside: true, Told: true,
+			Point: abi.PostBind, Family: "binding", EnabledAt: "preFilter postBind", Outside: true, Told: true,
 			Use:      "count placed pods",
 			Called:   "after the pod was bound",
 			Parallel: binding,

@@ -12,7 +12,6 @@ package run
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"math/big"
 	"runtime"
@@ -104,9 +103,6 @@ func (cs *CycleState) Part(i int) Part {
 
 // Ask asks a policy at a point; see part.ask. A policy that is excluded is only told how the attempt has ended.
 func (cs *CycleState) Ask(i int, p abi.Point, say func(t *Talk) (*fwk.Status, error)) *fwk.Status {
-	if Rules[p].Outside && p != abi.Unreserve && !cs.Reserved.Load() && cs.Policies[i].Asked(p) { // only Reserve notes the node
-		return fwk.AsStatus(fmt.Errorf("%s: %s: want plugin Berth enabled at reserve, got a profile without it", cs.Policies[i].Name, p))
-	}
 	if !Rules[p].Outside || Rules[p].told {
 		return cs.Part(i).ask(p, say)
 	}

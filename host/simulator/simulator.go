@@ -119,7 +119,9 @@ func New(ctx context.Context, o Options) (_ *Simulator, err error) {
 	}
 	host.Correct(s.host, s.scheduler, int(o.Config.Parallelism))
 	host.Ungate(s.scheduler.SchedulingQueue)
-	s.host.SetProfiles(o.Config.Profiles)
+	if err := s.host.SetProfiles(o.Config.Profiles); err != nil {
+		return nil, err
+	}
 	s.known.plugins = map[string]*config.Plugins{}
 	for name, f := range s.scheduler.Profiles {
 		s.known.plugins[name] = f.ListPlugins()

@@ -169,7 +169,9 @@ func (e Engine) NewWorld(t testing.TB, s Setting) *World {
 	w.Scheduler = sched
 	if w.Host != nil {
 		host.Wrap(w.Host, sched)
-		w.Host.SetProfiles(profiles)
+		if err := w.Host.SetProfiles(profiles); err != nil {
+			t.Error(err)
+		}
 		w.Host.SetLeading(true)
 	}
 	stopped := make(chan struct{})

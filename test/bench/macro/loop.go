@@ -142,7 +142,9 @@ func newLoop(ctx context.Context, s settings, name string, nodes []*v1.Node) (*l
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
 	if l.host != nil {
-		l.host.SetProfiles([]config.KubeSchedulerProfile{*profile})
+		if err := l.host.SetProfiles([]config.KubeSchedulerProfile{*profile}); err != nil {
+			return nil, err
+		}
 		err := wait.PollUntilContextTimeout(ctx, 10*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
 			n, err := testutil.GetCounterMetricValue(metrics.Swaps.WithLabelValues(perfPolicy, "active"))
 			return err == nil && n > 0, nil

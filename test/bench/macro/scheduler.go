@@ -54,7 +54,9 @@ func runScheduler(args []string) error {
 	if err != nil {
 		return err
 	}
-	h.SetProfiles(config.ComponentConfig.Profiles)
+	if err := h.SetProfiles(config.ComponentConfig.Profiles); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(config.ComponentConfig.Profiles[0].PluginConfig, func(c schedulerconfig.PluginConfig) bool { return c.Name == host.Name }) {
 		host.Wrap(h, scheduler)
 		recorder := record.New(ctx, record.DefaultBytes)

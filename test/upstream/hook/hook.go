@@ -88,7 +88,9 @@ func New(ctx context.Context, client clientset.Interface, informerFactory inform
 	if err != nil {
 		return nil, err
 	}
-	h.SetProfiles(profiles)
+	if err := h.SetProfiles(profiles); err != nil {
+		return nil, err
+	}
 	host.Wrap(h, s)
 	h.SetLeading(true)
 	context.AfterFunc(ctx, func() { time.AfterFunc(ending, h.Close) })
