@@ -132,8 +132,7 @@ func (f *wrapped) RunPlacementFeasiblePlugins(ctx context.Context, state fwk.Pla
 	switch status = cmp.Or(sets.admit(progress), status); {
 	case group.GetPodGroup() == nil || len(group.GetUnscheduledPods()) == 0:
 	case progress.Remaining == len(group.GetUnscheduledPods()):
-		sets.begin(progress)
-		return cmp.Or(f.cycles.BeginSet(cycle, group), status)
+		return cmp.Or(f.cycles.BeginSet(cycle, group), sets.begin(progress), status)
 	case progress.Remaining == 0 && status.IsSuccess():
 		f.cycles.KeepSet(cycle)
 		sets.keep(progress)

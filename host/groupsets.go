@@ -4,8 +4,10 @@ package host
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"reflect"
+	"time"
 
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -32,8 +34,11 @@ const (
 	entryBytes = 56      // in a map of a plugin's state, which can be as large as the cluster
 )
 
-// fittingSets is the memory of a group's sets. It belongs to the scheduling goroutine, and is nil if there is no limit.
+// fittingSets is the memory and the time of a group's sets. It belongs to the scheduling goroutine, and is nil if there is no limit.
 type fittingSets struct {
+	begun time.Time
+	time  time.Duration
+
 	each  int // bytes of any set, without the states of its pods
 	nodes int // of a set, on average
 	kept  int // bytes of the sets that fit
@@ -43,7 +48,10 @@ type fittingSets struct {
 	before int              // pods of the group that had a node before it
 }
 
-const fittingSetsKey fwk.StateKey = "berth-fitting-sets"
+const (
+	fittingSetsKey fwk.StateKey = "berth-fitting-sets"
+	enoughSets                  = "enough other sets of nodes fit the group"
+)
 
 func (s *fittingSets) Clone() fwk.StateData { return s }
 
@@ -66,7 +74,7 @@ func (f *wrapped) RunPlacementGeneratePlugins(ctx context.Context, state fwk.Pod
 	for _, set := range sets {
 		listed += len(set.Nodes)
 	}
-	s := &fittingSets{nodes: listed / len(sets)}
+	s := &fittingSets{begun: time.Now(), time: timeOfGroup(len(group.GetUnscheduledPods())), nodes: listed / len(sets)}
 	for _, pod := range group.GetUnscheduledPods() {
 		bytes, _ := data.Weigh(pod, math.MaxInt)
 		s.each += cycleBytes + bytes + nodeBytes*countClaims(pod)*s.nodes
@@ -75,11 +83,21 @@ func (f *wrapped) RunPlacementGeneratePlugins(ctx context.Context, state fwk.Pod
 	return sets, status
 }
 
-// begin is called before the first pod of a set.
-func (s *fittingSets) begin(p framework.PlacementProgress) {
-	if s != nil {
-		s.pods, s.before = s.pods[:0], p.Scheduled
+// begin is called before the first pod of a set, and refuses the set if the time is over. Sets in which only the last pod
+// finds no room take no memory, but a cycle for each pod. If no set has placed a pod, the attempt ends with an error, because
+// a rejection would start preemption although another set may fit. The next attempt has the sets in another order.
+func (s *fittingSets) begin(p framework.PlacementProgress) *fwk.Status {
+	if s == nil {
+		return nil
 	}
+	s.pods, s.before = s.pods[:0], p.Scheduled
+	switch {
+	case time.Since(s.begun) <= s.time:
+		return nil
+	case s.most > p.Scheduled:
+		return fwk.NewStatus(fwk.Unschedulable, enoughSets)
+	}
+	return run.AsForeign(fmt.Sprintf("want a set of nodes for the group within %s, got none so far; the next attempt tries other sets, or use a topology key with fewer values", s.time))
 }
 
 // tries is called for each pod.
@@ -92,7 +110,7 @@ func (s *fittingSets) tries(pod fwk.CycleState) {
 // admit rejects a set as soon as it is known that it won't be kept.
 func (s *fittingSets) admit(p framework.PlacementProgress) *fwk.Status {
 	if s != nil && (s.kept > maxBetterBytes || s.kept > maxSetBytes && p.Scheduled+p.Remaining <= s.most) {
-		return fwk.NewStatus(fwk.Unschedulable, "enough other sets of nodes fit the group")
+		return fwk.NewStatus(fwk.Unschedulable, enoughSets)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -117,29 +118,26 @@ func TestFittingSets(t *testing.T) {
 	policy, room := []*run.Entry{{Name: "any"}}, []int{1, 1, 1, 3, 2, 3, 4, 4}
 	better := []int{1, 1, 3, 4}
 	for name, c := range map[string]struct {
-		code                    fwk.Code
-		policies                []*run.Entry
-		key                     fwk.StateKey
-		bytes, domains, results int
-		kept                    []int
-		tried                   int // pods
+		code                           fwk.Code
+		policies                       []*run.Entry
+		key                            fwk.StateKey
+		bytes, domains, results, claim int
+		kept                           []int
+		tried                          int // pods
 	}{
-		"small pods":       {fwk.Success, policy, "", 0, 0, 0, room, 32},
-		"large pods":       {fwk.Success, policy, "", half, 0, 0, better, 27},
-		"many domains":     {fwk.Success, policy, "PreFilterPodTopologySpread", 0, domains, 0, better, 27},
-		"many devices":     {fwk.Success, policy, "DynamicResources", 0, domains, 0, better, 27},
-		"large claims":     {fwk.Success, policy, "DynamicResources", 0, 0, half, better, 27},
-		"shared volumes":   {fwk.Success, policy, "VolumeBinding", 0, 0, half, room, 32},
-		"unbound claims":   {fwk.Success, policy, "VolumeBinding", 0, 0, 0, better, 27},
-		"huge states":      {fwk.Success, policy, "DynamicResources", 0, (maxBetterBytes/maxSetBytes + 1) * domains, 0, []int{1, 3}, 16},
-		"no set fits":      {fwk.Wait, policy, "", half, 0, 0, nil, 32},
-		"without policies": {fwk.Success, nil, "", half, 0, 0, room, 32},
+		"small pods":       {fwk.Success, policy, "", 0, 0, 0, 0, room, 32},
+		"large pods":       {fwk.Success, policy, "", half, 0, 0, 0, better, 27},
+		"many domains":     {fwk.Success, policy, "PreFilterPodTopologySpread", 0, domains, 0, 0, better, 27},
+		"many devices":     {fwk.Success, policy, "DynamicResources", 0, domains, 0, 0, better, 27},
+		"large claims":     {fwk.Success, policy, "DynamicResources", 0, 0, half, 0, better, 27},
+		"shared volumes":   {fwk.Success, policy, "VolumeBinding", 0, 0, half, 0, room, 32},
+		"unbound claims":   {fwk.Success, policy, "VolumeBinding", 0, 0, 0, half, better, 27},
+		"huge states":      {fwk.Success, policy, "DynamicResources", 0, (maxBetterBytes/maxSetBytes + 1) * domains, 0, 0, []int{1, 3}, 16},
+		"no set fits":      {fwk.Wait, policy, "", half, 0, 0, 0, nil, 32},
+		"without policies": {fwk.Success, nil, "", half, 0, 0, 0, room, 32},
 	} {
 		h, _, _ := testHost(c.policies...)
-		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}, map[string][]byte{"n": make([]byte, c.results)}, nil, nil}
-		if name == "unbound claims" {
-			plugins.claims = unboundClaim(half)
-		}
+		plugins := spreading{fullSets{set: fwk.NewStatus(c.code)}, len(room), c.key, map[int]int{}, map[string][]byte{"n": make([]byte, c.results)}, nil, unboundClaim(c.claim)}
 		for i := range c.domains {
 			plugins.domains[i] = 0
 		}
@@ -202,5 +200,49 @@ func TestSetsOfManyNodes(t *testing.T) {
 		if kept != want {
 			t.Errorf("%d pods fit: want %d sets scored, got %d", fit, want, kept)
 		}
+	}
+}
+
+// Each of 100 sets takes a second, and only some may fit.
+func TestTimeOfSets(t *testing.T) {
+	const sets, pods, inTime = 100, 10, 22
+	for name, c := range map[string]struct {
+		policies     []*run.Entry
+		fits, placed int // which set, and how many pods
+		tried        int
+		last         fwk.Code
+	}{
+		"one has fitted":      {[]*run.Entry{{Name: "any"}}, 5, pods, inTime, fwk.Unschedulable},
+		"a later one fits":    {[]*run.Entry{{Name: "any"}}, 50, pods, inTime, fwk.Error},
+		"one has placed none": {[]*run.Entry{{Name: "any"}}, 5, 0, inTime, fwk.Error},
+		"without policies":    {nil, 50, pods, sets, fwk.Success},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			h, _, _ := testHost(c.policies...)
+			f := &wrapped{Framework: spreading{sets: sets}, cycles: &h.cycles}
+			group, set := framework.NewCycleState(), framework.NewCycleState()
+			set.SetPodGroupSchedulingCycle(group)
+			info := &framework.PodGroupInfo{PodGroup: st.MakePodGroup().Obj(), UnscheduledPods: slices.Repeat([]*v1.Pod{hosttest.Pod("p")}, pods)}
+			f.RunPlacementGeneratePlugins(t.Context(), group, info, nil)
+			after := func(remaining, placed int) *fwk.Status { // three pods had a node before
+				return f.RunPlacementFeasiblePlugins(t.Context(), set, info, framework.PlacementProgress{Remaining: remaining, Scheduled: 3 + placed})
+			}
+			tried, last := 0, (*fwk.Status)(nil)
+			for i := 0; i < sets && !last.IsError(); i++ {
+				if last = after(pods, 0); last.IsSuccess() {
+					tried++
+					time.Sleep(time.Second)
+					if s := after(1, 0); !s.IsSuccess() {
+						t.Errorf("want set %d finished, got %v", i, s)
+					}
+					if i == c.fits {
+						after(0, c.placed)
+					}
+				}
+			}
+			if tried != c.tried || last.Code() != c.last || last.IsError() && !strings.Contains(last.Message(), "a set of nodes for the group within 21s") {
+				t.Errorf("want %d sets tried and then %s, got %d and %v", c.tried, c.last, tried, last)
+			}
+		})
 	}
 }

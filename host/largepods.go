@@ -65,9 +65,14 @@ func (l *largePods) spent(pods []*v1.Pod) bool {
 	return len(pods) > 0 && l.shares.Spent(pods[0].Namespace) && slices.ContainsFunc(pods, IsLarge)
 }
 
+// timeOfGroup is longer than a policy's own limit, which should come first because it keeps what was found.
+func timeOfGroup(pods int) time.Duration {
+	return largeAttempt + run.GroupTime + time.Duration(pods)*run.MemberTime
+}
+
 func (l *largePods) begin(pods []*v1.Pod) {
-	if slices.ContainsFunc(pods, queue.InGroup) { // a policy's own limit comes first, because that keeps what was found
-		l.groupTime = largeAttempt + run.GroupTime + time.Duration(len(pods))*run.MemberTime
+	if slices.ContainsFunc(pods, queue.InGroup) {
+		l.groupTime = timeOfGroup(len(pods))
 	}
 	if i := slices.IndexFunc(pods, IsLarge); i >= 0 {
 		most := max(largeAttempt, l.groupTime)
