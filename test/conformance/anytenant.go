@@ -4,8 +4,6 @@ package conformance
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
 
@@ -26,12 +24,7 @@ import (
 // The policy's rules must hold for an honest namespace all the time, and its pods get their nodes as soon as the
 // rules allow. `make tenants` plays more than the first seeds. A seed fixes the steps, but not their timing.
 func testAnyTenant(t *testing.T, e Engine) {
-	first, last := uint64(1), uint64(4)
-	if seeds := os.Getenv("BERTH_SEEDS"); seeds != "" {
-		if _, err := fmt.Sscanf(seeds, "%d-%d", &first, &last); err != nil || first > last {
-			t.Fatalf("BERTH_SEEDS: want a range such as 1-200, got %q", seeds)
-		}
-	}
+	first, last := seeds(t, 4)
 	gates(t, features.SchedulerAsyncPreemption)
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -49,7 +42,7 @@ func testAnyTenant(t *testing.T, e Engine) {
 			if !b.poisons {
 				b.checkHonest()
 			}
-			b.leave()
+			b.leave(brawlNodes)
 			if b.end(); !b.crashed {
 				t.Error("want crashes of the policy, got none")
 			}
@@ -70,7 +63,7 @@ var (
 // brawl is one such run.
 type brawl struct {
 	*World
-	random  *rand.Rand
+	dice
 	engine  Engine
 	setting Setting // its first policy is the one that fails
 	crashed bool    // that policy did
@@ -83,10 +76,6 @@ type brawl struct {
 	honest  []*v1.Pod
 }
 
-func oneOf[T any](b *brawl, of ...T) T { return of[b.random.IntN(len(of))] }
-
-func (b *brawl) oneIn(n int) bool { return b.random.IntN(n) == 0 }
-
 func (b *brawl) anyNode() string { return fmt.Sprint("n", b.random.IntN(brawlNodes)) }
 
 func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
@@ -95,7 +84,7 @@ func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
 		nodes = append(nodes, node(fmt.Sprint("n", i), "a", 4))
 	}
 	nodes[0].Labels["pool"] = "first"
-	b := &brawl{random: rand.New(rand.NewPCG(seed, 0)), engine: e, poisons: seed%4 == 0, groups: seed%3 == 0}
+	b := &brawl{dice: newDice(seed), engine: e, poisons: seed%4 == 0, groups: seed%3 == 0}
 	s := Setting{Run: true, Fit: true, Sort: b.oneIn(2), Gang: b.groups, Claims: seed%2 == 0, Objects: objects(nodes...)}
 	if b.groups {
 		gates(t, features.GenericWorkload)
@@ -106,11 +95,11 @@ func newBrawl(t *testing.T, e Engine, seed uint64) *brawl {
 	}
 	b.tenants = 1 + b.random.IntN(3)
 	match := inNamespace("honest, tenant-0, tenant-1, tenant-2")
-	fields := match + "\npermissions: [{action: bind}]\nfailurePolicy: " + oneOf(b, "Ignore", "Ignore", "Fail")
-	fields += oneOf(b, "", "\nlimits: {fuel: {base: 50000000}}") // enough to fill the memory
-	s.First = []Policy{{Name: "brittle", Module: goGuest(t, oneOf(b, brittle, brittlePure)), Fields: fields}}
+	fields := match + "\npermissions: [{action: bind}]\nfailurePolicy: " + b.oneOf("Ignore", "Ignore", "Fail")
+	fields += b.oneOf("", "\nlimits: {fuel: {base: 50000000}}") // enough to fill the memory
+	s.First = []Policy{{Name: "brittle", Module: goGuest(t, b.oneOf(brittle, brittlePure)), Fields: fields}}
 	if b.oneIn(3) {
-		s.First = append(s.First, Policy{Name: "second", Module: goGuest(t, brittle), Fields: fields + oneOf(b, "", "\nmode: Shadow")})
+		s.First = append(s.First, Policy{Name: "second", Module: goGuest(t, brittle), Fields: fields + b.oneOf("", "\nmode: Shadow")})
 	}
 	if b.oneIn(3) {
 		s.First = append(s.First, Policy{Name: "evicts", Module: goGuest(t, crossNode), Fields: match + "\npermissions: [{action: evict}]"})
@@ -165,7 +154,7 @@ func (b *brawl) restart() {
 // round ends when a pod that no policy matches has its node.
 func (b *brawl) round() {
 	for range 1 + b.random.IntN(8) {
-		oneOf(b, b.behave, b.misbehave, b.misbehave, b.misbehave, b.meddle)()
+		b.oneOf(b.behave, b.misbehave, b.misbehave, b.misbehave, b.meddle)()
 	}
 	switch b.random.IntN(brawlRounds) {
 	case 0:
@@ -187,9 +176,9 @@ func (b *brawl) behave() {
 	p := b.newPod("honest", fmt.Sprint("honest-", len(b.honest))).Priority(5)
 	switch b.random.IntN(5) {
 	case 0, 1:
-		p.Label("veto", oneOf(b, vetoingPoints...).String())
+		p.Label("veto", b.oneOf(vetoingPoints...).String())
 	case 2:
-		p.Label(oneOf(b, "pool", "wait"), "late")
+		p.Label(b.oneOf("pool", "wait"), "late")
 	case 3:
 		p.Req(map[v1.ResourceName]string{"cpu": "500m"}) // for which it may have to preempt
 	}
@@ -237,23 +226,4 @@ func (b *brawl) checkHonest() {
 			b.Errorf("pod %s: want it in its pool on %s, got %s", p.Name, late, node)
 		}
 	}
-}
-
-// leave deletes all pods, of which the scheduler must keep none.
-func (b *brawl) leave() {
-	all, err := b.Client.CoreV1().Pods("").List(b.ctx, metav1.ListOptions{})
-	if err != nil {
-		b.Fatal(err)
-	}
-	for _, p := range all.Items {
-		b.drop(&p)
-	}
-	b.Eventually("the queue and the cache are empty", func() bool {
-		pending, _ := b.Scheduler.SchedulingQueue.PendingPods()
-		placed, _ := b.Scheduler.Cache.PodCount()
-		for i := range brawlNodes {
-			placed += len(b.Scheduler.SchedulingQueue.NominatedPodsForNode(fmt.Sprint("n", i)))
-		}
-		return len(pending)+len(b.Scheduler.SchedulingQueue.InFlightPods())+placed+b.waitingPods() == 0
-	})
 }

@@ -24,13 +24,13 @@ func (b *brawl) misbehave() {
 	p := b.newPod(fmt.Sprint("tenant-", b.random.IntN(b.tenants)), fmt.Sprint("t", b.random.IntN(12)))
 	p.Priority(b.random.Int32N(6))
 	if *p.Spec.Priority < 5 {
-		p.Req(map[v1.ResourceName]string{"cpu": oneOf(b, "0", "2", "4", "5")})
+		p.Req(map[v1.ResourceName]string{"cpu": b.oneOf("0", "2", "4", "5")})
 	}
 	if b.oneIn(40) {
-		oneOf(b, excesses...).of(p.Obj())
+		b.oneOf(excesses...).of(p.Obj())
 	}
-	how := oneOf(b, "panic", "panic", "loop", "memory", "error")
-	p.Label("fail", oneOf(b, failingPoints...).String()).Label("how", how)
+	how := b.oneOf("panic", "panic", "loop", "memory", "error")
+	p.Label("fail", b.oneOf(failingPoints...).String()).Label("how", how)
 	if point := p.GetLabels()["fail"]; point == abi.AddPod.String() || point == abi.RemovePod.String() { // only preemption gets there
 		p.Spec.Containers = nil
 		p.Priority(4).Req(cpus(4)).Label("pool", "first")
@@ -40,18 +40,18 @@ func (b *brawl) misbehave() {
 	if b.groups && b.oneIn(2) {
 		name := fmt.Sprint("g", *p.Spec.Priority)
 		if p.PodGroupName(name); b.oneIn(2) {
-			b.newGroup(p, name, 1+b.random.Int32N(2), map[string]string{"fail": oneOf(b, groupFailings...).point.String(), "how": how})
+			b.newGroup(p, name, 1+b.random.Int32N(2), map[string]string{"fail": b.oneOf(groupFailings...).point.String(), "how": how})
 		}
 	}
 	if b.poisons && b.oneIn(4) {
-		p.Label("poison", oneOf(b, failingPoints...).String())
+		p.Label("poison", b.oneOf(failingPoints...).String())
 	}
 	if b.setting.Claims && b.oneIn(10) { // a plugin ends PreFilter before any policy is asked
 		p.PVC("missing")
 	}
 	switch b.random.IntN(6) {
 	case 0:
-		p.Label("veto", oneOf(b, vetoingPoints...).String())
+		p.Label("veto", b.oneOf(vetoingPoints...).String())
 	case 1:
 		p.Label("wait", "")
 	case 2:
@@ -69,7 +69,7 @@ func (b *brawl) misbehave() {
 // meddle changes a tenant's pod that has no node yet. It may be waiting for approval, or be nominated.
 func (b *brawl) meddle() {
 	namespace, which := fmt.Sprint("tenant-", b.random.IntN(b.tenants)), b.random.Int()
-	change := oneOf(b,
+	change := b.oneOf(
 		`{"metadata": {"deletionTimestamp": "2020-01-01T00:00:00Z", "finalizers": ["example.com/stay"]}, "spec": {"nodeName": ""}}`,
 		`{"metadata": {"generation": 1}, "spec": {"activeDeadlineSeconds": 60}}`,
 		`{"metadata": {"labels": {"veto": "pre_enqueue"}}}`,
@@ -80,11 +80,6 @@ func (b *brawl) meddle() {
 		slices.SortFunc(pods, func(x, y *v1.Pod) int { return cmp.Compare(x.Name, y.Name) })
 		b.patch(pods[which%len(pods)], types.MergePatchType, []byte(change))
 	}
-}
-
-// drop deletes the pod of a name, if it exists.
-func (b *brawl) drop(p *v1.Pod) {
-	_ = b.Client.CoreV1().Pods(p.Namespace).Delete(b.ctx, p.Name, metav1.DeleteOptions{})
 }
 
 // setLabels replaces the labels of a pod, if it exists.

@@ -174,6 +174,7 @@ var longCases = []testCase{
 	{"Fair shares after a takeover", testKeysAfterTakeover},
 	{"An urgent pod after a takeover", testUrgentAfterTakeover},
 	{"Any tenant", testAnyTenant},
+	{"Any mix", testAnyMix},
 }
 
 // Run runs the cases on an engine.

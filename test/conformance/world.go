@@ -69,6 +69,8 @@ type Setting struct {
 	Native frameworkruntime.PluginFactory
 	// Profiles are the names of the profiles; the default is one.
 	Profiles []string
+	// Plugins may change the plugins of each profile.
+	Plugins func(profile string, p *config.Plugins)
 	// Weight is the plugin's weight in each; 0 is 1.
 	Weight int32
 	// Exact adds the plugin for the remainders of scores, with the weights of our
@@ -276,6 +278,9 @@ func (w *World) profiles(s Setting) []config.KubeSchedulerProfile {
 		}
 		if s.Fit {
 			p.PreFilter, p.Filter = set(names.NodeResourcesFit), set(names.NodeResourcesFit)
+		}
+		if s.Plugins != nil {
+			s.Plugins(name, p)
 		}
 		profiles = append(profiles, config.KubeSchedulerProfile{
 			SchedulerName: name,
