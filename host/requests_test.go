@@ -167,16 +167,16 @@ func TestReplacedDuringAttempt(t *testing.T) {
 	q := requests{victims: cache.NewExpiring(), queued: cache.NewExpiring()}
 	_, _ = queuedCalls{noCalls{}, q.queued}.PatchPodStatus(tried, nil, &fwk.NominatingInfo{NominatingMode: fwk.ModeOverride, NominatedNodeName: "later"})
 	for name, c := range map[string]struct {
-		ctx      context.Context
-		from, to string
-		inherits bool
+		ctx             context.Context
+		from, to        string
+		waits, inherits bool
 	}{
-		"it waits":      {ctx: t.Context(), to: "n"},
+		"it waits":      {ctx: t.Context(), to: "n", waits: true},
 		"it preempts":   {ctx: context.WithValue(t.Context(), failedPod{}, tried.UID), to: "n"},
 		"it is queued":  {ctx: t.Context(), to: "later"},
 		"it is cleared": {ctx: t.Context(), from: "n", inherits: true},
 	} {
-		q.assumed = func(pod *v1.Pod) bool { return pod == tried && name == "it waits" }
+		q.assumed = func(pod *v1.Pod) bool { return pod == tried && c.waits }
 		client := fake.NewSimpleClientset()
 		_ = util.PatchPodStatus(c.ctx, client, "p", "a", &v1.PodStatus{NominatedNodeName: c.from}, &v1.PodStatus{NominatedNodeName: c.to})
 		patch := client.Actions()[0].(clienttesting.PatchAction).GetPatch()

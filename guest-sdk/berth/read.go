@@ -34,7 +34,7 @@ func (c *Cycle) PodOn(node, uid string) (Object, *Status) {
 // Object is an object of a resource that is in Policy.Resources, named as there;
 // the namespace is empty where the resource has none.
 func (c *Cycle) Object(resource, namespace, name string) (Object, *Status) {
-	return c.read(abi.ReadObject, "object", "add it to Policy.Resources and to the grants of policy.yaml", resource, namespace, name)
+	return c.read(abi.ReadObject, "object", "add it to Policy.Resources and to spec.permissions in policy.yaml", resource, namespace, name)
 }
 
 // Objects are the objects of a resource that a label selector ("app=web,tier")
@@ -42,7 +42,7 @@ func (c *Cycle) Object(resource, namespace, name string) (Object, *Status) {
 // empty selector every object. Each namespace has its share of the list: of one with
 // very many or very large objects some are left out, and an entry says so (Incomplete).
 func (c *Cycle) Objects(resource, namespace, selector string) (Object, *Status) {
-	return c.read(abi.ReadObjects, "objects", "add it to Policy.Resources and to the grants of policy.yaml", resource, namespace, selector)
+	return c.read(abi.ReadObjects, "objects", "add it to Policy.Resources and to spec.permissions in policy.yaml", resource, namespace, selector)
 }
 
 // Stored is what Store stored under a key.

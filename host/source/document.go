@@ -74,6 +74,14 @@ var (
 	ErrUnread = errors.New("read the module")
 )
 
+// Rules say what earlier versions may still do. They are nil if more of policy.yaml than its config can't be read.
+func (d *Document) Rules() *policy.Policy {
+	if d.Policy != nil {
+		return d.Policy
+	}
+	return policy.WithoutConfig(d.Err)
+}
+
 // ReadModule returns the module, read anew if it isn't held any more. The error is
 // ErrChanged or ErrUnread.
 func (d *Document) ReadModule(ctx context.Context) ([]byte, error) {

@@ -17,14 +17,6 @@ type Fetcher interface {
 	Fetch(context.Context, *policy.Policy) ([]byte, error)
 }
 
-// Rules say what earlier versions may still do. They are nil if more of policy.yaml than its config can't be read.
-func (d *Document) Rules() *policy.Policy {
-	if d.Policy != nil {
-		return d.Policy
-	}
-	return policy.WithoutConfig(d.Err)
-}
-
 // Away reports whether the module is elsewhere and has to be fetched, for the first time
 // or again.
 func (d *Document) Away() bool {
