@@ -72,7 +72,7 @@ policies: build
 	bin/berth build --version demo-v2 -f bin/policies/team-pools-v2.wasm ./examples/team-pools >&2
 
 .PHONY: test
-## test: all that must pass before a change lands (the first time takes about 30 minutes on two cores)
+## test: all that must pass before a change lands (the first time takes about 40 minutes on two cores)
 test: check
 	time $(TEST) ./...
 	$(MAKE) -j2 short-race wasmtime SHORT=true
