@@ -45,7 +45,9 @@ func testAnyMix(t *testing.T, e Engine) {
 			for range mixRounds {
 				m.round()
 			}
-			m.leave(mixNodes)
+			if !m.empties { // without policies, kube-scheduler lets a pod wait for its gang that was deleted during its attempt
+				m.leave(mixNodes)
+			}
 		})
 	}
 }
@@ -67,13 +69,14 @@ type mix struct {
 	*World
 	dice
 	groups, topology bool // their feature gates are on
+	empties          bool // now and then there is no policy
 	kinds            []func() Policy
 	record           *record.Recorder
 	pods             []*v1.Pod // the oldest first
 }
 
 func newMix(t *testing.T, e Engine, seed uint64) *mix {
-	m := &mix{dice: newDice(seed), groups: seed%5 != 0}
+	m := &mix{dice: newDice(seed), groups: seed%5 != 0, empties: seed%4 == 0}
 	m.topology = m.groups && !m.oneIn(4)
 	on := featuregatetesting.FeatureOverrides{
 		features.GenericWorkload: m.groups, features.TopologyAwareWorkloadScheduling: m.topology, features.PodGroupPreemptionPolicy: m.groups && m.oneIn(2),
@@ -220,7 +223,7 @@ func (m *mix) choosePolicies() {
 
 func (m *mix) anyPoint() abi.Point { return m.oneOf(abi.Points[:]...).Point }
 
-// changePolicy replaces or deletes a policy, and rarely all of them.
+// changePolicy replaces or deletes a policy, or deletes all.
 func (m *mix) changePolicy() {
 	p := m.oneOf(m.kinds...)()
 	p.Name = fmt.Sprint("p", m.random.IntN(mixNames))
@@ -238,7 +241,7 @@ func (m *mix) changePolicy() {
 	}
 	remove := func(name string) { _ = os.RemoveAll(filepath.Join(m.dir, name)) }
 	switch {
-	case m.oneIn(60):
+	case m.empties && m.oneIn(15):
 		for name := range m.loaded {
 			remove(name)
 		}
