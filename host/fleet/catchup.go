@@ -212,7 +212,7 @@ type choice func(*policies, *source.Document) bool
 
 // runs says whether a policy isn't off.
 func runs(_ *policies, d *source.Document) bool {
-	return d == nil || !d.Suspend && (d.Policy == nil || !d.Policy.Suspend)
+	return d == nil || !d.Suspend && (d.Rules() == nil || !d.Rules().Suspend)
 }
 
 // decides says whether pods have to wait for a policy. In mode Shadow it can still have the name that another one needs.
@@ -220,7 +220,7 @@ func decides(p *policies, d *source.Document) bool {
 	if !runs(p, d) {
 		return false
 	}
-	if d == nil || d.Policy == nil || d.Policy.Mode != policy.Shadow {
+	if d == nil || d.Rules() == nil || d.Rules().Mode != policy.Shadow {
 		return true
 	}
 	for key, s := range p.known {

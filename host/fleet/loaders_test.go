@@ -19,6 +19,7 @@ import (
 	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/hosttest"
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/policy"
 	"github.com/berth-scheduler/berth/host/source"
 )
 
@@ -135,4 +136,16 @@ func TestModuleAwayForAMoment(t *testing.T) {
 			t.Errorf("want 2 looks, then a failure that is tried again, got %d and %+v", looks, m.peek().known["p"].outcome)
 		}
 	})
+}
+
+// The rest of policy.yaml holds if only its config can't be read.
+func TestNoWaitWithUnreadableConfig(t *testing.T) {
+	for field, want := range map[string]int{"mode: Shadow": 0, "suspend: true": 0, "mode: Enforce": 1} {
+		m, scheduler := testManager(t, klog.Logger{})
+		scheduler.waits, m.peek().unsynced = true, 1
+		_, err := policy.Parse([]byte("apiVersion: berth.dev/v1alpha1\nkind: SchedulerPolicy\nspec:\n  " + field + "\n  config: {tag: yes}\n"))
+		if m.Set(source.Document{Key: "p", Name: "p", Err: err}); err == nil || m.undecided(decides) != want {
+			t.Errorf("%s: want pods to wait for %d policies, got %d after %v", field, want, m.undecided(decides), err)
+		}
+	}
 }
