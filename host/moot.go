@@ -157,10 +157,10 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 		if _, inCycle := pace.LaneOf(ctx); !inCycle { // this lane can be long, so nothing else uses it
 			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
-		// A victim that isn't bound can give its node back while its deletion waits. No later event would wake the preemptor.
+		// No later event would wake the preemptor if the victim is gone already, or isn't bound and gives its node back while its deletion waits.
 		known := index.Current(q.pods, victim)
-		unbound := known != nil && known.Spec.NodeName == ""
+		eventless := known == nil || known.Spec.NodeName == ""
 		wake, err := preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
-		return wake || unbound, err
+		return wake || eventless, err
 	}
 }

@@ -412,18 +412,23 @@ func TestEvictionsOfDefaultPreemption(t *testing.T) {
 	}
 }
 
-func TestUnboundVictimWakesPreemptor(t *testing.T) {
-	for node, want := range map[string]bool{"": true, "n": false} {
-		inBubble(t, "bound to "+node, func(t *testing.T) {
+func TestVictimWithoutEventWakesPreemptor(t *testing.T) {
+	for name, c := range map[string]struct {
+		node       string
+		gone, want bool
+	}{"bound": {"n", false, false}, "not bound": {"", false, true}, "gone": {"n", true, true}} {
+		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "ab")
-			l.pods[0].Spec.NodeName = node
-			l.must(l.store.Update(l.pods[0]))
+			l.pods[0].Spec.NodeName = c.node
+			if l.must(l.store.Update(l.pods[0])); c.gone {
+				l.must(l.store.Delete(l.pods[0]))
+			}
 			e := &preemption.Executor{PreemptPod: func(context.Context, preemption.Candidate, preemption.ExecutorPreemptor, *v1.Pod, string) (bool, error) {
 				return false, nil
 			}}
 			l.jam().preemptInTurn(e)
-			if got, err := e.PreemptPod(t.Context(), nil, preemptor{pod: l.pods[1]}, l.pods[0], ""); got != want || err != nil {
-				t.Errorf("want the preemptor woken %t, got %t, %v", want, got, err)
+			if got, err := e.PreemptPod(t.Context(), nil, preemptor{pod: l.pods[1]}, l.pods[0], ""); got != c.want || err != nil {
+				t.Errorf("want the preemptor woken %t, got %t, %v", c.want, got, err)
 			}
 		})
 	}
