@@ -33,8 +33,8 @@ type leave struct{ violate, reclaim bool }
 // refusal is why the host doesn't evict what a policy asked for. The zero value is none.
 type refusal struct {
 	why       string
-	protected []string // the namespaces of victims that disruption budgets protect
-	uncounted bool     // see evictor.Victim
+	protected []string // the namespaces of victims that disruption budgets or extenders protect
+	passes    bool     // maybe without an event: see evictor.Victim.Uncounted
 }
 
 // victimsOf are the pods that intents evict or reclaim, each once. The error is a
@@ -95,7 +95,7 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 	for _, v := range list {
 		if why := protection(p, v); why != "" && !asked[v.Pod.UID].violate {
 			r.why, r.protected = cmp.Or(r.why, "evict: "+why), append(r.protected, v.Pod.Namespace)
-			r.uncounted = r.uncounted || v.Uncounted
+			r.passes = r.passes || v.Uncounted
 		}
 	}
 	if r.why != "" {

@@ -34,7 +34,7 @@ type room struct {
 	hurried bool             // it hasn't got all candidates; see searchTime
 
 	sparesEnding bool // the spared pods stay even if they are terminating
-	uncounted    bool // victims were refused for evictions that their budgets don't show yet
+	passes       bool // victims were refused for a reason that may end without an event
 }
 
 // newRoom is good until its stop is called.
@@ -93,7 +93,7 @@ func (r *room) make(t roomTalk) roomEnd {
 				verdict.Reasons = []string{cp.Name + ": the search for victims ended early: " + late.Message()}
 			}
 		}
-		if r.uncounted && plan == nil {
+		if r.passes && plan == nil {
 			r.host.desk.WakeSpaced(againAfter, r.cs.About())
 		}
 		switch {
@@ -125,7 +125,7 @@ func (r *room) make(t roomTalk) roomEnd {
 	return roomEnd{status: fwk.NewStatus(fwk.Unschedulable, reasons...), passed: true}
 }
 
-// againAfter is when a pod is tried again after a policy's error, another namespace's fault or uncounted evictions: the scheduler's longest default back-off.
+// againAfter is when a pod is tried again after a policy's error, another namespace's fault or a refusal that passes: the scheduler's longest default back-off.
 // The scheduler itself would have the pod wait for events of the plugins that rejected it.
 const againAfter = 10 * time.Second
 
@@ -159,7 +159,7 @@ func (r *room) rounds() int {
 }
 
 // decide asks one policy and checks its victims. Its dry runs keep the spared pods. If disruption
-// budgets protect some victims, it is asked again with their namespaces spared, too. Else one protected
+// budgets or extenders protect some victims, it is asked again with their namespaces spared, too. Else one protected
 // pod that a policy likes best as a victim would stop all preemption. If that leads to nothing, the verdict is the first refusal.
 func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
 	cp, part := r.cs.Policies[i], r.cs.Part(i)
@@ -182,6 +182,8 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 			}
 			if err != nil {
 				plan, f = nil, part.Blame(r.point, guest.Wrong("%w", err))
+			} else if no.why == "" && r.point == abi.PostFilter { // kube-scheduler asks none for a group
+				no = askExtenders(r.handle, plan.Pods[0], plan.Victims)
 			}
 		}
 		switch {
@@ -195,7 +197,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 				refused.Code = abi.UnschedulableAndUnresolvable
 			}
 		}
-		if r.uncounted = r.uncounted || no.uncounted; len(no.protected) > 0 {
+		if r.passes = r.passes || no.passes; len(no.protected) > 0 {
 			cp.Unsettle()
 		}
 		if !r.tried || !r.spare(no.protected) || round >= r.rounds() || time.Since(talk.Begun) > run.StepTime/2 {

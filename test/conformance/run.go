@@ -96,6 +96,8 @@ var cases = []testCase{
 	{"Swap in a running scheduler", testRunningSwap},
 	{"C11 many swaps", testManySwaps},
 	{"Eviction", testEviction},
+	{"Scores after an extender", testExtenderScores},
+	{"Victims that an extender checks", testExtenderVictims},
 	{"PostFilter faults", testPostFilterFaults},
 	{"Crowds that hide usage", testHiddenUsage},
 	{"Large pods that may tolerate preemption", testLargeTolerating},

@@ -71,6 +71,8 @@ type Setting struct {
 	Profiles []string
 	// Plugins may change the plugins of each profile.
 	Plugins func(profile string, p *config.Plugins)
+	// Extenders are the scheduler's.
+	Extenders []config.Extender
 	// Weight is the plugin's weight in each; 0 is 1.
 	Weight int32
 	// Exact adds the plugin for the remainders of scores, with the weights of our
@@ -158,6 +160,7 @@ func (e Engine) NewWorld(t testing.TB, s Setting) *World {
 	sched, err := scheduler.New(ctx, w.Client, w.Informers, nil,
 		func(string) events.EventRecorderLogger { return w.Events },
 		scheduler.WithProfiles(profiles...),
+		scheduler.WithExtenders(s.Extenders...),
 		scheduler.WithFrameworkOutOfTreeRegistry(registry),
 		scheduler.WithParallelism(parallelism),
 		scheduler.WithNodeInfoSnapshot(w.snapshot),
