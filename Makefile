@@ -151,7 +151,7 @@ tenants:
 	BERTH_SEEDS=$(SEEDS) go test -count=1 -timeout 120m ./test/conformance -run TestWazero/Any_tenant
 
 .PHONY: mix
-## mix: random policies, profiles, feature gates and objects, and the scheduler must go on; one run for each of SEEDS (1-100)
+## mix: test the scheduler with random policies, profiles, feature gates and objects; one run for each of SEEDS (1-100)
 mix:
 	BERTH_SEEDS=$(SEEDS) go test -count=1 -timeout 120m ./test/conformance -run TestWazero/Any_mix
 

@@ -41,6 +41,7 @@
 //     pods and trials. A call is refused without blaming the policy by Unfit of guest/fault.go, which is
 //     reported as too large. Rates of events and logs: pace/rates.go.
 //   - Time for attempts: run/grouptime.go bounds that of a pod group, and giveway.go lets others go first after slow ones.
+//     groupsets.go bounds the time and memory of a group's sets of nodes.
 //     handback.go keeps the places of those that give way. run/bindings.go shares an instance with pods past Permit.
 //     rouse.go starts policies that rest beside the attempts. precedence.go lets pods with lower keys out of their back-off.
 //   - What no plugin can do: framework.go wraps the profiles, inflight.go, passover.go, released.go, wholegroup.go and nominations.go the queue,
@@ -66,7 +67,7 @@
 //  5. What isn't is asked for a chunk of nodes in one call. run: CycleState.filterBy; run: Talk.filterChunk
 //  6. Score keeps each policy's scores; NormalizeScore mixes them. run: Cycles.Score; run: Cycles.Mix
 //  7. Reserve, Permit, PreBind and PostBind ask the policies in order. run: CycleState.Reserve; Berth.Permit; run: Part.ask
-//  8. If no node fits, a policy may make room. Berth.PostFilter; room.make
+//  8. If no node fits, a policy may make room. Berth.PostFilter; room.make; askExtenders
 //  9. Who rejected each node is recorded. record: watched.RunFilterPluginsWithNominatedPods
 //  10. The queue learns who rejected the pod, and what may help it. queue: Desk.TurnedDown; queue: Desk.Hear
 //

@@ -34,7 +34,7 @@ type leave struct{ violate, reclaim bool }
 type refusal struct {
 	why       string
 	protected []string // the namespaces of victims that disruption budgets or extenders protect
-	passes    bool     // maybe without an event: see evictor.Victim.Uncounted
+	temporary bool     // it can end without an event: see evictor.Victim.Uncounted
 }
 
 // victimsOf are the pods that intents evict or reclaim, each once. The error is a
@@ -95,7 +95,7 @@ func victimsOf(e *evictor.Evictor, handle fwk.Handle, nodes fwk.NodeInfoLister, 
 	for _, v := range list {
 		if why := protection(p, v); why != "" && !asked[v.Pod.UID].violate {
 			r.why, r.protected = cmp.Or(r.why, "evict: "+why), append(r.protected, v.Pod.Namespace)
-			r.passes = r.passes || v.Uncounted
+			r.temporary = r.temporary || v.Uncounted
 		}
 	}
 	if r.why != "" {

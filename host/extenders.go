@@ -15,8 +15,8 @@ import (
 	"github.com/berth-scheduler/berth/host/evictor"
 )
 
-// originals are the snapshot's nodes for those that have passed the extenders. One without nodeCacheCapable returns copies without pods.
-func originals(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
+// snapshotNodes are the snapshot's nodes for those that have passed the extenders. One without nodeCacheCapable returns copies without pods.
+func snapshotNodes(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
 	if len(handle.Extenders()) == 0 {
 		return passed
 	}
@@ -43,7 +43,7 @@ func askExtenders(handle fwk.Handle, pod *v1.Pod, victims []evictor.Victim) refu
 		case err != nil && x.IsIgnorable():
 			continue
 		case err != nil:
-			return refusal{why: fmt.Sprintf("evict: ask extender %s about the victims: %v", x.Name(), err), passes: true}
+			return refusal{why: fmt.Sprintf("evict: ask extender %s about the victims: %v", x.Name(), err), temporary: true}
 		}
 		var protected []string
 		for node, wanted := range byNode(victims) {

@@ -37,7 +37,7 @@ const (
 // fittingSets is the memory and the time of a group's sets. It belongs to the scheduling goroutine, and is nil if there is no limit.
 type fittingSets struct {
 	begun time.Time
-	time  time.Duration
+	limit time.Duration
 
 	each  int // bytes of any set, without the states of its pods
 	nodes int // of a set, on average
@@ -74,7 +74,7 @@ func (f *wrapped) RunPlacementGeneratePlugins(ctx context.Context, state fwk.Pod
 	for _, set := range sets {
 		listed += len(set.Nodes)
 	}
-	s := &fittingSets{begun: time.Now(), time: timeOfGroup(len(group.GetUnscheduledPods())), nodes: listed / len(sets)}
+	s := &fittingSets{begun: time.Now(), limit: timeOfGroup(len(group.GetUnscheduledPods())), nodes: listed / len(sets)}
 	for _, pod := range group.GetUnscheduledPods() {
 		bytes, _ := data.Weigh(pod, math.MaxInt)
 		s.each += cycleBytes + bytes + nodeBytes*countClaims(pod)*s.nodes
@@ -83,8 +83,8 @@ func (f *wrapped) RunPlacementGeneratePlugins(ctx context.Context, state fwk.Pod
 	return sets, status
 }
 
-// begin is called before the first pod of a set, and refuses the set if the time is over. Sets in which only the last pod
-// finds no room take no memory, but a cycle for each pod. If no set has placed a pod, the attempt ends with an error, because
+// begin is called before the first pod of a set, and refuses the set if the time is over. The memory limit isn't enough:
+// a set that fails at its last pod takes time, but no memory. If no set has placed a pod, the attempt ends with an error, because
 // a rejection would start preemption although another set may fit. The next attempt has the sets in another order.
 func (s *fittingSets) begin(p framework.PlacementProgress) *fwk.Status {
 	if s == nil {
@@ -92,12 +92,12 @@ func (s *fittingSets) begin(p framework.PlacementProgress) *fwk.Status {
 	}
 	s.pods, s.before = s.pods[:0], p.Scheduled
 	switch {
-	case time.Since(s.begun) <= s.time:
+	case time.Since(s.begun) <= s.limit:
 		return nil
 	case s.most > p.Scheduled:
 		return fwk.NewStatus(fwk.Unschedulable, enoughSets)
 	}
-	return run.AsForeign(fmt.Sprintf("want a set of nodes for the group within %s, got none so far; the next attempt tries other sets, or use a topology key with fewer values", s.time))
+	return run.AsForeign(fmt.Sprintf("want a set of nodes for the group within %s, got none; wait for the next attempt, or use a topology key with fewer values", s.limit))
 }
 
 // tries is called for each pod.

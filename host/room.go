@@ -34,7 +34,7 @@ type room struct {
 	hurried bool             // it hasn't got all candidates; see searchTime
 
 	sparesEnding bool // the spared pods stay even if they are terminating
-	passes       bool // victims were refused for a reason that may end without an event
+	temporary    bool // victims were refused for a reason that may end without an event
 }
 
 // newRoom is good until its stop is called.
@@ -93,7 +93,7 @@ func (r *room) make(t roomTalk) roomEnd {
 				verdict.Reasons = []string{cp.Name + ": the search for victims ended early: " + late.Message()}
 			}
 		}
-		if r.passes && plan == nil {
+		if r.temporary && plan == nil {
 			r.host.desk.WakeSpaced(againAfter, r.cs.About())
 		}
 		switch {
@@ -125,7 +125,7 @@ func (r *room) make(t roomTalk) roomEnd {
 	return roomEnd{status: fwk.NewStatus(fwk.Unschedulable, reasons...), passed: true}
 }
 
-// againAfter is when a pod is tried again after a policy's error, another namespace's fault or a refusal that passes: the scheduler's longest default back-off.
+// againAfter is when a pod is tried again after a policy's error, another namespace's fault or a temporary refusal: the scheduler's longest default back-off.
 // The scheduler itself would have the pod wait for events of the plugins that rejected it.
 const againAfter = 10 * time.Second
 
@@ -197,7 +197,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 				refused.Code = abi.UnschedulableAndUnresolvable
 			}
 		}
-		if r.passes = r.passes || no.passes; len(no.protected) > 0 {
+		if r.temporary = r.temporary || no.temporary; len(no.protected) > 0 {
 			cp.Unsettle()
 		}
 		if !r.tried || !r.spare(no.protected) || round >= r.rounds() || time.Since(talk.Begun) > run.StepTime/2 {

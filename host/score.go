@@ -12,7 +12,7 @@ import (
 // PreScore takes the list of the nodes that passed and asks the policies that
 // implement pre_score. It answers Skip when no policy scores the pod.
 func (b *Berth) PreScore(_ context.Context, state fwk.CycleState, _ *v1.Pod, nodes []fwk.NodeInfo) *fwk.Status {
-	return b.host.cycles.PreScore(state, originals(b.handle, nodes))
+	return b.host.cycles.PreScore(state, snapshotNodes(b.handle, nodes))
 }
 
 // Score evaluates a node for every scoring policy and returns a token for the

@@ -8,7 +8,7 @@ import (
 )
 
 // A pod that fits no node waits for the events of those that rejected it. But the host may have answered in a policy's
-// place: a node couldn't be shown, a budget protects the victims, or a search has failed. Often another namespace is the
+// place: a node couldn't be shown, a budget or an extender protects the victims, or a search has failed. Often another namespace is the
 // cause. No plugin and no policy has an event for its end, so the rejection is unsettled: the pod is tried again without one.
 
 // Unsettle notes such an answer.

@@ -74,7 +74,7 @@ var (
 	ErrUnread = errors.New("read the module")
 )
 
-// Rules say what earlier versions may still do. They are nil if more of policy.yaml than its config can't be read.
+// Rules is policy.yaml, without its config if that can't be read. It is nil if other fields can't be read.
 func (d *Document) Rules() *policy.Policy {
 	if d.Policy != nil {
 		return d.Policy

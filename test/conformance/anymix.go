@@ -46,18 +46,22 @@ func testAnyMix(t *testing.T, e Engine) {
 			for range mixRounds {
 				m.round()
 			}
-			if !m.empties { // without policies, kube-scheduler lets a pod wait for its gang that was deleted during its attempt
-				m.leave(mixNodes)
+			if !m.decided || !m.Events.has("x", ": Scheduled: ") {
+				t.Error("want a policy active and pods of tenants bound, got a run without them")
+			}
+			if !m.empties { // without policies, kube-scheduler can keep a deleted pod waiting for its gang
+				m.leave(mixNodeNames)
 			}
 		})
 	}
 }
 
 const (
-	mixRounds  = 25
-	mixNodes   = 6
-	mixModules = 5 // in Go, of one run
-	mixNames   = 5 // of the policies that change
+	mixRounds    = 25
+	mixNodes     = 6
+	mixNodeNames = mixNodes + 2 // pods also name nodes that don't exist
+	mixModules   = 5            // in Go, of one run
+	mixNames     = 5            // of the policies that change
 )
 
 // Some extension points of partial are disabled, and plain has no Berth.
@@ -71,6 +75,7 @@ type mix struct {
 	dice
 	groups, topology bool // their feature gates are on
 	empties          bool // now and then there is no policy
+	decided          bool // one of the policies that change was active after a round
 	kinds            []func() Policy
 	record           *record.Recorder
 	pods             []*v1.Pod // the oldest first
@@ -86,7 +91,7 @@ func newMix(t *testing.T, e Engine, seed uint64) *mix {
 	}
 	t.Log("feature gates:", on)
 	featuregatetesting.SetFeatureGatesDuringTest(t, utilfeature.DefaultFeatureGate, on)
-	gates(t)
+	gates(t) // only for its check that the scheduler has stopped
 	s := Setting{
 		Watch: true, Exact: !m.oneIn(4), Sort: m.oneIn(2), Fit: true, Gang: m.groups, Claims: true, Affinities: true, Parallelism: 1 + m.random.Int32N(4),
 		Profiles: []string{profile, partial, plain}, Plugins: m.plugins, Args: "maxPermitWaitSeconds: 2", Objects: m.cluster(),
@@ -125,7 +130,7 @@ func newMix(t *testing.T, e Engine, seed uint64) *mix {
 	return m
 }
 
-// plugins adds the rest of kube-scheduler's filters to a profile, and takes Berth out of two.
+// plugins adds kube-scheduler's other filters. It disables Berth at some extension points in partial, and at all in plain.
 func (m *mix) plugins(name string, p *config.Plugins) {
 	for _, plugin := range []string{names.NodePorts, names.SchedulingGates, names.TaintToleration, names.NodeUnschedulable, names.NodeResourcesFit, names.DefaultPreemption} {
 		p.MultiPoint.Enabled = append(p.MultiPoint.Enabled, config.Plugin{Name: plugin, Weight: 1})
@@ -271,6 +276,9 @@ func (m *mix) round() {
 	m.Create(bystander)
 	m.Bound(bystander)
 	m.drop(bystander)
+	for i := range mixNames {
+		m.decided = m.decided || swaps(m, m.Named(fmt.Sprint("p", i)), "active") > 0
+	}
 	m.Client.ClearActions()
 	if _, err := legacyregistry.DefaultGatherer.Gather(); err != nil {
 		m.Error(err)

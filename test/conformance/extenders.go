@@ -73,6 +73,7 @@ func testExtenderVictims(t *testing.T, e Engine) {
 	for name, c := range map[string]struct {
 		answer        func(victims) victims // nil is an error
 		ignorable     bool
+		manages       []config.ExtenderManagedResource
 		evicted, says string
 	}{
 		"agrees":             {answer: func(v victims) victims { return v }, evicted: "low"},
@@ -81,6 +82,7 @@ func testExtenderVictims(t *testing.T, e Engine) {
 		"wants no victims":   {answer: func(victims) victims { return victims{"n1": {}, "n2": {}} }, says: refused},
 		"fails":              {answer: func(victims) victims { return nil }, says: "ask extender"},
 		"fails, and ignored": {answer: func(victims) victims { return nil }, ignorable: true, evicted: "low"},
+		"manages other pods": {answer: func(victims) victims { return nil }, manages: []config.ExtenderManagedResource{{Name: "example.com/gpu"}}, evicted: "low"},
 		"wants more victims": {says: refused, answer: func(v victims) victims {
 			for node, on := range v {
 				on.Pods = append(on.Pods, &extenderv1.MetaPod{UID: "idle-" + node})
@@ -100,7 +102,7 @@ func testExtenderVictims(t *testing.T, e Engine) {
 				return nil
 			})
 			w := e.NewWorld(t, Setting{
-				Run: true, Fit: true, Extenders: []config.Extender{{URLPrefix: url, PreemptVerb: "preempt", NodeCacheCapable: true, Ignorable: c.ignorable}},
+				Run: true, Fit: true, Extenders: []config.Extender{{URLPrefix: url, PreemptVerb: "preempt", NodeCacheCapable: true, Ignorable: c.ignorable, ManagedResources: c.manages}},
 				Objects: append(objects(node("n1", "a", 1), node("n2", "a", 1)),
 					pod("low").Namespace("a").Node("n1").Priority(1).Req(cpus(1)).Obj(), pod("idle-n1").Node("n1").Priority(1000).Obj(),
 					pod("other").Namespace("b").Node("n2").Priority(2).Req(cpus(1)).Obj(), pod("idle-n2").Node("n2").Priority(1000).Obj()),
@@ -113,8 +115,8 @@ func testExtenderVictims(t *testing.T, e Engine) {
 			} else if w.Pending(p, policy+": evict: ", c.says); w.evicted().Len() > 0 {
 				t.Errorf("want no victims, got %v", w.evicted())
 			}
-			if !asked.Load() {
-				t.Error("want the extender asked, got no request")
+			if want := c.manages == nil; asked.Load() != want {
+				t.Errorf("want the extender asked %t, got %t", want, asked.Load())
 			}
 		})
 	}

@@ -47,8 +47,7 @@ func (m *mix) steps(n int) {
 
 func (m *mix) anyName(prefix string, of int) string { return fmt.Sprint(prefix, m.random.IntN(of)) }
 
-// anyNode may be one that doesn't exist.
-func (m *mix) anyNode() string { return m.anyName("n", mixNodes+2) }
+func (m *mix) anyNode() string { return m.anyName("n", mixNodeNames) }
 
 func (m *mix) newNode(name string) *v1.Node {
 	n := node(name, m.oneOf("a", "b", "c"), 2+m.random.IntN(3))
@@ -69,7 +68,7 @@ func (m *mix) newPod(namespace, name, scheduler string, priority int32) *st.PodW
 	case 0, 1:
 		p.PVC(m.oneOf("bound", "free"))
 	case 2:
-		for range 9 {
+		for range 9 { // more than 8 claims make a pod large
 			p.PVC(m.oneOf("bound", "free"))
 		}
 	case 3, 4, 5:
