@@ -155,6 +155,9 @@ func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status 
 	if s := q.cs.Statuses.Get(name); s.Code() == fwk.UnschedulableAndUnresolvable {
 		return s.Clone()
 	}
+	if q.avoided.Has(name) {
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender)
+	}
 	return q.trust(q.host.try(q.cs, func() *fwk.Status {
 		t.remove = slices.DeleteFunc(slices.Clone(t.remove), func(p world.PlacedPod) bool { return q.spares(p.Pod.GetPod()) })
 		add, remove := except(d.without, t.remove), except(t.remove, d.without)

@@ -33,7 +33,8 @@ type leave struct{ violate, reclaim bool }
 // refusal is why the host doesn't evict what a policy asked for. The zero value is none.
 type refusal struct {
 	why       string
-	protected []string // the namespaces of victims that disruption budgets or extenders protect
+	protected []string // the namespaces of victims that disruption budgets protect
+	node      string   // that an extender rejects
 	temporary bool     // it can end without an event: see evictor.Victim.Uncounted
 }
 

@@ -3,7 +3,6 @@
 package host
 
 import (
-	"fmt"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -29,61 +28,58 @@ func snapshotNodes(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
 	return nodes
 }
 
-// askExtenders shows a pod's victims to the extenders that have a preemptVerb, as kube-scheduler's preemption does. Dry runs
+// maxAvoided is how many nodes extenders can refuse in a search: the policy is asked once more for each.
+const maxAvoided = 32
+
+// askExtenders shows a plan to the extenders that have a preemptVerb, as kube-scheduler's preemption does. Dry runs
 // ask no extender, so a pod that one rejects would otherwise empty one node after the other.
 //
-// An extender may answer with other victims. That is a refusal, too: nobody has checked them against the policy's rules.
-func askExtenders(handle fwk.Handle, pod *v1.Pod, victims []evictor.Victim) refusal {
-	for _, x := range handle.Extenders() {
-		if len(victims) == 0 || !x.SupportsPreemption() || !x.IsInterested(pod) {
+// The protocol has only victims on the node that the pod is to get. If an extender answers with others, it has refused:
+// nobody has checked them against the policy's rules.
+func askExtenders(p *evictor.Preemption) refusal {
+	if len(p.Nodes) == 0 || len(p.Victims) == 0 {
+		return refusal{}
+	}
+	pod, node, chosen := p.Pods[0], p.Nodes[0], &extenderv1.Victims{}
+	for _, v := range p.Victims {
+		if v.Node != node {
 			continue
 		}
-		allowed, err := x.ProcessPreemption(pod, byNode(victims), handle.SnapshotSharedLister().NodeInfos())
+		if chosen.Pods = append(chosen.Pods, v.Pod); v.Violates != "" {
+			chosen.NumPDBViolations++
+		}
+	}
+	for _, x := range p.Handle.Extenders() {
+		if !x.SupportsPreemption() || !x.IsInterested(pod) {
+			continue
+		}
+		allowed, err := x.ProcessPreemption(pod, map[string]*extenderv1.Victims{node: chosen}, p.Handle.SnapshotSharedLister().NodeInfos())
 		switch {
 		case err != nil && x.IsIgnorable():
-			continue
 		case err != nil:
-			return refusal{why: fmt.Sprintf("evict: ask extender %s about the victims: %v", x.Name(), err), temporary: true}
-		}
-		var protected []string
-		for node, wanted := range byNode(victims) {
-			protected = append(protected, disputed(wanted, allowed[node])...)
-		}
-		if len(protected) > 0 {
-			return refusal{why: fmt.Sprintf("evict: extender %s doesn't agree with the victims", x.Name()), protected: protected}
+			return refusal{why: "evict: ask an extender about the victims: " + err.Error(), temporary: true}
+		case allowed[node] == nil || !uidsOf(allowed[node].Pods).Equal(uidsOf(chosen.Pods)):
+			return refusal{why: "evict: " + refusedByExtender, node: node}
 		}
 	}
 	return refusal{}
 }
 
-func byNode(victims []evictor.Victim) map[string]*extenderv1.Victims {
-	nodes := map[string]*extenderv1.Victims{}
-	for _, v := range victims {
-		if nodes[v.Node] == nil {
-			nodes[v.Node] = &extenderv1.Victims{}
-		}
-		on := nodes[v.Node]
-		if on.Pods = append(on.Pods, v.Pod); v.Violates != "" {
-			on.NumPDBViolations++
-		}
+const refusedByExtender = "an extender rejects the node or its victims"
+
+// avoid has a node fail in dry runs, and says whether a search without it is worth a try.
+func (r *room) avoid(node string) bool {
+	if node == "" || r.avoided.Has(node) || len(r.avoided) == maxAvoided {
+		return false
 	}
-	return nodes
+	r.avoided.Insert(node)
+	return true
 }
 
-// disputed are the namespaces of the victims on a node that an extender leaves out, or of all if it adds some. allowed may be nil.
-func disputed(wanted, allowed *extenderv1.Victims) (namespaces []string) {
+func uidsOf(pods []*v1.Pod) sets.Set[types.UID] {
 	uids := sets.New[types.UID]()
-	if allowed != nil {
-		for _, pod := range allowed.Pods {
-			uids.Insert(pod.UID)
-		}
-	}
-	pods := slices.DeleteFunc(slices.Clone(wanted.Pods), func(pod *v1.Pod) bool { return uids.Has(pod.UID) })
-	if len(pods) == 0 && len(uids) > len(wanted.Pods) {
-		pods = wanted.Pods
-	}
 	for _, pod := range pods {
-		namespaces = append(namespaces, pod.Namespace)
+		uids.Insert(pod.UID)
 	}
-	return namespaces
+	return uids
 }

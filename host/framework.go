@@ -35,6 +35,10 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 		return is
 	}
 	h.requests.assumed = assumed
+	h.requests.cached = func(pod *v1.Pod) bool {
+		_, err := s.Cache.GetPod(pod)
+		return err == nil
+	}
 	h.evictor.Assumed = func(pod *v1.Pod) bool {
 		now, err := s.Cache.GetPod(pod)
 		return assumed(pod) && err == nil && now.Spec.NodeName == pod.Spec.NodeName

@@ -158,8 +158,9 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
 		// No later event would wake the preemptor if the victim is gone already, or isn't bound and gives its node back while its deletion waits.
+		// The informer can be ahead of the scheduler's cache, where a woken preemptor would find the same victim again and again.
 		known := index.Current(q.pods, victim)
-		eventless := known == nil || known.Spec.NodeName == ""
+		eventless := known == nil && !q.cached(victim) || known != nil && known.Spec.NodeName == ""
 		wake, err := preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
 		return wake || eventless, err
 	}

@@ -44,6 +44,7 @@ type requests struct {
 
 	victims  *cache.Expiring    // their lanes by UID; see hurry
 	assumed  func(*v1.Pod) bool // by the scheduler's cache
+	cached   func(*v1.Pod) bool // it has a node there
 	way      *way               // times the write of a failed pod's status
 	queued   *cache.Expiring    // see queuedCalls
 	clearing sync.Map           // UIDs of pods that wait to lose their nominations

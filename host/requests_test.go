@@ -378,6 +378,7 @@ func (j jammed) deleting() func(by, victim *v1.Pod) error {
 		_, _, err := jammed{j.requests, ctx, ""}.send(http.MethodDelete, "/api/v1/namespaces/"+victim.Namespace+"/pods/"+victim.Name)
 		return false, err
 	}}
+	j.cached = func(*v1.Pod) bool { return true }
 	j.preemptInTurn(e)
 	return func(by, victim *v1.Pod) error {
 		_, err := e.PreemptPod(j.ctx, nil, preemptor{pod: by}, victim, "")
@@ -414,9 +415,14 @@ func TestEvictionsOfDefaultPreemption(t *testing.T) {
 
 func TestVictimWithoutEventWakesPreemptor(t *testing.T) {
 	for name, c := range map[string]struct {
-		node       string
-		gone, want bool
-	}{"bound": {"n", false, false}, "not bound": {"", false, true}, "gone": {"n", true, true}} {
+		node               string
+		gone, cached, want bool
+	}{
+		"bound":               {node: "n", cached: true},
+		"not bound":           {cached: true, want: true},
+		"gone":                {node: "n", gone: true, want: true},
+		"its event is coming": {node: "n", gone: true, cached: true},
+	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "ab")
 			l.pods[0].Spec.NodeName = c.node
@@ -426,7 +432,9 @@ func TestVictimWithoutEventWakesPreemptor(t *testing.T) {
 			e := &preemption.Executor{PreemptPod: func(context.Context, preemption.Candidate, preemption.ExecutorPreemptor, *v1.Pod, string) (bool, error) {
 				return false, nil
 			}}
-			l.jam().preemptInTurn(e)
+			j := l.jam()
+			j.cached = func(*v1.Pod) bool { return c.cached }
+			j.preemptInTurn(e)
 			if got, err := e.PreemptPod(t.Context(), nil, preemptor{pod: l.pods[1]}, l.pods[0], ""); got != c.want || err != nil {
 				t.Errorf("want the preemptor woken %t, got %t, %v", c.want, got, err)
 			}

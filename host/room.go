@@ -30,6 +30,7 @@ type room struct {
 	point abi.Point
 
 	spared  sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
+	avoided sets.Set[string] // nodes that fail in dry runs; see avoid
 	tried   bool             // the policy has asked for one
 	hurried bool             // it hasn't got all candidates; see searchTime
 
@@ -150,17 +151,18 @@ func (r *room) search(t roomTalk, i int, refusing [][]string) (*evictor.Preempti
 // maxRounds is how many namespaces with protected pods stop a search: the policy is asked once for each.
 const maxRounds = 4
 
-// rounds has one more for sparing terminating pods, or one namespace could use up two.
+// rounds has one more for sparing terminating pods, or one namespace could use up two. Avoided nodes have their own limit.
 func (r *room) rounds() int {
 	if r.sparesEnding {
-		return maxRounds + 1
+		return maxRounds + len(r.avoided) + 1
 	}
-	return maxRounds
+	return maxRounds + len(r.avoided)
 }
 
 // decide asks one policy and checks its victims. Its dry runs keep the spared pods. If disruption
-// budgets or extenders protect some victims, it is asked again with their namespaces spared, too. Else one protected
-// pod that a policy likes best as a victim would stop all preemption. If that leads to nothing, the verdict is the first refusal.
+// budgets protect some victims, it is asked again with their namespaces spared, too. Else one protected
+// pod that a policy likes best as a victim would stop all preemption. It is also asked again without a node that an extender rejects.
+// If that leads to nothing, the verdict is the first refusal.
 func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
 	cp, part := r.cs.Policies[i], r.cs.Part(i)
 	talk, err := t.conversation(cp)
@@ -168,7 +170,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 		return nil, guest.Verdict{}, part.Blame(r.point, err)
 	}
 	talk.Part, talk.Point, talk.Begun = part, r.point, begun
-	r.spared, r.sparesEnding, r.tried = sets.New(spared...), false, false
+	r.spared, r.avoided, r.sparesEnding, r.tried = sets.New(spared...), sets.New[string](), false, false
 	var refused guest.Verdict
 	for round := 1; ; round++ {
 		verdict, reply, intents, f := talk.Run(r.ctx)
@@ -183,7 +185,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 			if err != nil {
 				plan, f = nil, part.Blame(r.point, guest.Wrong("%w", err))
 			} else if no.why == "" && r.point == abi.PostFilter { // kube-scheduler asks none for a group
-				no = askExtenders(r.handle, plan.Pods[0], plan.Victims)
+				no = askExtenders(plan)
 			}
 		}
 		switch {
@@ -197,10 +199,10 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 				refused.Code = abi.UnschedulableAndUnresolvable
 			}
 		}
-		if r.temporary = r.temporary || no.temporary; len(no.protected) > 0 {
+		if r.temporary = r.temporary || no.temporary; len(no.protected) > 0 || no.node != "" {
 			cp.Unsettle()
 		}
-		if !r.tried || !r.spare(no.protected) || round >= r.rounds() || time.Since(talk.Begun) > run.StepTime/2 {
+		if !r.tried || !r.spare(no.protected) && !r.avoid(no.node) || round >= r.rounds() || time.Since(talk.Begun) > run.StepTime/2 {
 			return nil, refused, nil
 		}
 	}

@@ -24,7 +24,6 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	featuregatetesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/component-base/metrics/legacyregistry"
-	extenderv1 "k8s.io/kube-scheduler/extender/v1"
 	"k8s.io/kubernetes/pkg/features"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
@@ -101,13 +100,7 @@ func newMix(t *testing.T, e Engine, seed uint64) *mix {
 		s.Generator = m.oneOf(host.PlacementName, host.PlacementName, names.TopologyPlacementGenerator)
 	}
 	if seed%3 == 2 {
-		s.Extenders = []config.Extender{
-			{URLPrefix: filteringExtender(t, "n3"), FilterVerb: "filter"},
-			{URLPrefix: serveExtender(t, func(args extenderv1.ExtenderPreemptionArgs) *extenderv1.ExtenderPreemptionResult {
-				delete(args.NodeNameToMetaVictims, "n3")
-				return &extenderv1.ExtenderPreemptionResult{NodeNameToMetaVictims: args.NodeNameToMetaVictims}
-			}), PreemptVerb: "preempt", NodeCacheCapable: true},
-		}
+		s.Extenders = []config.Extender{filteringExtender(t, "n3"), preemptingExtender(t, func(v victimsByNode) victimsByNode { delete(v, "n3"); return v })}
 	}
 	m.World = e.NewWorld(t, s)
 	m.serve()

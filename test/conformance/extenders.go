@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"sync/atomic"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -17,6 +16,7 @@ import (
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	extenderv1 "k8s.io/kube-scheduler/extender/v1"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
+	st "k8s.io/kubernetes/pkg/scheduler/testing"
 
 	"github.com/berth-scheduler/berth/host"
 )
@@ -38,17 +38,30 @@ func serveExtender[Args, Result any](t *testing.T, answer func(Args) *Result) st
 }
 
 // filteringExtender rejects one node, and isn't nodeCacheCapable.
-func filteringExtender(t *testing.T, rejected string) string {
-	return serveExtender(t, func(args extenderv1.ExtenderArgs) *extenderv1.ExtenderFilterResult {
+func filteringExtender(t *testing.T, rejected string) config.Extender {
+	url := serveExtender(t, func(args extenderv1.ExtenderArgs) *extenderv1.ExtenderFilterResult {
 		args.Nodes.Items = slices.DeleteFunc(args.Nodes.Items, func(n v1.Node) bool { return n.Name == rejected })
 		return &extenderv1.ExtenderFilterResult{Nodes: args.Nodes, FailedNodes: map[string]string{rejected: "the extender rejects it"}}
 	})
+	return config.Extender{URLPrefix: url, FilterVerb: "filter"}
+}
+
+type victimsByNode = map[string]*extenderv1.MetaVictims
+
+// preemptingExtender changes the victims of each node. A nil answer is an error.
+func preemptingExtender(t *testing.T, answer func(victimsByNode) victimsByNode) config.Extender {
+	url := serveExtender(t, func(args extenderv1.ExtenderPreemptionArgs) *extenderv1.ExtenderPreemptionResult {
+		if allowed := answer(args.NodeNameToMetaVictims); allowed != nil {
+			return &extenderv1.ExtenderPreemptionResult{NodeNameToMetaVictims: allowed}
+		}
+		return nil
+	})
+	return config.Extender{URLPrefix: url, PreemptVerb: "preempt", NodeCacheCapable: true}
 }
 
 // testExtenderScores has an extender that returns whole nodes. The policy looks at each in pre_score, and prefers few pods.
 func testExtenderScores(t *testing.T, e Engine) {
 	const nodes = 20
-	url := filteringExtender(t, "n0")
 	var all []runtime.Object
 	for i := range nodes {
 		name := fmt.Sprint("n", i)
@@ -57,7 +70,7 @@ func testExtenderScores(t *testing.T, e Engine) {
 		}
 	}
 	declared := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), map[schema.GroupVersionResource]string{odds: "OddList"}, odd("default", "own", ""))
-	w := e.NewWorld(t, Setting{Run: true, Exact: true, Objects: all, Options: host.Options{Dynamic: declared}, Extenders: []config.Extender{{URLPrefix: url, FilterVerb: "filter"}}})
+	w := e.NewWorld(t, Setting{Run: true, Exact: true, Objects: all, Options: host.Options{Dynamic: declared}, Extenders: []config.Extender{filteringExtender(t, "n0")}})
 	w.Load(Policy{Name: "witness", Module: goGuest(t, witness), Fields: "permissions: [{resource: example.com/v1/odds}, {action: bind}]\nfailurePolicy: Ignore"})
 	for _, p := range []*v1.Pod{pod("first").Obj(), pod("second").Obj()} {
 		if w.Create(p); w.Bound(p) != "n1" {
@@ -66,57 +79,72 @@ func testExtenderScores(t *testing.T, e Engine) {
 	}
 }
 
-// testExtenderVictims has two full nodes. The policy likes the victim on n1 best, and lets nobody else evict.
+// testExtenderVictims has full nodes. The policy likes the victims of the first nodes best, and lets nobody else evict.
 func testExtenderVictims(t *testing.T, e Engine) {
-	type victims = map[string]*extenderv1.MetaVictims
-	const refused = "doesn't agree with the victims"
+	const nodes, refused = 34, "an extender rejects the node or its victims"
+	rejects := func(first int) func(victimsByNode) victimsByNode {
+		return func(v victimsByNode) victimsByNode {
+			for i := range first {
+				delete(v, fmt.Sprint("n", i))
+			}
+			return v
+		}
+	}
+	changes := func(change func(node string, on *extenderv1.MetaVictims)) func(victimsByNode) victimsByNode {
+		return func(v victimsByNode) victimsByNode {
+			for node, on := range v {
+				change(node, on)
+			}
+			return v
+		}
+	}
+	fails := func(victimsByNode) victimsByNode { return nil }
 	for name, c := range map[string]struct {
-		answer        func(victims) victims // nil is an error
+		answer        func(victimsByNode) victimsByNode
 		ignorable     bool
 		manages       []config.ExtenderManagedResource
 		evicted, says string
 	}{
-		"agrees":             {answer: func(v victims) victims { return v }, evicted: "low"},
-		"protects a pod":     {answer: func(v victims) victims { delete(v, "n1"); return v }, evicted: "other"},
-		"rejects the pod":    {answer: func(victims) victims { return victims{} }, says: refused},
-		"wants no victims":   {answer: func(victims) victims { return victims{"n1": {}, "n2": {}} }, says: refused},
-		"fails":              {answer: func(victims) victims { return nil }, says: "ask extender"},
-		"fails, and ignored": {answer: func(victims) victims { return nil }, ignorable: true, evicted: "low"},
-		"manages other pods": {answer: func(victims) victims { return nil }, manages: []config.ExtenderManagedResource{{Name: "example.com/gpu"}}, evicted: "low"},
-		"wants more victims": {says: refused, answer: func(v victims) victims {
-			for node, on := range v {
-				on.Pods = append(on.Pods, &extenderv1.MetaPod{UID: "idle-" + node})
-			}
-			return v
-		}},
+		"agrees":             {answer: rejects(0), evicted: "on-n0"},
+		"rejects 32 nodes":   {answer: rejects(32), evicted: "on-n32"},
+		"rejects 33 nodes":   {answer: rejects(33), says: refused},
+		"fails":              {answer: fails, says: "ask an extender"},
+		"fails, and ignored": {answer: fails, ignorable: true, evicted: "on-n0"},
+		"manages other pods": {answer: fails, manages: []config.ExtenderManagedResource{{Name: "example.com/gpu"}}, evicted: "on-n0"},
+		"wants no victims":   {says: refused, answer: changes(func(_ string, on *extenderv1.MetaVictims) { on.Pods = nil })},
+		"wants more victims": {says: refused, answer: changes(func(node string, on *extenderv1.MetaVictims) {
+			on.Pods = append(on.Pods, &extenderv1.MetaPod{UID: "idle-" + node})
+		})},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var asked atomic.Bool
-			url := serveExtender(t, func(args extenderv1.ExtenderPreemptionArgs) *extenderv1.ExtenderPreemptionResult {
-				if asked.Store(true); args.Pod.Name != "urgent" {
-					t.Errorf("want to be asked about pod urgent, got %s", args.Pod.Name)
-				}
-				if allowed := c.answer(args.NodeNameToMetaVictims); allowed != nil {
-					return &extenderv1.ExtenderPreemptionResult{NodeNameToMetaVictims: allowed}
-				}
-				return nil
-			})
-			w := e.NewWorld(t, Setting{
-				Run: true, Fit: true, Extenders: []config.Extender{{URLPrefix: url, PreemptVerb: "preempt", NodeCacheCapable: true, Ignorable: c.ignorable, ManagedResources: c.manages}},
-				Objects: append(objects(node("n1", "a", 1), node("n2", "a", 1)),
-					pod("low").Namespace("a").Node("n1").Priority(1).Req(cpus(1)).Obj(), pod("idle-n1").Node("n1").Priority(1000).Obj(),
-					pod("other").Namespace("b").Node("n2").Priority(2).Req(cpus(1)).Obj(), pod("idle-n2").Node("n2").Priority(1000).Obj()),
-			})
-			policy := w.Load(strictPolicy(t))
-			p := vip("urgent")
+			extender := preemptingExtender(t, c.answer)
+			extender.Ignorable, extender.ManagedResources = c.ignorable, c.manages
+			var all []runtime.Object
+			for i := range int32(nodes) {
+				n := fmt.Sprint("n", i)
+				all = append(all, node(n, "a", 1), pod("on-"+n).Node(n).Priority(i).Req(cpus(1)).Obj(), pod("idle-"+n).Node(n).Priority(1000).Obj())
+			}
+			w := e.NewWorld(t, Setting{Run: true, Fit: true, Extenders: []config.Extender{extender}, Objects: all})
+			policy, p := w.Load(strictPolicy(t)), vip("urgent")
 			if w.Create(p); c.evicted != "" {
 				w.Bound(p)
 				w.wantEvicted(c.evicted)
 			} else if w.Pending(p, policy+": evict: ", c.says); w.evicted().Len() > 0 {
 				t.Errorf("want no victims, got %v", w.evicted())
 			}
-			if want := c.manages == nil; asked.Load() != want {
-				t.Errorf("want the extender asked %t, got %t", want, asked.Load())
+		})
+	}
+	for rejected, evicts := range map[string]bool{"side": true, "target": false} {
+		t.Run("the victim is on side, and it rejects "+rejected, func(t *testing.T) {
+			extender := preemptingExtender(t, func(v victimsByNode) victimsByNode { delete(v, rejected); return v })
+			w := e.NewWorld(t, Setting{Run: true, Fit: true, Affinities: true, Extenders: []config.Extender{extender}, Objects: append(objects(node("target", "a", 1), node("side", "a", 0)),
+				pod("low").Node("side").Priority(1).Label("app", "db").Obj())})
+			policy := w.Load(Policy{Name: "cross-node", Module: goGuest(t, crossNode), Fields: "permissions: [{action: evict}]"})
+			p := pod("urgent").Priority(100).Req(cpus(1)).PodAntiAffinityExists("app", v1.LabelTopologyZone, st.PodAntiAffinityWithRequiredReq).Obj()
+			if w.Create(p); evicts {
+				w.Bound(p)
+			} else if w.Pending(p, policy+": evict: "+refused); w.evicted().Len() > 0 {
+				t.Errorf("want no victims, got %v", w.evicted())
 			}
 		})
 	}
