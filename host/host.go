@@ -244,8 +244,8 @@ func (h *Host) podGone(obj any) {
 		h.desk.Gone(pod)
 		h.evictor.Gone(pod.UID)
 		h.leftovers.gone(pod.UID)
-		if _, missed := obj.(cache.DeletedFinalStateUnknown); missed && h.leftovers.has(pod.UID) {
-			h.world.Handle.RejectWaitingPod(pod.UID) // the scheduler only frees its node: it would keep its devices
+		if _, missed := obj.(cache.DeletedFinalStateUnknown); (missed || pod.Spec.NodeName != "") && h.leftovers.has(pod.UID) {
+			h.world.Handle.RejectWaitingPod(pod.UID) // the scheduler only frees its node, also if somebody else has bound it: it would keep its devices
 		}
 		h.forgetPod(pod.UID)
 		deleted := h.deleted.Lock()

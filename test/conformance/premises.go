@@ -109,6 +109,19 @@ func testAbandonedWait(t *testing.T, e Engine) {
 	w.Eventually("no pod waits", func() bool { return w.waitingPods() == 0 })
 }
 
+// testBoundWhileWaiting has somebody else bind a waiting pod. kube-scheduler ends no wait when a pod with a node is deleted.
+func testBoundWhileWaiting(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Run: true, Objects: objects(node("n1", "a", 2))})
+	w.Load(binding(t, "default", "{permit: wait}", ""))
+	p := pod("p").Obj()
+	w.Create(p)
+	w.Eventually("the pod waits", func() bool { return w.waitingPods() == 1 })
+	p.Spec.NodeName = "n1"
+	w.put(p)
+	w.remove(p)
+	w.Eventually("no pod waits", func() bool { return w.waitingPods() == 0 })
+}
+
 // waitingPods counts those in the framework's list.
 func (w *World) waitingPods() (n int) {
 	w.Scheduler.Profiles[profile].IterateOverWaitingPods(func(fwk.WaitingPod) { n++ })

@@ -68,6 +68,7 @@ var cases = []testCase{
 	{"Changes while a pod waits", testPremises},
 	{"A wait from before a restart", testOldWait},
 	{"A failure before the wait", testAbandonedWait},
+	{"A waiting pod that somebody else binds", testBoundWhileWaiting},
 	{"Commit of a pod group", testGroupCommit},
 	{"Gang that reserves", testReservedGang},
 	{"GPUs of waiting pods", testPromisedGPUs},
