@@ -378,7 +378,7 @@ func (j jammed) deleting() func(by, victim *v1.Pod) error {
 		_, _, err := jammed{j.requests, ctx, ""}.send(http.MethodDelete, "/api/v1/namespaces/"+victim.Namespace+"/pods/"+victim.Name)
 		return false, err
 	}}
-	j.cached = func(*v1.Pod) bool { return true }
+	j.requests.cached = func(*v1.Pod) bool { return true }
 	j.preemptInTurn(e)
 	return func(by, victim *v1.Pod) error {
 		_, err := e.PreemptPod(j.ctx, nil, preemptor{pod: by}, victim, "")
