@@ -202,6 +202,7 @@ func (h *benchHandle) SnapshotSharedLister() fwk.SharedLister                 { 
 func (h *benchHandle) SharedInformerFactory() informers.SharedInformerFactory { return nil }
 func (h *benchHandle) ClientSet() clientset.Interface                         { return nil }
 func (h *benchHandle) KubeConfig() *restclient.Config                         { return nil }
+func (h *benchHandle) Extenders() []fwk.Extender                              { return nil }
 func (h *benchHandle) EventRecorder() events.EventRecorderLogger              { return silent{} }
 func (h *benchHandle) Activate(klog.Logger, map[string]*v1.Pod)               {}
 

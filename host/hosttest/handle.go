@@ -44,6 +44,9 @@ func (h *Handle) SharedInformerFactory() informers.SharedInformerFactory { retur
 // APICacher is nil: requests are sent at once.
 func (h *Handle) APICacher() fwk.APICacher { return nil }
 
+// Extenders has none.
+func (h *Handle) Extenders() []fwk.Extender { return nil }
+
 // ClientSet is Client.
 func (h *Handle) ClientSet() clientset.Interface { return h.Client }
 
