@@ -155,7 +155,7 @@ func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status 
 	if s := q.cs.Statuses.Get(name); s.Code() == fwk.UnschedulableAndUnresolvable {
 		return s.Clone()
 	}
-	if q.avoided.Has(name) {
+	if q.avoids(name) {
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender)
 	}
 	return q.trust(q.host.try(q.cs, func() *fwk.Status {

@@ -28,7 +28,8 @@ func snapshotNodes(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
 	return nodes
 }
 
-// maxAvoided is how many nodes extenders can refuse in a search: the policy is asked once more for each.
+// maxAvoided is how many nodes extenders can refuse in a search: the policy is asked once more for each. The pod's next
+// attempt goes on without them. Otherwise cheap victims on such nodes, which anybody can create, would stop its preemption.
 const maxAvoided = 32
 
 // askExtenders shows a plan to the extenders that have a preemptVerb, as kube-scheduler's preemption does. Dry runs
@@ -37,7 +38,7 @@ const maxAvoided = 32
 // The protocol has only victims on the node that the pod is to get. If an extender answers with others, it has refused:
 // nobody has checked them against the policy's rules.
 func askExtenders(p *evictor.Preemption) refusal {
-	if len(p.Nodes) == 0 || len(p.Victims) == 0 {
+	if len(p.Nodes) == 0 || len(p.Victims) == 0 || len(p.Handle.Extenders()) == 0 {
 		return refusal{}
 	}
 	pod, node, chosen := p.Pods[0], p.Nodes[0], &extenderv1.Victims{}
@@ -45,7 +46,7 @@ func askExtenders(p *evictor.Preemption) refusal {
 		if v.Node != node {
 			continue
 		}
-		if chosen.Pods = append(chosen.Pods, v.Pod); v.Violates != "" {
+		if chosen.Pods = append(chosen.Pods, v.Pod); v.MayViolate() {
 			chosen.NumPDBViolations++
 		}
 	}
@@ -69,12 +70,14 @@ const refusedByExtender = "an extender rejects the node or its victims"
 
 // avoid has a node fail in dry runs, and says whether a search without it is worth a try.
 func (r *room) avoid(node string) bool {
-	if node == "" || r.avoided.Has(node) || len(r.avoided) == maxAvoided {
+	if node == "" || r.avoids(node) {
 		return false
 	}
 	r.avoided.Insert(node)
 	return true
 }
+
+func (r *room) avoids(node string) bool { return r.avoided.Has(node) || r.skipped.Has(node) }
 
 func uidsOf(pods []*v1.Pod) sets.Set[types.UID] {
 	uids := sets.New[types.UID]()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -39,8 +40,12 @@ type postFilter struct {
 // so far. A search that went on to its limits would lose that node, because of pods that anybody may have put on others.
 const searchTime = run.LargeTime / 2
 
-// unfinished is where a pod's next search begins, and how many have ended so without a node.
-type unfinished struct{ from, times int }
+// unfinished is what a pod's next search takes over from those that ended early.
+type unfinished struct {
+	from    int              // the candidate with which it begins
+	times   int              // how many were hurried, and found no node
+	skipped sets.Set[string] // nodes that extenders have rejected
+}
 
 // resume is room.make from where the pod's last search ended. If this one isn't finished either, the pod is tried again.
 func (q *postFilter) resume() roomEnd {
@@ -49,10 +54,16 @@ func (q *postFilter) resume() roomEnd {
 	last, _ := known.(unfinished)
 	from := last.from % max(len(q.candidates), 1)
 	q.candidates = append(q.candidates[from:], q.candidates[:from]...)
+	q.skipped = last.skipped
 	end := q.make(q)
-	if q.hurried && end.plan == nil {
-		q.host.searches.Store(q.pod.UID, unfinished{from + q.next, last.times + 1})
+	switch {
+	case q.hurried && end.plan == nil:
+		q.host.searches.Store(q.pod.UID, unfinished{from + q.next, last.times + 1, q.skipped.Union(q.toSkip)})
 		q.host.desk.WakeSpaced(pace.Backoff(run.StepTime, evictor.LongestWait, last.times), q.pod)
+	case len(q.toSkip) > 0 && end.plan == nil:
+		q.host.searches.Store(q.pod.UID, unfinished{last.from, last.times, q.skipped.Union(q.toSkip)})
+	case len(q.skipped) > 0 && !end.later: // all nodes have had their turn, or one was found
+		q.host.searches.Store(q.pod.UID, unfinished{last.from, last.times, nil})
 	}
 	return end
 }

@@ -31,6 +31,8 @@ type room struct {
 
 	spared  sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
 	avoided sets.Set[string] // nodes that fail in dry runs; see avoid
+	skipped sets.Set[string] // and those that earlier attempts have avoided; see unfinished
+	toSkip  sets.Set[string] // avoided nodes of searches that couldn't go on
 	tried   bool             // the policy has asked for one
 	hurried bool             // it hasn't got all candidates; see searchTime
 
@@ -93,6 +95,9 @@ func (r *room) make(t roomTalk) roomEnd {
 			if late, _ := r.cs.OutOfTime(); late != nil { // the policy takes failed dry runs for a lack of room
 				verdict.Reasons = []string{cp.Name + ": the search for victims ended early: " + late.Message()}
 			}
+		}
+		if len(r.skipped) > 0 && plan == nil { // the extenders may accept these nodes by now
+			cp.Unsettle()
 		}
 		if r.temporary && plan == nil {
 			r.host.desk.WakeSpaced(againAfter, r.cs.About())
@@ -202,7 +207,11 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 		if r.temporary = r.temporary || no.temporary; len(no.protected) > 0 || no.node != "" {
 			cp.Unsettle()
 		}
-		if !r.tried || !r.spare(no.protected) && !r.avoid(no.node) || round >= r.rounds() || time.Since(talk.Begun) > run.StepTime/2 {
+		if !r.tried || !r.spare(no.protected) && !r.avoid(no.node) {
+			return nil, refused, nil
+		}
+		if len(r.avoided) > maxAvoided || round >= r.rounds() || time.Since(talk.Begun) > run.StepTime/2 {
+			r.toSkip = r.toSkip.Union(r.avoided)
 			return nil, refused, nil
 		}
 	}

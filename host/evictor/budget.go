@@ -157,7 +157,7 @@ func (b *budgets) guard(p *Preemption, victims []Victim) func(Victim) bool {
 	respected, violations := sets.New[string](), map[string]int32{}
 	for _, v := range victims {
 		for _, name := range v.takes {
-			if v.violates() {
+			if v.MayViolate() {
 				violations[name]++
 			} else {
 				respected.Insert(name)

@@ -244,7 +244,7 @@ func (e *Evictor) done(r *record, v Victim, result outcome) {
 	e.budgets.settle(r.Preemption, v, result.deleted)
 	e.leaving.end(r.Preemption, v, result.how)
 	metrics.Evictions.WithLabelValues(r.Policy, result.String()).Inc()
-	if v.violates() && result.how != dropped && result.how != failed {
+	if v.MayViolate() && result.how != dropped && result.how != failed {
 		metrics.BudgetViolations.WithLabelValues(r.Policy).Inc()
 	}
 	e.mu.Lock()

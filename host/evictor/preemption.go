@@ -29,7 +29,8 @@ type Victim struct {
 // running says whether it needs requests, and therefore a turn in a line.
 func (v Victim) running() bool { return v.Pod.DeletionTimestamp == nil }
 
-func (v Victim) violates() bool { return v.Violates != "" || v.Unchecked }
+// MayViolate says whether the eviction counts as the violation of a disruption budget.
+func (v Victim) MayViolate() bool { return v.Violates != "" || v.Unchecked }
 
 // Preemption is what a policy asked for.
 type Preemption struct {

@@ -3,8 +3,17 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync/atomic"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	extenderv1 "k8s.io/kube-scheduler/extender/v1"
 
 	"github.com/berth-scheduler/berth/test/lab"
 )
@@ -34,4 +43,49 @@ func TestExtender(t *testing.T) {
 	}
 	g.delete("licensed-0")
 	g.bound("late")
+}
+
+// An HTTP extender rejects the node with the cheapest victim, and its first check of victims fails.
+// No event follows that failure.
+func TestBesideExtender(t *testing.T) {
+	const rejected = "beside-000"
+	var checks atomic.Int32
+	verbs := http.NewServeMux()
+	verbs.HandleFunc("/filter", func(out http.ResponseWriter, r *http.Request) {
+		var args extenderv1.ExtenderArgs
+		_ = json.NewDecoder(r.Body).Decode(&args)
+		args.Nodes.Items = slices.DeleteFunc(args.Nodes.Items, func(n corev1.Node) bool { return n.Name == rejected })
+		_ = json.NewEncoder(out).Encode(extenderv1.ExtenderFilterResult{Nodes: args.Nodes})
+	})
+	verbs.HandleFunc("/preempt", func(out http.ResponseWriter, r *http.Request) {
+		var args extenderv1.ExtenderPreemptionArgs
+		if err := json.NewDecoder(r.Body).Decode(&args); err != nil || checks.Add(1) == 1 {
+			out.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		allowed := map[string]*extenderv1.MetaVictims{}
+		for node, victims := range args.NodeNameToVictims {
+			if node != rejected {
+				allowed[node] = &extenderv1.MetaVictims{Pods: []*extenderv1.MetaPod{{UID: string(victims.Pods[0].UID)}}}
+			}
+		}
+		_ = json.NewEncoder(out).Encode(extenderv1.ExtenderPreemptionResult{NodeNameToMetaVictims: allowed})
+	})
+	server := httptest.NewServer(verbs)
+	t.Cleanup(server.Close)
+	g := openGallery(t, gallerySetup{
+		Nodes:  lab.Nodes("beside", 2, cores("1")),
+		Config: fmt.Sprintf("extenders: [{urlPrefix: %q, filterVerb: filter, preemptVerb: preempt}]\n", server.URL),
+	})
+	g.classes("beside-low", 10, "beside-high", 1000)
+	g.load("strict-budgets", nil)
+	g.create(g.pod("cheap", "1", func(p *corev1.Pod) { p.Spec.NodeName = rejected }), g.pod("victim", "1", class("beside-low")))
+	g.bound("victim")
+	g.create(g.pod("urgent", "1", class("beside-high")))
+	g.says("urgent", "strict-budgets: evict: ask an extender about the victims")
+	g.bound("urgent")
+	g.gone("victim")
+	if p, err := cluster.Client.CoreV1().Pods(g.name).Get(g.ctx, "cheap", metav1.GetOptions{}); err != nil || p.DeletionTimestamp != nil {
+		t.Errorf("want no victim on the node that the extender rejects, got pod cheap evicted: %v", err)
+	}
 }
