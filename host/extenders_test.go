@@ -69,6 +69,9 @@ func TestSearchGoesOnBehindExtender(t *testing.T) {
 				}
 				cs.End()
 			}
+			if known, ok := x.host.searches.Load(pod.UID); ok && len(known.(unfinished).skipped) > 0 {
+				t.Errorf("want the next search on all nodes, got %+v", known)
+			}
 			if got, want := sets.New(extender.asked...).Len(), min(c.rejects+1, nodes); got != want {
 				t.Errorf("want the extender asked about %d nodes, got %v", want, extender.asked)
 			}
