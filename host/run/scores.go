@@ -176,10 +176,10 @@ func (ps *policyScores) scoreChunk(t *Talk, set *scoreSet, pos int) (said guest.
 // keep takes a score that the guest gave, and keeps it over cycles unless it will be a fault.
 func (ps *policyScores) keep(set *scoreSet, pos int, view uint64, r *guest.Result, j int) {
 	score := r.Scores[j]
-	ps.raw.Put(pos, score)
 	if row := ps.row; row != nil && len(r.Intents) == 0 && normalizable(ps.cp.Desc.Normalize, score) {
 		row.PutScore(set.slots[pos], view, score)
 	}
+	ps.raw.Put(pos, score) // last: a goroutine that finds it goes on to join, which reads the row
 }
 
 // PreScore takes the nodes that passed, and asks the policies that implement pre_score. It is
