@@ -157,11 +157,11 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 		if _, inCycle := pace.LaneOf(ctx); !inCycle { // this lane can be long, so nothing else uses it
 			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
-		// No later event would wake the preemptor if the victim is gone already, or isn't bound and gives its node back while its deletion waits.
+		// No later event would wake the preemptor if the victim isn't bound and gives its node back while its deletion waits, or if it is gone by
+		// the end. An earlier event may have found the preemptor gated, because kube-scheduler takes a new pod of the same name for the victim.
 		// The informer can be ahead of the scheduler's cache, where a woken preemptor would find the same victim again and again.
 		known := index.Current(q.pods, victim)
-		eventless := known == nil && !q.cached(victim) || known != nil && known.Spec.NodeName == ""
 		wake, err := preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
-		return wake || eventless, err
+		return wake || known != nil && known.Spec.NodeName == "" || !q.exists(victim) && !q.cached(victim), err
 	}
 }

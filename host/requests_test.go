@@ -415,13 +415,14 @@ func TestEvictionsOfDefaultPreemption(t *testing.T) {
 
 func TestVictimWithoutEventWakesPreemptor(t *testing.T) {
 	for name, c := range map[string]struct {
-		node               string
-		gone, cached, want bool
+		node                         string
+		gone, replaced, cached, want bool
 	}{
 		"bound":               {node: "n", cached: true},
 		"not bound":           {cached: true, want: true},
 		"gone":                {node: "n", gone: true, want: true},
 		"its event is coming": {node: "n", gone: true, cached: true},
+		"replaced meanwhile":  {node: "n", replaced: true, want: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "ab")
@@ -430,6 +431,10 @@ func TestVictimWithoutEventWakesPreemptor(t *testing.T) {
 				l.must(l.store.Delete(l.pods[0]))
 			}
 			e := &preemption.Executor{PreemptPod: func(context.Context, preemption.Candidate, preemption.ExecutorPreemptor, *v1.Pod, string) (bool, error) {
+				if heir := l.pods[0].DeepCopy(); c.replaced {
+					heir.UID = "another"
+					l.must(l.store.Update(heir))
+				}
 				return false, nil
 			}}
 			j := l.jam()
