@@ -152,10 +152,10 @@ func trialOf(placed *world.PodFinder, v abi.Value) (trial, error) {
 // isn't filtered either.
 func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status {
 	name := t.node.Node().Name
-	if s := q.cs.Statuses.Get(name); s.Code() == fwk.UnschedulableAndUnresolvable {
+	switch s := q.cs.Statuses.Get(name); {
+	case s.Code() == fwk.UnschedulableAndUnresolvable:
 		return s.Clone()
-	}
-	if q.avoids(name) {
+	case q.avoids(name) || filteredByExtender(q.handle, s):
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender)
 	}
 	return q.trust(q.host.try(q.cs, func() *fwk.Status {

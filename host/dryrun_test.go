@@ -116,7 +116,7 @@ func fullNodes(nodes, podsEach int) (*hosttest.Handle, fwk.NodeToStatusReader) {
 	for i := range nodes {
 		name := fmt.Sprint("n", i)
 		list = append(list, &v1.Node{Name: name})
-		statuses.Set(name, fwk.NewStatus(fwk.Unschedulable, "full"))
+		statuses.Set(name, fwk.NewStatus(fwk.Unschedulable, "full").WithPlugin("NodeResourcesFit"))
 		for j := range podsEach {
 			p := hosttest.Pod(fmt.Sprint(name, "-", j))
 			p.Spec.NodeName = name

@@ -28,6 +28,12 @@ func snapshotNodes(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
 	return nodes
 }
 
+// filteredByExtender says whether a node has passed all plugins, and then failed an extender. Dry runs would take it for a node
+// with room, so that the pod would keep this room for ever and evict nowhere else. kube-scheduler's preemption leaves it out, too.
+func filteredByExtender(handle fwk.Handle, s *fwk.Status) bool {
+	return s.IsRejected() && s.Plugin() == "" && len(handle.Extenders()) > 0
+}
+
 // maxAvoided is how many nodes extenders can refuse in a search: the policy is asked once more for each. The pod's next
 // attempt goes on without them. Otherwise cheap victims on such nodes, which anybody can create, would stop its preemption.
 const maxAvoided = 32

@@ -56,14 +56,18 @@ func (q *postFilter) resume() roomEnd {
 	q.candidates = append(q.candidates[from:], q.candidates[:from]...)
 	q.skipped = last.skipped
 	end := q.make(q)
-	switch {
-	case q.hurried && end.plan == nil:
-		q.host.searches.Store(q.pod.UID, unfinished{from + q.next, last.times + 1, q.skipped.Union(q.toSkip)})
+	next := last
+	if len(q.toSkip) > 0 && end.plan == nil {
+		next.skipped = q.skipped.Union(q.toSkip)
+	} else if !end.later { // the extenders may accept these nodes by the next attempt
+		next.skipped = nil
+	}
+	if q.hurried && end.plan == nil {
+		next.from, next.times = from+q.next, last.times+1
 		q.host.desk.WakeSpaced(pace.Backoff(run.StepTime, evictor.LongestWait, last.times), q.pod)
-	case len(q.toSkip) > 0 && end.plan == nil:
-		q.host.searches.Store(q.pod.UID, unfinished{last.from, last.times, q.skipped.Union(q.toSkip)})
-	case len(q.skipped) > 0 && !end.later: // all nodes have had their turn, or one was found
-		q.host.searches.Store(q.pod.UID, unfinished{last.from, last.times, nil})
+	}
+	if known != nil || next.times > 0 || len(next.skipped) > 0 {
+		q.host.searches.Store(q.pod.UID, next)
 	}
 	return end
 }

@@ -149,3 +149,14 @@ func testExtenderVictims(t *testing.T, e Engine) {
 		})
 	}
 }
+
+// testExtenderRoom has a node with room that an extender's filter rejects. The tiny pod makes a policy look at that node.
+func testExtenderRoom(t *testing.T, e Engine) {
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Extenders: []config.Extender{filteringExtender(t, "rejected")}, Objects: append(objects(node("rejected", "a", 1), node("full", "a", 1)),
+		pod("tiny").Node("rejected").Obj(), pod("victim").Node("full").Priority(1).Req(cpus(1)).Obj())})
+	w.Load(strictPolicy(t))
+	p := vip("urgent")
+	w.Create(p)
+	w.Bound(p)
+	w.wantEvicted("victim")
+}

@@ -99,6 +99,7 @@ var cases = []testCase{
 	{"Eviction", testEviction},
 	{"Scores after an extender", testExtenderScores},
 	{"Victims that an extender checks", testExtenderVictims},
+	{"Room that an extender rejects", testExtenderRoom},
 	{"PostFilter faults", testPostFilterFaults},
 	{"Crowds that hide usage", testHiddenUsage},
 	{"Large pods that may tolerate preemption", testLargeTolerating},
