@@ -30,6 +30,7 @@ func snapshotNodes(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
 
 // filteredByExtender says whether a node has passed all plugins, and then failed an extender. Dry runs would take it for a node
 // with room, so that the pod would keep this room for ever and evict nowhere else. kube-scheduler's preemption leaves it out, too.
+// Only an extender's rejection names no plugin.
 func filteredByExtender(handle fwk.Handle, s *fwk.Status) bool {
 	return s.IsRejected() && s.Plugin() == "" && len(handle.Extenders()) > 0
 }
@@ -44,7 +45,7 @@ const maxAvoided = 32
 // The protocol has only victims on the node that the pod is to get. If an extender answers with others, it has refused:
 // nobody has checked them against the policy's rules.
 func askExtenders(p *evictor.Preemption) refusal {
-	if len(p.Nodes) == 0 || len(p.Victims) == 0 || len(p.Handle.Extenders()) == 0 {
+	if len(p.Nodes) == 0 || len(p.Victims) == 0 {
 		return refusal{}
 	}
 	pod, node, chosen := p.Pods[0], p.Nodes[0], &extenderv1.Victims{}

@@ -43,13 +43,14 @@ type withExtender struct {
 func (h withExtender) Extenders() []fwk.Extender { return []fwk.Extender{h.extender} }
 
 // A pod's attempts go through all nodes that an extender rejects, and then begin anew.
-func TestSearchGoesOnBehindExtender(t *testing.T) {
+func TestNextAttemptSkipsRejectedNodes(t *testing.T) {
 	schedulermetrics.Register()
-	const nodes = 2*maxAvoided + 10
+	const nodes = 2 * (maxAvoided + 1) // the third attempt has only skipped nodes
 	for name, c := range map[string]struct{ rejects, attempts int }{
-		"it accepts the last node":     {nodes - 1, 3},
+		"it accepts the last node":     {nodes - 1, 2},
 		"it accepts all nodes, later":  {nodes, 4},
 		"it rejects as many as it can": {maxAvoided, 1},
+		"it rejects one more":          {maxAvoided + 1, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newCluster(t, settings{

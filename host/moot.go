@@ -157,11 +157,12 @@ func (q *requests) preemptInTurn(e *preemption.Executor) {
 		if _, inCycle := pace.LaneOf(ctx); !inCycle { // this lane can be long, so nothing else uses it
 			ctx = pace.InLane(ctx, by.GetNamespace()+" preempts")
 		}
-		// No later event would wake the preemptor if the victim isn't bound and gives its node back while its deletion waits, or if it is gone by
-		// the end. An earlier event may have found the preemptor gated, because kube-scheduler takes a new pod of the same name for the victim.
+		// No later event would wake the preemptor in two cases. An unbound victim gives its node back while its deletion waits. Or the victim
+		// is gone when preempt returns: its event may have found the preemptor gated, because kube-scheduler mistakes a new pod of the same name for it.
 		// The informer can be ahead of the scheduler's cache, where a woken preemptor would find the same victim again and again.
 		known := index.Current(q.pods, victim)
+		unbound := known != nil && known.Spec.NodeName == ""
 		wake, err := preempt(q.whileExists(ctx, gone, victim), c, by, victim, plugin)
-		return wake || known != nil && known.Spec.NodeName == "" || !q.exists(victim) && !q.cached(victim), err
+		return wake || unbound || !q.exists(victim) && !q.cached(victim), err
 	}
 }

@@ -31,9 +31,9 @@ type room struct {
 
 	spared  sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
 	avoided sets.Set[string] // nodes that fail in dry runs; see avoid
-	skipped sets.Set[string] // and those that earlier attempts have avoided; see unfinished
-	toSkip  sets.Set[string] // avoided nodes of searches that couldn't go on
-	tried   bool             // the policy has asked for one
+	skipped sets.Set[string] // nodes that earlier attempts have avoided: they fail in dry runs, too; see unfinished
+	toSkip  sets.Set[string] // avoided nodes of searches that reached a limit: the next attempt skips them
+	tried   bool             // the policy has asked for a dry run
 	hurried bool             // it hasn't got all candidates; see searchTime
 
 	sparesEnding bool // the spared pods stay even if they are terminating

@@ -81,7 +81,7 @@ func testExtenderScores(t *testing.T, e Engine) {
 
 // testExtenderVictims has full nodes. The policy likes the victims of the first nodes best, and lets nobody else evict.
 func testExtenderVictims(t *testing.T, e Engine) {
-	const nodes, refused = 34, "an extender rejects the node or its victims"
+	const nodes, refused = 33, "an extender rejects the node or its victims"
 	rejects := func(first int) func(victimsByNode) victimsByNode {
 		return func(v victimsByNode) victimsByNode {
 			for i := range first {
@@ -107,7 +107,6 @@ func testExtenderVictims(t *testing.T, e Engine) {
 	}{
 		"agrees":             {answer: rejects(0), evicted: "on-n0"},
 		"rejects 32 nodes":   {answer: rejects(32), evicted: "on-n32"},
-		"rejects 33 nodes":   {answer: rejects(33), says: refused},
 		"fails":              {answer: fails, says: "ask an extender"},
 		"fails, and ignored": {answer: fails, ignorable: true, evicted: "on-n0"},
 		"manages other pods": {answer: fails, manages: []config.ExtenderManagedResource{{Name: "example.com/gpu"}}, evicted: "on-n0"},

@@ -47,7 +47,7 @@ func TestExtender(t *testing.T) {
 
 // An HTTP extender rejects the node with the cheapest victim, and its first check of victims fails.
 // No event follows that failure.
-func TestBesideExtender(t *testing.T) {
+func TestExtenderFailsOnce(t *testing.T) {
 	const rejected = "beside-000"
 	var checks atomic.Int32
 	verbs := http.NewServeMux()
