@@ -109,7 +109,7 @@ func TestDryRunsBounded(t *testing.T) {
 }
 
 // fullNodes are nodes that have rejected a pod, with some pods on each.
-func fullNodes(nodes, podsEach int) (*hosttest.Handle, fwk.NodeToStatusReader) {
+func fullNodes(nodes, podsEach int) (*hosttest.Handle, *framework.NodeToStatus) {
 	var pods []*v1.Pod
 	var list []*v1.Node
 	statuses := framework.NewDefaultNodeToStatus()

@@ -4,6 +4,7 @@ package host
 
 import (
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -12,6 +13,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 
 	"github.com/berth-scheduler/berth/host/evictor"
+	"github.com/berth-scheduler/berth/host/guest"
 )
 
 // snapshotNodes are the snapshot's nodes for those that have passed the extenders. One without nodeCacheCapable returns copies without pods.
@@ -35,8 +37,65 @@ func filteredByExtender(handle fwk.Handle, s *fwk.Status) bool {
 	return s.IsRejected() && s.Plugin() == "" && len(handle.Extenders()) > 0
 }
 
-// maxAvoided is how many nodes extenders can refuse in a search: the policy is asked once more for each. The pod's next
-// attempt goes on without them. Otherwise cheap victims on such nodes, which anybody can create, would stop its preemption.
+// extended is what a pod's attempts remember because of extenders. It belongs to the scheduling goroutine.
+type extended struct {
+	skipped map[string]sets.Set[string] // nodes, by policy; see searchOn
+	node    string                      // to which a policy has nominated the pod last
+	since   time.Time                   // when an extender's filter first rejected that node
+}
+
+// extendedOf is nil if there are no extenders.
+func (b *Berth) extendedOf(pod *v1.Pod) *extended {
+	if len(b.handle.Extenders()) == 0 {
+		return nil
+	}
+	x, _ := b.host.extended.LoadOrStore(pod.UID, &extended{skipped: map[string]sets.Set[string]{}})
+	return x.(*extended)
+}
+
+func (x *extended) nominated(node string) {
+	if x != nil {
+		x.node, x.since = node, time.Time{}
+	}
+}
+
+// waitsForExtender gives an extender time to notice that the victims are gone. Without it, the pod would empty one node after
+// the other. The time is limited, because the pod keeps the room meanwhile.
+func (q *postFilter) waitsForExtender() bool {
+	x := q.extended
+	if x == nil || x.node == "" || !filteredByExtender(q.handle, q.cs.Statuses.Get(x.node)) {
+		return false
+	}
+	if x.since.IsZero() {
+		x.since = time.Now()
+	}
+	left := againAfter - time.Since(x.since)
+	if left > 0 {
+		q.host.desk.WakeSpaced(left, q.pod)
+	}
+	return left > 0
+}
+
+// searchOn is search without the nodes that extenders have refused in the policy's unfinished searches.
+// Otherwise victims on such nodes, which anybody can create, would stop the pod's preemption.
+func (r *room) searchOn(t roomTalk, i int, refusing [][]string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
+	if r.extended == nil {
+		return r.search(t, i, refusing)
+	}
+	name := r.cs.Policies[i].Name
+	r.skipped = r.extended.skipped[name]
+	plan, verdict, f := r.search(t, i, refusing)
+	if len(r.skipped) > 0 && plan == nil && f == nil && len(r.avoided) == 0 && !r.temporary && !r.hurried {
+		r.skipped = nil // no other node is left. The extenders may accept these by now, and a refusal of them may be final
+		plan, verdict, f = r.search(t, i, refusing)
+	}
+	if delete(r.extended.skipped, name); plan == nil && (r.cut || r.temporary) {
+		r.extended.skipped[name] = r.skipped.Union(r.avoided)
+	}
+	return plan, verdict, f
+}
+
+// maxAvoided is how many nodes extenders can refuse in a search: the policy is asked once more for each.
 const maxAvoided = 32
 
 // askExtenders shows a plan to the extenders that have a preemptVerb, as kube-scheduler's preemption does. Dry runs

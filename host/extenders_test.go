@@ -3,7 +3,11 @@
 package host
 
 import (
+	"errors"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -19,13 +23,18 @@ import (
 type choosy struct {
 	fwk.Extender
 	rejects int
+	failsAt int // the number of a request, from 1
 	asked   []string
 }
 
 func (*choosy) SupportsPreemption() bool  { return true }
 func (*choosy) IsInterested(*v1.Pod) bool { return true }
+func (*choosy) IsIgnorable() bool         { return false }
 
 func (x *choosy) ProcessPreemption(_ *v1.Pod, victims map[string]*extenderv1.Victims, _ fwk.NodeInfoLister) (map[string]*extenderv1.Victims, error) {
+	if x.failsAt--; x.failsAt == 0 {
+		return nil, errors.New("unavailable")
+	}
 	for node := range victims {
 		x.asked = append(x.asked, node)
 	}
@@ -42,40 +51,85 @@ type withExtender struct {
 
 func (h withExtender) Extenders() []fwk.Extender { return []fwk.Extender{h.extender} }
 
-// A pod's attempts go through all nodes that an extender rejects, and then begin anew.
+// fullCluster has full nodes, and a pod for which a policy makes room. Its victims stay.
+type fullCluster struct {
+	*cluster
+	pod      *v1.Pod
+	statuses *framework.NodeToStatus
+}
+
+func newFullCluster(t *testing.T, nodes int, extender fwk.Extender) fullCluster {
+	x := newCluster(t, settings{
+		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+		fields: "permissions: [{action: evict}]\n",
+	})
+	handle, statuses := fullNodes(nodes, 1)
+	pod := hosttest.Pod("x")
+	x.host.options.Evict, x.plugin.handle, pod.Spec.Priority = func([]*v1.Pod) {}, withExtender{onePod{handle}, extender}, new(int32(100))
+	return fullCluster{x, pod, statuses}
+}
+
+func (x fullCluster) attempt(t *testing.T) (*fwk.PostFilterResult, *fwk.Status) {
+	list, _ := x.plugin.handle.SnapshotSharedLister().NodeInfos().List()
+	state := framework.NewCycleState()
+	defer x.host.cycles.Begin(state, "berth", x.pod, list).End()
+	return x.plugin.PostFilter(t.Context(), state, x.pod, x.statuses)
+}
+
+// A pod's attempts go through all nodes that an extender rejects, and then begin anew. No attempt ends with
+// the policy's own answer that it found no victims, which may be less final than its refused nomination.
 func TestNextAttemptSkipsRejectedNodes(t *testing.T) {
 	schedulermetrics.Register()
 	const nodes = 2 * (maxAvoided + 1) // the third attempt has only skipped nodes
-	for name, c := range map[string]struct{ rejects, attempts int }{
-		"it accepts the last node":     {nodes - 1, 2},
-		"it accepts all nodes, later":  {nodes, 4},
-		"it rejects as many as it can": {maxAvoided, 1},
-		"it rejects one more":          {maxAvoided + 1, 2},
+	for name, c := range map[string]struct{ rejects, failsAt, attempts int }{
+		"it rejects as many as it can": {maxAvoided, 0, 1},
+		"it rejects one more":          {maxAvoided + 1, 0, 2},
+		"it accepts the last node":     {nodes - 1, 0, 2},
+		"it fails once before that":    {nodes - 1, nodes - 5, 3},
+		"it accepts all nodes, later":  {nodes, 0, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := newCluster(t, settings{
-				wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
-				fields: "permissions: [{action: evict}]\n",
-			})
-			handle, statuses := fullNodes(nodes, 1)
-			list, _ := handle.Snapshot.List()
-			extender, pod := &choosy{rejects: c.rejects}, hosttest.Pod("x")
-			x.host.options.Evict, x.plugin.handle, pod.Spec.Priority = func([]*v1.Pod) {}, withExtender{onePod{handle}, extender}, new(int32(100))
+			extender := &choosy{rejects: c.rejects, failsAt: c.failsAt}
+			x := newFullCluster(t, nodes, extender)
 			for attempt := 1; attempt <= c.attempts; attempt++ {
-				state := framework.NewCycleState()
-				cs := x.host.cycles.Begin(state, "berth", pod, list)
-				_, s := x.plugin.PostFilter(t.Context(), state, pod, statuses)
-				if last := attempt == c.attempts; s.IsSuccess() != last || !last && cs.Unsettled() == "" {
-					t.Fatalf("attempt %d: want a node in attempt %d, and the pod tried again until then, got %v", attempt, c.attempts, s)
+				_, s := x.attempt(t)
+				if last := attempt == c.attempts; s.IsSuccess() != last || !last && !strings.Contains(s.Message(), "an extender") {
+					t.Fatalf("attempt %d: want a node in attempt %d, and the extender named until then, got %v", attempt, c.attempts, s)
 				}
-				cs.End()
-			}
-			if known, ok := x.host.searches.Load(pod.UID); ok && len(known.(unfinished).skipped) > 0 {
-				t.Errorf("want the next search on all nodes, got %+v", known)
 			}
 			if got, want := sets.New(extender.asked...).Len(), min(c.rejects+1, nodes); got != want {
 				t.Errorf("want the extender asked about %d nodes, got %v", want, extender.asked)
 			}
+			if left := x.plugin.extendedOf(x.pod).skipped; len(left) > 0 {
+				t.Errorf("want the next search on all nodes, got %v skipped", left)
+			}
 		})
 	}
+}
+
+func TestPreemptorWaitsForExtender(t *testing.T) {
+	schedulermetrics.Register()
+	synctest.Test(t, func(t *testing.T) {
+		x, nodes := newFullCluster(t, 3, &choosy{}), sets.New[string]()
+		for range 3 {
+			result, s := x.attempt(t)
+			if !s.IsSuccess() || nodes.Has(result.NominatedNodeName) {
+				t.Fatalf("want a node that isn't in %v, got %v", nodes, s)
+			}
+			nodes.Insert(result.NominatedNodeName)
+			x.statuses.Set(result.NominatedNodeName, fwk.NewStatus(fwk.Unschedulable, "the extender hasn't noticed it yet"))
+			for _, wait := range []time.Duration{againAfter - time.Second, time.Second} {
+				result, s = x.attempt(t)
+				_, again := x.host.desk.Waker.Agenda.Pods[x.pod.UID]
+				if result != nil || s.Code() != fwk.UnschedulableAndUnresolvable || !again {
+					t.Fatalf("want the nomination kept, no next plugin, and the pod tried again, got %v, %v, %t", result, s, again)
+				}
+				time.Sleep(wait)
+			}
+		}
+		x.host.podGone(x.pod)
+		if _, kept := x.host.extended.Load(x.pod.UID); kept {
+			t.Error("want a deleted pod forgotten")
+		}
+	})
 }

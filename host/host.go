@@ -103,6 +103,7 @@ type Host struct {
 	evictor    *evictor.Evictor
 	making     pace.Cohorts // that all policies took to make room; for the scheduling goroutine
 	searches   sync.Map     // unfinished, by the UID of the pod
+	extended   sync.Map     // *extended, by the UID of the pod
 	keys       sortKeys
 	places     places
 	takeover   takeover
@@ -271,6 +272,7 @@ func (h *Host) forgetDeleted(ctx context.Context) {
 // forgetPod drops all that is kept by a pod's UID and doesn't end by itself.
 func (h *Host) forgetPod(uid types.UID) {
 	h.searches.Delete(uid)
+	h.extended.Delete(uid)
 	h.desk.Rejections.Forget(uid)
 	h.evictor.Forget(uid)
 	h.keys.forget(uid)

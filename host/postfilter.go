@@ -10,7 +10,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -40,12 +39,8 @@ type postFilter struct {
 // so far. A search that went on to its limits would lose that node, because of pods that anybody may have put on others.
 const searchTime = run.LargeTime / 2
 
-// unfinished is what a pod's next search takes over from those that ended early.
-type unfinished struct {
-	from    int              // the candidate with which it begins
-	times   int              // how many were hurried, and found no node
-	skipped sets.Set[string] // nodes that extenders have rejected
-}
+// unfinished is where a pod's next search begins, and how many have ended so without a node.
+type unfinished struct{ from, times int }
 
 // resume is room.make from where the pod's last search ended. If this one isn't finished either, the pod is tried again.
 func (q *postFilter) resume() roomEnd {
@@ -54,20 +49,10 @@ func (q *postFilter) resume() roomEnd {
 	last, _ := known.(unfinished)
 	from := last.from % max(len(q.candidates), 1)
 	q.candidates = append(q.candidates[from:], q.candidates[:from]...)
-	q.skipped = last.skipped
 	end := q.make(q)
-	next := last
-	if len(q.toSkip) > 0 && end.plan == nil {
-		next.skipped = q.skipped.Union(q.toSkip)
-	} else if !end.later { // the extenders may accept these nodes by the next attempt
-		next.skipped = nil
-	}
 	if q.hurried && end.plan == nil {
-		next.from, next.times = from+q.next, last.times+1
+		q.host.searches.Store(q.pod.UID, unfinished{from + q.next, last.times + 1})
 		q.host.desk.WakeSpaced(pace.Backoff(run.StepTime, evictor.LongestWait, last.times), q.pod)
-	}
-	if known != nil || next.times > 0 || len(next.skipped) > 0 {
-		q.host.searches.Store(q.pod.UID, next)
 	}
 	return end
 }
@@ -102,6 +87,9 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	if q.hasRoom() {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "the nominated node has room, so no further pods are evicted")
 	}
+	if q.extended = b.extendedOf(pod); q.waitsForExtender() {
+		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "waiting for an extender to accept the nominated node")
+	}
 	err := context.Cause(q.ctx) // see trust
 	if err != nil {
 		return nil, fwk.AsStatus(err)
@@ -120,6 +108,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	case end.plan == nil || len(end.plan.Nodes) == 0:
 		return nil, end.status
 	default:
+		q.extended.nominated(end.plan.Nodes[0])
 		end.status.AppendReason(fmt.Sprintf("%s: nominated to node %s", end.plan.Policy, end.plan.Nodes[0]))
 		return framework.NewPostFilterResultWithNominatedNode(end.plan.Nodes[0]), end.status
 	}

@@ -31,13 +31,15 @@ type room struct {
 
 	spared  sets.Set[string] // namespaces and UIDs of pods that stay where they are in dry runs; see decide
 	avoided sets.Set[string] // nodes that fail in dry runs; see avoid
-	skipped sets.Set[string] // nodes that earlier attempts have avoided: they fail in dry runs, too; see unfinished
-	toSkip  sets.Set[string] // avoided nodes of searches that reached a limit: the next attempt skips them
 	tried   bool             // the policy has asked for a dry run
 	hurried bool             // it hasn't got all candidates; see searchTime
 
 	sparesEnding bool // the spared pods stay even if they are terminating
 	temporary    bool // victims were refused for a reason that may end without an event
+
+	extended *extended        // nil for a group, and without extenders
+	skipped  sets.Set[string] // nodes that fail in dry runs, because the policy's earlier searches have avoided them
+	cut      bool             // the search has reached a limit, and could have gone on
 }
 
 // newRoom is good until its stop is called.
@@ -90,14 +92,11 @@ func (r *room) make(t roomTalk) roomEnd {
 			continue
 		}
 		r.hurried = false
-		plan, verdict, f := r.search(t, i, refusing)
+		plan, verdict, f := r.searchOn(t, i, refusing)
 		if r.tried && plan == nil && f == nil && verdict.Code != abi.Error {
 			if late, _ := r.cs.OutOfTime(); late != nil { // the policy takes failed dry runs for a lack of room
 				verdict.Reasons = []string{cp.Name + ": the search for victims ended early: " + late.Message()}
 			}
-		}
-		if len(r.skipped) > 0 && plan == nil { // the extenders may accept these nodes by now
-			cp.Unsettle()
 		}
 		if r.temporary && plan == nil {
 			r.host.desk.WakeSpaced(againAfter, r.cs.About())
@@ -175,7 +174,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 		return nil, guest.Verdict{}, part.Blame(r.point, err)
 	}
 	talk.Part, talk.Point, talk.Begun = part, r.point, begun
-	r.spared, r.avoided, r.sparesEnding, r.tried = sets.New(spared...), sets.New[string](), false, false
+	r.spared, r.avoided, r.sparesEnding, r.tried, r.cut = sets.New(spared...), sets.New[string](), false, false, false
 	var refused guest.Verdict
 	for round := 1; ; round++ {
 		verdict, reply, intents, f := talk.Run(r.ctx)
@@ -211,7 +210,7 @@ func (r *room) decide(t roomTalk, i int, begun time.Time, spared []string) (*evi
 			return nil, refused, nil
 		}
 		if len(r.avoided) > maxAvoided || round >= r.rounds() || time.Since(talk.Begun) > run.StepTime/2 {
-			r.toSkip = r.toSkip.Union(r.avoided)
+			r.cut = true
 			return nil, refused, nil
 		}
 	}
