@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	extenderv1 "k8s.io/kube-scheduler/extender/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/berth-scheduler/berth/abi"
 	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/guest"
 )
@@ -32,15 +34,15 @@ func snapshotNodes(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
 
 // filteredByExtender says whether a node has passed all plugins, and then failed an extender. Dry runs would take it for a node
 // with room, so that the pod would keep this room for ever and evict nowhere else. kube-scheduler's preemption leaves it out, too.
-// Only an extender's rejection names no plugin.
+// Only an extender's Unschedulable names no plugin.
 func filteredByExtender(handle fwk.Handle, s *fwk.Status) bool {
-	return s.IsRejected() && s.Plugin() == "" && len(handle.Extenders()) > 0
+	return s.Code() == fwk.Unschedulable && s.Plugin() == "" && len(handle.Extenders()) > 0
 }
 
 // extended is what a pod's attempts remember because of extenders. It belongs to the scheduling goroutine.
 type extended struct {
 	skipped map[string]sets.Set[string] // nodes, by policy; see searchOn
-	node    string                      // to which a policy has nominated the pod last
+	node    string                      // to which a policy has nominated the pod last. The pod's status has it later, but also after a restart
 	since   time.Time                   // when an extender's filter first rejected that node
 }
 
@@ -59,11 +61,14 @@ func (x *extended) nominated(node string) {
 	}
 }
 
-// waitsForExtender gives an extender time to notice that the victims are gone. Without it, the pod would empty one node after
-// the other. The time is limited, because the pod keeps the room meanwhile.
+// waitsForExtender gives an extender time to notice that the victims are gone. Without it, the pod would at once evict on the
+// next node. The time is limited, because the pod keeps the room meanwhile.
 func (q *postFilter) waitsForExtender() bool {
 	x := q.extended
-	if x == nil || x.node == "" || !filteredByExtender(q.handle, q.cs.Statuses.Get(x.node)) {
+	if x == nil {
+		return false
+	}
+	if x.node = cmp.Or(x.node, q.pod.Status.NominatedNodeName); x.node == "" || !filteredByExtender(q.handle, q.cs.Statuses.Get(x.node)) {
 		return false
 	}
 	if x.since.IsZero() {
@@ -87,7 +92,11 @@ func (r *room) searchOn(t roomTalk, i int, refusing [][]string) (*evictor.Preemp
 	plan, verdict, f := r.search(t, i, refusing)
 	if len(r.skipped) > 0 && plan == nil && f == nil && len(r.avoided) == 0 && !r.temporary && !r.hurried {
 		r.skipped = nil // no other node is left. The extenders may accept these by now, and a refusal of them may be final
+		first := verdict
 		plan, verdict, f = r.search(t, i, refusing)
+		if plan == nil && first.Code == abi.UnschedulableAndUnresolvable && verdict.Code != first.Code { // or an ignored failure would undo it
+			verdict, f = first, nil
+		}
 	}
 	if delete(r.extended.skipped, name); plan == nil && (r.cut || r.temporary) {
 		r.extended.skipped[name] = r.skipped.Union(r.avoided)

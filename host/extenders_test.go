@@ -58,10 +58,10 @@ type fullCluster struct {
 	statuses *framework.NodeToStatus
 }
 
-func newFullCluster(t *testing.T, nodes int, extender fwk.Extender) fullCluster {
+func newFullCluster(t *testing.T, nodes, policies int, extender fwk.Extender) fullCluster {
 	x := newCluster(t, settings{
 		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
-		fields: "permissions: [{action: evict}]\n",
+		fields: "permissions: [{action: evict}]\n", policies: policies,
 	})
 	handle, statuses := fullNodes(nodes, 1)
 	pod := hosttest.Pod("x")
@@ -90,7 +90,7 @@ func TestNextAttemptSkipsRejectedNodes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			extender := &choosy{rejects: c.rejects, failsAt: c.failsAt}
-			x := newFullCluster(t, nodes, extender)
+			x := newFullCluster(t, nodes, 1, extender)
 			for attempt := 1; attempt <= c.attempts; attempt++ {
 				_, s := x.attempt(t)
 				if last := attempt == c.attempts; s.IsSuccess() != last || !last && !strings.Contains(s.Message(), "an extender") {
@@ -110,7 +110,7 @@ func TestNextAttemptSkipsRejectedNodes(t *testing.T) {
 func TestPreemptorWaitsForExtender(t *testing.T) {
 	schedulermetrics.Register()
 	synctest.Test(t, func(t *testing.T) {
-		x, nodes := newFullCluster(t, 3, &choosy{}), sets.New[string]()
+		x, nodes := newFullCluster(t, 3, 1, &choosy{}), sets.New[string]()
 		for range 3 {
 			result, s := x.attempt(t)
 			if !s.IsSuccess() || nodes.Has(result.NominatedNodeName) {
@@ -132,4 +132,32 @@ func TestPreemptorWaitsForExtender(t *testing.T) {
 			t.Error("want a deleted pod forgotten")
 		}
 	})
+}
+
+// After a restart, only the pod's status has its node. A node that is gone has a status without a plugin, too.
+func TestEarlierNomineeWaitsForExtender(t *testing.T) {
+	schedulermetrics.Register()
+	for node, waits := range map[string]bool{"n0": true, "deleted": false} {
+		x := newFullCluster(t, 2, 1, &choosy{})
+		x.pod.Status.NominatedNodeName = node
+		x.statuses.Set("n0", fwk.NewStatus(fwk.Unschedulable, "the extender hasn't noticed it yet"))
+		if _, s := x.attempt(t); s.IsSuccess() == waits {
+			t.Errorf("nominated to %s: want the pod to wait: %t, got %v", node, waits, s)
+		}
+	}
+}
+
+// A search that has ended leaves no nodes out, even if the request for an earlier policy has failed.
+func TestFailedRequestOfOtherPolicy(t *testing.T) {
+	schedulermetrics.Register()
+	extender := &choosy{rejects: 3, failsAt: 1}
+	x := newFullCluster(t, 3, 2, extender)
+	if _, s := x.attempt(t); s.IsSuccess() || len(extender.asked) != 3 {
+		t.Fatalf("want the second policy refused on all nodes, got %v after %v", s, extender.asked)
+	}
+	for policy, nodes := range x.plugin.extendedOf(x.pod).skipped {
+		if len(nodes) > 0 {
+			t.Errorf("%s: want no nodes skipped, got %v", policy, nodes)
+		}
+	}
 }

@@ -91,7 +91,7 @@ func (r *room) make(t roomTalk) roomEnd {
 		if !makes(cp) {
 			continue
 		}
-		r.hurried = false
+		r.hurried, r.temporary = false, false
 		plan, verdict, f := r.searchOn(t, i, refusing)
 		if r.tried && plan == nil && f == nil && verdict.Code != abi.Error {
 			if late, _ := r.cs.OutOfTime(); late != nil { // the policy takes failed dry runs for a lack of room
