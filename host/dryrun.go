@@ -60,6 +60,9 @@ func (q *postFilter) dryRuns(list abi.Value, until time.Time) ([]any, error) {
 
 // outcome is the answer to one question.
 func (q *postFilter) outcome(ctx context.Context, d *draft, t trial) map[string]any {
+	if q.extenderRejects(ctx, d, t.node) {
+		return world.StatusTree(fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender))
+	}
 	status := q.dryRun(ctx, d, t)
 	answer := world.StatusTree(status)
 	if !t.fewest || !status.IsSuccess() {
@@ -152,11 +155,8 @@ func trialOf(placed *world.PodFinder, v abi.Value) (trial, error) {
 // isn't filtered either.
 func (q *postFilter) dryRun(ctx context.Context, d *draft, t trial) *fwk.Status {
 	name := t.node.Node().Name
-	switch s := q.cs.Statuses.Get(name); {
-	case s.Code() == fwk.UnschedulableAndUnresolvable:
+	if s := q.cs.Statuses.Get(name); s.Code() == fwk.UnschedulableAndUnresolvable {
 		return s.Clone()
-	case q.avoids(name) || filteredByExtender(q.handle, s):
-		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender)
 	}
 	return q.trust(q.host.try(q.cs, func() *fwk.Status {
 		t.remove = slices.DeleteFunc(slices.Clone(t.remove), func(p world.PlacedPod) bool { return q.spares(p.Pod.GetPod()) })

@@ -126,6 +126,37 @@ func fullNodes(nodes, podsEach int) (*hosttest.Handle, *framework.NodeToStatus) 
 	return &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0), Snapshot: internalcache.NewSnapshot(pods, list)}, statuses
 }
 
+// fullCluster has full nodes, and a pod for which policies make room. Their victims stay.
+type fullCluster struct {
+	*cluster
+	handle   onePod
+	pod      *v1.Pod
+	statuses *framework.NodeToStatus
+}
+
+func newFullCluster(t *testing.T, nodes, podsEach, policies int) fullCluster {
+	x := newCluster(t, settings{
+		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+		fields: "permissions: [{action: evict}]\n", policies: policies,
+	})
+	handle, statuses := fullNodes(nodes, podsEach)
+	pod := hosttest.Pod("x")
+	x.host.options.Evict, x.plugin.handle, pod.Spec.Priority = func([]*v1.Pod) {}, onePod{handle}, new(int32(100))
+	return fullCluster{x, onePod{handle}, pod, statuses}
+}
+
+func (x fullCluster) begin() (fwk.CycleState, *run.CycleState) {
+	list, _ := x.handle.Snapshot.List()
+	state := framework.NewCycleState()
+	return state, x.host.cycles.Begin(state, "berth", x.pod, list)
+}
+
+func (x fullCluster) attempt(t *testing.T) (*fwk.PostFilterResult, *fwk.Status) {
+	state, cs := x.begin()
+	defer cs.End()
+	return x.plugin.PostFilter(t.Context(), state, x.pod, x.statuses)
+}
+
 // tarpit is onePod with pods that are slow to remove.
 type tarpit struct {
 	onePod
@@ -151,22 +182,14 @@ func TestSlowVictims(t *testing.T) {
 		{300, 1, 2, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			x := newCluster(t, settings{
-				wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
-				fields: "permissions: [{action: evict}]\n",
-			})
-			handle, statuses := fullNodes(c.nodes, c.pods)
-			list, _ := handle.Snapshot.List()
-			slow, pod := tarpit{onePod: onePod{handle}}, hosttest.Pod("x")
-			if c.onlyLast {
+			x := newFullCluster(t, c.nodes, c.pods, 1)
+			slow := tarpit{onePod: x.handle}
+			if list, _ := x.handle.Snapshot.List(); c.onlyLast {
 				slow.only = list[len(list)-1].Node().Name
 			}
-			x.host.options.Evict, x.plugin.handle, pod.Spec.Priority = func([]*v1.Pod) {}, slow, new(int32(100))
+			x.plugin.handle = slow
 			for left := c.attempts; left > 0; left-- {
-				state := framework.NewCycleState()
-				cs := x.host.cycles.Begin(state, "berth", pod, list)
-				_, s := x.plugin.PostFilter(t.Context(), state, pod, statuses)
-				cs.End()
+				_, s := x.attempt(t)
 				code, want := fwk.Success, fmt.Sprintf("evicting %d pods", c.pods)
 				if left > 1 {
 					code, want = fwk.UnschedulableAndUnresolvable, "no time to look for victims"
@@ -174,12 +197,12 @@ func TestSlowVictims(t *testing.T) {
 				if s.Code() != code || !strings.Contains(s.Message(), want) {
 					t.Fatalf("%d nodes: want %v and %q, got %v", c.nodes, code, want, s)
 				}
-				if _, again := x.host.desk.Waker.Agenda.Pods[pod.UID]; left > 1 && !again {
+				if _, again := x.host.desk.Waker.Agenda.Pods[x.pod.UID]; left > 1 && !again {
 					t.Errorf("%d nodes: want the pod tried again", c.nodes)
 				}
 			}
-			x.host.podGone(pod)
-			if _, kept := x.host.searches.Load(pod.UID); kept {
+			x.host.podGone(x.pod)
+			if _, kept := x.host.searches.Load(x.pod.UID); kept {
 				t.Error("want a deleted pod forgotten")
 			}
 		})
@@ -189,20 +212,13 @@ func TestSlowVictims(t *testing.T) {
 // If another policy has no time for dry runs, the pod's reason says so.
 func TestSearchOutOfTime(t *testing.T) {
 	schedulermetrics.Register()
-	x := newCluster(t, settings{
-		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
-		fields: "permissions: [{action: evict}]\n", policies: 2,
-	})
+	x := newFullCluster(t, 1, 1, 2)
 	x.versions[1].Points[abi.PostFilter] = false
-	handle, statuses := fullNodes(1, 1)
-	list, _ := handle.Snapshot.List()
-	pod, state := hosttest.Pod("x"), framework.NewCycleState()
-	x.plugin.handle, pod.Spec.Priority = onePod{handle}, new(int32(100))
-	cs := x.host.cycles.Begin(state, "berth", pod, list)
+	state, cs := x.begin()
 	defer cs.End()
 	_ = cs.Part(1).Blame(abi.Filter, &guest.Fault{Cause: guest.Fuel, Long: true, Strict: true, Err: run.ErrSlow})
 	const want = "pools-0: the search for victims ended early: pools-1: "
-	if _, s := x.plugin.PostFilter(t.Context(), state, pod, statuses); !s.IsRejected() || !strings.HasPrefix(s.Message(), want) {
+	if _, s := x.plugin.PostFilter(t.Context(), state, x.pod, x.statuses); !s.IsRejected() || !strings.HasPrefix(s.Message(), want) {
 		t.Errorf("want a rejection with %q, got %v", want, s)
 	}
 }
@@ -221,18 +237,11 @@ func (h watched) RunPreFilterExtensionRemovePod(context.Context, fwk.CycleState,
 // Other policies charge dry runs to the policy that asks for them.
 func TestSearcherIsKnown(t *testing.T) {
 	schedulermetrics.Register()
-	x := newCluster(t, settings{
-		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
-		fields: "permissions: [{action: evict}]\n",
-	})
-	handle, statuses := fullNodes(1, 1)
-	list, _ := handle.Snapshot.List()
-	pod, state, searchers := hosttest.Pod("x"), framework.NewCycleState(), sets.New[*string]()
-	x.plugin.handle = watched{onePod{handle}, func() { searchers.Insert(x.host.world.Searcher.Load()) }}
-	x.host.options.Evict, pod.Spec.Priority = func([]*v1.Pod) {}, new(int32(100))
-	cs := x.host.cycles.Begin(state, "berth", pod, list)
+	x, searchers := newFullCluster(t, 1, 1, 1), sets.New[*string]()
+	x.plugin.handle = watched{x.handle, func() { searchers.Insert(x.host.world.Searcher.Load()) }}
+	state, cs := x.begin()
 	defer cs.End()
-	x.plugin.PostFilter(t.Context(), state, pod, statuses)
+	x.plugin.PostFilter(t.Context(), state, x.pod, x.statuses)
 	if after := x.host.world.Searcher.Load(); !searchers.Equal(sets.New(&cs.Policies[0].Name)) || after != nil {
 		t.Errorf("want the policy's name during its dry runs and none after them, got %v and %v", searchers, after)
 	}

@@ -4,6 +4,7 @@ package host
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -32,49 +33,31 @@ func snapshotNodes(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
 	return nodes
 }
 
-// filteredByExtender says whether a node has passed all plugins, and then failed an extender. Dry runs would take it for a node
-// with room, so that the pod would keep this room for ever and evict nowhere else. kube-scheduler's preemption leaves it out, too.
-// Only an extender's Unschedulable names no plugin.
-func filteredByExtender(handle fwk.Handle, s *fwk.Status) bool {
-	return s.Code() == fwk.Unschedulable && s.Plugin() == "" && len(handle.Extenders()) > 0
+// filteredByExtender says whether an extender's filter has listed a node as failed. Only an extender's Unschedulable names no plugin.
+func (q *postFilter) filteredByExtender(node string) bool {
+	s := q.cs.Statuses.Get(node)
+	return s.Code() == fwk.Unschedulable && s.Plugin() == "" && len(q.handle.Extenders()) > 0
 }
 
-// extended is what a pod's attempts remember because of extenders. It belongs to the scheduling goroutine.
-type extended struct {
-	skipped map[string]sets.Set[string] // nodes, by policy; see searchOn
-	node    string                      // to which a policy has nominated the pod last. The pod's status has it later, but also after a restart
-	since   time.Time                   // when an extender's filter first rejected that node
-}
-
-// extendedOf is nil if there are no extenders.
-func (b *Berth) extendedOf(pod *v1.Pod) *extended {
-	if len(b.handle.Extenders()) == 0 {
-		return nil
-	}
-	x, _ := b.host.extended.LoadOrStore(pod.UID, &extended{skipped: map[string]sets.Set[string]{}})
-	return x.(*extended)
-}
-
-func (x *extended) nominated(node string) {
-	if x != nil {
-		x.node, x.since = node, time.Time{}
-	}
+// extenderRejects says whether a node fails in dry runs, which ask no extender. They would find room on a node that only an extender's
+// filter rejects. The pod would keep this room for ever, and evict nowhere else. kube-scheduler's preemption leaves such a node out, too.
+// An extender can also list a node that it wasn't asked about. This hides the status of a plugin, so evictions may help there.
+func (q *postFilter) extenderRejects(ctx context.Context, d *draft, node fwk.NodeInfo) bool {
+	name := node.Node().Name
+	return q.avoids(name) || q.filteredByExtender(name) && !q.dryRun(ctx, d, trial{node: node}).IsRejected()
 }
 
 // waitsForExtender gives an extender time to notice that the victims are gone. Without it, the pod would at once evict on the
 // next node. The time is limited, because the pod keeps the room meanwhile.
 func (q *postFilter) waitsForExtender() bool {
-	x := q.extended
-	if x == nil {
+	node := cmp.Or(q.past.node, q.pod.Status.NominatedNodeName)
+	if node == "" || !q.filteredByExtender(node) {
 		return false
 	}
-	if x.node = cmp.Or(x.node, q.pod.Status.NominatedNodeName); x.node == "" || !filteredByExtender(q.handle, q.cs.Statuses.Get(x.node)) {
-		return false
+	if q.past.node = node; q.past.rejected.IsZero() {
+		q.past.rejected = time.Now()
 	}
-	if x.since.IsZero() {
-		x.since = time.Now()
-	}
-	left := againAfter - time.Since(x.since)
+	left := againAfter - time.Since(q.past.rejected)
 	if left > 0 {
 		q.host.desk.WakeSpaced(left, q.pod)
 	}
@@ -84,11 +67,11 @@ func (q *postFilter) waitsForExtender() bool {
 // searchOn is search without the nodes that extenders have refused in the policy's unfinished searches.
 // Otherwise victims on such nodes, which anybody can create, would stop the pod's preemption.
 func (r *room) searchOn(t roomTalk, i int, refusing [][]string) (*evictor.Preemption, guest.Verdict, *guest.Fault) {
-	if r.extended == nil {
+	if r.past == nil {
 		return r.search(t, i, refusing)
 	}
 	name := r.cs.Policies[i].Name
-	r.skipped = r.extended.skipped[name]
+	r.skipped = r.past.skipped[name]
 	plan, verdict, f := r.search(t, i, refusing)
 	if len(r.skipped) > 0 && plan == nil && f == nil && len(r.avoided) == 0 && !r.temporary && !r.hurried {
 		r.skipped = nil // no other node is left. The extenders may accept these by now, and a refusal of them may be final
@@ -98,8 +81,8 @@ func (r *room) searchOn(t roomTalk, i int, refusing [][]string) (*evictor.Preemp
 			verdict, f = first, nil
 		}
 	}
-	if delete(r.extended.skipped, name); plan == nil && (r.cut || r.temporary) {
-		r.extended.skipped[name] = r.skipped.Union(r.avoided)
+	if delete(r.past.skipped, name); plan == nil && (r.cut || r.temporary) {
+		r.past.skipped[name] = r.skipped.Union(r.avoided)
 	}
 	return plan, verdict, f
 }

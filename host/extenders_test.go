@@ -11,20 +11,25 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
 	extenderv1 "k8s.io/kube-scheduler/extender/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
 	schedulermetrics "k8s.io/kubernetes/pkg/scheduler/metrics"
 
+	"github.com/berth-scheduler/berth/abi"
+	"github.com/berth-scheduler/berth/host/evictor"
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/run"
 )
 
 // choosy is an extender that rejects the first nodes that it is asked about.
 type choosy struct {
 	fwk.Extender
-	rejects int
-	failsAt int // the number of a request, from 1
-	asked   []string
+	rejects    int
+	failsAt    int // the number of a request, from 1
+	asked      []string
+	violations int64
 }
 
 func (*choosy) SupportsPreemption() bool  { return true }
@@ -35,8 +40,8 @@ func (x *choosy) ProcessPreemption(_ *v1.Pod, victims map[string]*extenderv1.Vic
 	if x.failsAt--; x.failsAt == 0 {
 		return nil, errors.New("unavailable")
 	}
-	for node := range victims {
-		x.asked = append(x.asked, node)
+	for node, on := range victims {
+		x.asked, x.violations = append(x.asked, node), on.NumPDBViolations
 	}
 	if len(x.asked) <= x.rejects {
 		return nil, nil
@@ -51,29 +56,20 @@ type withExtender struct {
 
 func (h withExtender) Extenders() []fwk.Extender { return []fwk.Extender{h.extender} }
 
-// fullCluster has full nodes, and a pod for which a policy makes room. Its victims stay.
-type fullCluster struct {
-	*cluster
-	pod      *v1.Pod
-	statuses *framework.NodeToStatus
+// extendedCluster has one pod on each node.
+func extendedCluster(t *testing.T, nodes, policies int, extender fwk.Extender) fullCluster {
+	x := newFullCluster(t, nodes, 1, policies)
+	x.plugin.handle = withExtender{x.handle, extender}
+	return x
 }
 
-func newFullCluster(t *testing.T, nodes, policies int, extender fwk.Extender) fullCluster {
-	x := newCluster(t, settings{
-		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
-		fields: "permissions: [{action: evict}]\n", policies: policies,
-	})
-	handle, statuses := fullNodes(nodes, 1)
-	pod := hosttest.Pod("x")
-	x.host.options.Evict, x.plugin.handle, pod.Spec.Priority = func([]*v1.Pod) {}, withExtender{onePod{handle}, extender}, new(int32(100))
-	return fullCluster{x, pod, statuses}
-}
-
-func (x fullCluster) attempt(t *testing.T) (*fwk.PostFilterResult, *fwk.Status) {
-	list, _ := x.plugin.handle.SnapshotSharedLister().NodeInfos().List()
-	state := framework.NewCycleState()
-	defer x.host.cycles.Begin(state, "berth", x.pod, list).End()
-	return x.plugin.PostFilter(t.Context(), state, x.pod, x.statuses)
+// empty removes a node's pod, which the extender's filter doesn't notice.
+func (x fullCluster) empty(t *testing.T, node string) {
+	ni, _ := x.handle.Snapshot.Get(node)
+	if err := ni.RemovePod(klog.Background(), ni.GetPods()[0].GetPod()); err != nil {
+		t.Fatal(err)
+	}
+	x.statuses.Set(node, fwk.NewStatus(fwk.Unschedulable, "the extender hasn't noticed it yet"))
 }
 
 // A pod's attempts go through all nodes that an extender rejects, and then begin anew. No attempt ends with
@@ -90,7 +86,7 @@ func TestNextAttemptSkipsRejectedNodes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			extender := &choosy{rejects: c.rejects, failsAt: c.failsAt}
-			x := newFullCluster(t, nodes, 1, extender)
+			x := extendedCluster(t, nodes, 1, extender)
 			for attempt := 1; attempt <= c.attempts; attempt++ {
 				_, s := x.attempt(t)
 				if last := attempt == c.attempts; s.IsSuccess() != last || !last && !strings.Contains(s.Message(), "an extender") {
@@ -100,7 +96,7 @@ func TestNextAttemptSkipsRejectedNodes(t *testing.T) {
 			if got, want := sets.New(extender.asked...).Len(), min(c.rejects+1, nodes); got != want {
 				t.Errorf("want the extender asked about %d nodes, got %v", want, extender.asked)
 			}
-			if left := x.plugin.extendedOf(x.pod).skipped; len(left) > 0 {
+			if left := x.host.searchesOf(x.pod).skipped; len(left) > 0 {
 				t.Errorf("want the next search on all nodes, got %v skipped", left)
 			}
 		})
@@ -110,14 +106,14 @@ func TestNextAttemptSkipsRejectedNodes(t *testing.T) {
 func TestPreemptorWaitsForExtender(t *testing.T) {
 	schedulermetrics.Register()
 	synctest.Test(t, func(t *testing.T) {
-		x, nodes := newFullCluster(t, 3, 1, &choosy{}), sets.New[string]()
+		x, nodes := extendedCluster(t, 3, 1, &choosy{}), sets.New[string]()
 		for range 3 {
 			result, s := x.attempt(t)
 			if !s.IsSuccess() || nodes.Has(result.NominatedNodeName) {
 				t.Fatalf("want a node that isn't in %v, got %v", nodes, s)
 			}
 			nodes.Insert(result.NominatedNodeName)
-			x.statuses.Set(result.NominatedNodeName, fwk.NewStatus(fwk.Unschedulable, "the extender hasn't noticed it yet"))
+			x.empty(t, result.NominatedNodeName)
 			for _, wait := range []time.Duration{againAfter - time.Second, time.Second} {
 				result, s = x.attempt(t)
 				_, again := x.host.desk.Waker.Agenda.Pods[x.pod.UID]
@@ -127,9 +123,11 @@ func TestPreemptorWaitsForExtender(t *testing.T) {
 				time.Sleep(wait)
 			}
 		}
-		x.host.podGone(x.pod)
-		if _, kept := x.host.extended.Load(x.pod.UID); kept {
-			t.Error("want a deleted pod forgotten")
+		bound := x.pod.DeepCopy()
+		bound.Spec.NodeName = "n0"
+		x.host.podChanged(x.pod, bound)
+		if _, kept := x.host.searches.Load(x.pod.UID); kept {
+			t.Error("want a bound pod forgotten")
 		}
 	})
 }
@@ -138,9 +136,9 @@ func TestPreemptorWaitsForExtender(t *testing.T) {
 func TestEarlierNomineeWaitsForExtender(t *testing.T) {
 	schedulermetrics.Register()
 	for node, waits := range map[string]bool{"n0": true, "deleted": false} {
-		x := newFullCluster(t, 2, 1, &choosy{})
+		x := extendedCluster(t, 2, 1, &choosy{})
 		x.pod.Status.NominatedNodeName = node
-		x.statuses.Set("n0", fwk.NewStatus(fwk.Unschedulable, "the extender hasn't noticed it yet"))
+		x.empty(t, "n0")
 		if _, s := x.attempt(t); s.IsSuccess() == waits {
 			t.Errorf("nominated to %s: want the pod to wait: %t, got %v", node, waits, s)
 		}
@@ -151,13 +149,61 @@ func TestEarlierNomineeWaitsForExtender(t *testing.T) {
 func TestFailedRequestOfOtherPolicy(t *testing.T) {
 	schedulermetrics.Register()
 	extender := &choosy{rejects: 3, failsAt: 1}
-	x := newFullCluster(t, 3, 2, extender)
+	x := extendedCluster(t, 3, 2, extender)
 	if _, s := x.attempt(t); s.IsSuccess() || len(extender.asked) != 3 {
 		t.Fatalf("want the second policy refused on all nodes, got %v after %v", s, extender.asked)
 	}
-	for policy, nodes := range x.plugin.extendedOf(x.pod).skipped {
+	for policy, nodes := range x.host.searchesOf(x.pod).skipped {
 		if len(nodes) > 0 {
 			t.Errorf("%s: want no nodes skipped, got %v", policy, nodes)
 		}
+	}
+}
+
+// breaksLater is a talk whose second search fails.
+type breaksLater struct {
+	roomTalk
+	searches int
+}
+
+func (b *breaksLater) conversation(cp *run.CyclePolicy) (run.Conversation, error) {
+	if b.searches++; b.searches > 1 {
+		return run.Conversation{}, errors.New("broken")
+	}
+	return b.roomTalk.conversation(cp)
+}
+
+// A failure in the search of the skipped nodes doesn't undo a final answer. With Ignore, the next plugin would evict.
+func TestFinalAnswerOutlastsSkippedNodes(t *testing.T) {
+	x := newCluster(t, settings{
+		wasm:   func() (*guestModule, error) { return loadGuest("../test/conformance/guests/preemptor", "") },
+		fields: "permissions: [{action: evict}]\nconfig: {how: unresolvable}\nfailurePolicy: Ignore\n",
+	})
+	pod := hosttest.Pod("x")
+	cs := x.host.cycles.Begin(framework.NewCycleState(), "berth", pod, nil)
+	defer cs.End()
+	q := &postFilter{room: x.plugin.newRoom(t.Context(), cs, abi.PostFilter)}
+	q.past = x.host.searchesOf(pod)
+	q.past.skipped[cs.Policies[0].Name] = sets.New("n0")
+	talk := &breaksLater{roomTalk: q}
+	if end := q.make(talk); !end.final || talk.searches != 2 {
+		t.Errorf("want a final answer after two searches, got %v after %d", end.status, talk.searches)
+	}
+}
+
+func TestExtenderSeesViolations(t *testing.T) {
+	extender, pod := &choosy{}, hosttest.Pod("victim")
+	handle, _ := fullNodes(1, 0)
+	askExtenders(&evictor.Preemption{
+		Handle: withExtender{onePod{handle}, extender}, Pods: []*v1.Pod{hosttest.Pod("x")}, Nodes: []string{"n0"},
+		Victims: []evictor.Victim{
+			{Pod: pod, Node: "n0"},
+			{Pod: pod, Node: "n0", Violates: "budget"},
+			{Pod: pod, Node: "n0", Unchecked: true},
+			{Pod: pod, Node: "elsewhere", Violates: "budget"},
+		},
+	})
+	if extender.violations != 2 {
+		t.Errorf("want the node's victims with a violated and an unchecked budget counted, got %d", extender.violations)
 	}
 }

@@ -102,8 +102,7 @@ type Host struct {
 	requests   requests
 	evictor    *evictor.Evictor
 	making     pace.Cohorts // that all policies took to make room; for the scheduling goroutine
-	searches   sync.Map     // unfinished, by the UID of the pod
-	extended   sync.Map     // *extended, by the UID of the pod
+	searches   sync.Map     // *pastSearches, by the UID of the pod
 	keys       sortKeys
 	places     places
 	takeover   takeover
@@ -272,7 +271,6 @@ func (h *Host) forgetDeleted(ctx context.Context) {
 // forgetPod drops all that is kept by a pod's UID and doesn't end by itself.
 func (h *Host) forgetPod(uid types.UID) {
 	h.searches.Delete(uid)
-	h.extended.Delete(uid)
 	h.desk.Rejections.Forget(uid)
 	h.evictor.Forget(uid)
 	h.keys.forget(uid)
@@ -282,7 +280,7 @@ func (h *Host) forgetPod(uid types.UID) {
 	h.desk.Waker.CancelLater(uid)
 }
 
-// podChanged forgets a pod that was replaced during a gap in the watch, and the sort key of one that is bound.
+// podChanged forgets a pod that was replaced during a gap in the watch, and the sort key and searches of one that is bound.
 // A new spec may end its wait.
 func (h *Host) podChanged(before, after any) {
 	old, _ := before.(*v1.Pod)
@@ -293,6 +291,7 @@ func (h *Host) podChanged(before, after any) {
 		h.podGone(old)
 	case old.Spec.NodeName == "" && pod.Spec.NodeName != "":
 		h.keys.forget(pod.UID)
+		h.searches.Delete(pod.UID)
 		h.desk.ForgetRetries(pod.UID)
 		h.desk.Bound(pod)
 	case old.Generation != pod.Generation:

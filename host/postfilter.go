@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework"
@@ -39,20 +40,29 @@ type postFilter struct {
 // so far. A search that went on to its limits would lose that node, because of pods that anybody may have put on others.
 const searchTime = run.LargeTime / 2
 
-// unfinished is where a pod's next search begins, and how many have ended so without a node.
-type unfinished struct{ from, times int }
+// pastSearches is what a pod's searches for victims leave to its next one. It belongs to the scheduling goroutine.
+type pastSearches struct {
+	from     int                         // the candidate with which the next search begins
+	hurried  int                         // how many were hurried, and found no node
+	skipped  map[string]sets.Set[string] // nodes, by policy; see searchOn
+	node     string                      // to which a policy has nominated the pod last. The pod's status has it later, but also after a restart
+	rejected time.Time                   // when an extender's filter first rejected that node
+}
+
+func (h *Host) searchesOf(pod *v1.Pod) *pastSearches {
+	past, _ := h.searches.LoadOrStore(pod.UID, &pastSearches{skipped: map[string]sets.Set[string]{}})
+	return past.(*pastSearches)
+}
 
 // resume is room.make from where the pod's last search ended. If this one isn't finished either, the pod is tried again.
 func (q *postFilter) resume() roomEnd {
 	defer q.draft.end()
-	known, _ := q.host.searches.Load(q.pod.UID)
-	last, _ := known.(unfinished)
-	from := last.from % max(len(q.candidates), 1)
+	from := q.past.from % max(len(q.candidates), 1)
 	q.candidates = append(q.candidates[from:], q.candidates[:from]...)
 	end := q.make(q)
 	if q.hurried && end.plan == nil {
-		q.host.searches.Store(q.pod.UID, unfinished{from + q.next, last.times + 1})
-		q.host.desk.WakeSpaced(pace.Backoff(run.StepTime, evictor.LongestWait, last.times), q.pod)
+		q.host.desk.WakeSpaced(pace.Backoff(run.StepTime, evictor.LongestWait, q.past.hurried), q.pod)
+		q.past.from, q.past.hurried = from+q.next, q.past.hurried+1
 	}
 	return end
 }
@@ -87,7 +97,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	if q.hasRoom() {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "the nominated node has room, so no further pods are evicted")
 	}
-	if q.extended = b.extendedOf(pod); q.waitsForExtender() {
+	if q.past = b.host.searchesOf(pod); q.waitsForExtender() {
 		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "waiting for an extender to accept the nominated node")
 	}
 	err := context.Cause(q.ctx) // see trust
@@ -108,7 +118,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	case end.plan == nil || len(end.plan.Nodes) == 0:
 		return nil, end.status
 	default:
-		q.extended.nominated(end.plan.Nodes[0])
+		q.past.node, q.past.rejected = end.plan.Nodes[0], time.Time{}
 		end.status.AppendReason(fmt.Sprintf("%s: nominated to node %s", end.plan.Policy, end.plan.Nodes[0]))
 		return framework.NewPostFilterResultWithNominatedNode(end.plan.Nodes[0]), end.status
 	}

@@ -37,9 +37,9 @@ type room struct {
 	sparesEnding bool // the spared pods stay even if they are terminating
 	temporary    bool // victims were refused for a reason that may end without an event
 
-	extended *extended        // nil for a group, and without extenders
-	skipped  sets.Set[string] // nodes that fail in dry runs, because the policy's earlier searches have avoided them
-	cut      bool             // the search has reached a limit, and could have gone on
+	past    *pastSearches    // nil for a group
+	skipped sets.Set[string] // nodes that fail in dry runs, because the policy's earlier searches have avoided them
+	cut     bool             // the search has reached a limit, and could have gone on
 }
 
 // newRoom is good until its stop is called.

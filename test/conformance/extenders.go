@@ -159,3 +159,20 @@ func testExtenderRoom(t *testing.T, e Engine) {
 	w.Bound(p)
 	w.wantEvicted("victim")
 }
+
+// testExtenderUnasked has an extender that lists a full node as failed, although it is only asked about the other one.
+func testExtenderUnasked(t *testing.T, e Engine) {
+	url := serveExtender(t, func(args extenderv1.ExtenderArgs) *extenderv1.ExtenderFilterResult {
+		if slices.Contains(*args.NodeNames, "full") {
+			return &extenderv1.ExtenderFilterResult{NodeNames: &[]string{"full"}}
+		}
+		return &extenderv1.ExtenderFilterResult{FailedNodes: map[string]string{"rejected": "no licence", "full": "no free licence"}}
+	})
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Extenders: []config.Extender{{URLPrefix: url, FilterVerb: "filter", NodeCacheCapable: true}},
+		Objects: append(objects(node("rejected", "a", 1), node("full", "a", 1)), pod("victim").Node("full").Priority(1).Req(cpus(1)).Obj())})
+	w.Load(strictPolicy(t))
+	p := vip("urgent")
+	w.Create(p)
+	w.Bound(p)
+	w.wantEvicted("victim")
+}

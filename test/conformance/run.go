@@ -100,6 +100,7 @@ var cases = []testCase{
 	{"Scores after an extender", testExtenderScores},
 	{"Victims that an extender checks", testExtenderVictims},
 	{"Room that an extender rejects", testExtenderRoom},
+	{"An extender lists a full node", testExtenderUnasked},
 	{"PostFilter faults", testPostFilterFaults},
 	{"Crowds that hide usage", testHiddenUsage},
 	{"Large pods that may tolerate preemption", testLargeTolerating},
