@@ -87,7 +87,7 @@ func readNodeStatus(r *Reading) readAnswer {
 	if err := r.pay(1, fuel.Status); err != nil {
 		return r.broken(err)
 	}
-	return readAnswer{tree: StatusTree(r.Scene.Statuses.Get(r.part(0))), given: true}
+	return readAnswer{record: writeStatus(&r.status, r.Scene.Statuses.Get(r.part(0))), given: true}
 }
 
 // What a policy is shown of the reasons of a status, which others gave: it asks for
@@ -100,6 +100,23 @@ const (
 
 // StatusTree is a status, nil included, for a value record.
 func StatusTree(s *fwk.Status) map[string]any {
+	return map[string]any{"code": int(s.Code()), "reasons": shownReasons(s)}
+}
+
+// writeStatus returns the record of StatusTree. A view.Writer would check the reasons again,
+// which doubles the time of a read whose price is fixed. [measured: Worst/read-node_status]
+func writeStatus(w *abi.ValueWriter, s *fwk.Status) []byte {
+	w.Reset()
+	entries, reasons := w.Map(abi.ValueRoot, 2), shownReasons(s)
+	w.Int(w.Key(entries, "code"), int64(s.Code()))
+	cells := w.List(w.Key(entries+abi.EntrySize, "reasons"), len(reasons))
+	for i, reason := range reasons {
+		w.String(cells+i*abi.CellSize, reason)
+	}
+	return w.Bytes()
+}
+
+func shownReasons(s *fwk.Status) []string {
 	reasons := []string{}
 	if s != nil {
 		for _, r := range s.Reasons()[:min(len(s.Reasons()), ShownReasons)] {
@@ -109,5 +126,5 @@ func StatusTree(s *fwk.Status) map[string]any {
 			reasons = append(reasons, r)
 		}
 	}
-	return map[string]any{"code": int(s.Code()), "reasons": reasons}
+	return reasons
 }

@@ -3,6 +3,7 @@
 package world
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -26,6 +27,17 @@ func TestStatusPrice(t *testing.T) {
 		r.Scene.Statuses = framework.NewNodeToStatus(nil, fwk.NewStatus(fwk.Unschedulable, reasons...))
 		if record, code, work := r.Read(abi.ReadNodeStatus, "n1"); record == nil || work != fuel.Status {
 			t.Errorf("%d reasons: want a record for %d units, got code %d for %d", len(reasons), fuel.Status, code, work)
+		}
+	}
+}
+
+func TestStatusRecord(t *testing.T) {
+	var w abi.ValueWriter
+	long := strings.Repeat("ä", ShownReason)
+	for _, s := range []*fwk.Status{fwk.NewStatus(fwk.UnschedulableAndUnresolvable, "", "not UTF-8: \xff", long, long, "fifth"), nil, fwk.NewStatus(fwk.Unschedulable)} {
+		want, err := abi.EncodeValue(StatusTree(s))
+		if got := writeStatus(&w, s); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%.50v: want the record of its tree, %q, got %q, %v", s, want, got, err)
 		}
 	}
 }

@@ -36,8 +36,9 @@ type Reading struct {
 	at       time.Time                // see now
 	what     abi.Read
 	key      []string
-	purse    fuel.Purse   // what the read may take
-	writer   *view.Writer // kept from call to call
+	purse    fuel.Purse      // what the read may take
+	writer   *view.Writer    // kept from call to call
+	status   abi.ValueWriter // kept from read to read
 
 	foreign     bool   // others than the pod's namespace decide what the read costs
 	owner       string // the one of them whose objects are read, if there is one
