@@ -65,7 +65,8 @@ type way struct {
 	lead   lead
 	rouses func(*v1.Pod) bool // some of its policies have to start first
 
-	precedence precedence
+	precedence      precedence
+	showNominations func(framework.QueuedEntityInfo)
 
 	putBacks sync.RWMutex // is read by each, so that none overlaps with the queue's Delete or sees an incomplete stand-in
 
@@ -131,6 +132,7 @@ func (w *way) next(logger klog.Logger) (framework.QueuedEntityInfo, error) {
 				w.group.popped()
 			}
 		}
+		w.showNominations(entity)
 		pods := make([]*v1.Pod, 0, entity.Size())
 		entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
 			pods = append(pods, p.Pod)

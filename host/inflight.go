@@ -31,7 +31,7 @@ const keptEvents = 32
 func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 	replays := replaysOf(q)
 	short, sieve := shortcutOf(q, &h.desk)
-	return &boundedQueue{
+	b := &boundedQueue{
 		SchedulingQueue: q, commit: &h.commit, desk: &h.desk, evictor: h.evictor, way: newWay(h, q),
 		events: h.events(), flight: locked.New(flight{placed: sets.New[types.UID](), ended: sets.New[types.UID]()}),
 
@@ -46,6 +46,8 @@ func boundQueue(h *Host, q upstream.SchedulingQueue) *boundedQueue {
 		nominations: locked.New(nominations{held: map[types.UID]*lease{}, ended: map[types.UID]ended{}}),
 		schedules:   func() bool { return h.gate.isOpen() && h.leads() },
 	}
+	b.way.showNominations = b.showNominations
+	return b
 }
 
 // boundedQueue is a scheduler's queue with that limit. Beyond it, a pod that is rejected after its wait is

@@ -90,7 +90,7 @@ func (n *nominations) drop(q *boundedQueue, pod *v1.Pod, next string) {
 	delete(n.held, pod.UID)
 }
 
-// shownIn is a pod as the scheduler's event has it when a status loses its nomination.
+// shownIn is a pod whose status has the nomination. The scheduler's event has it so when a status loses its nomination.
 func (l *lease) shownIn(pod *v1.Pod) *v1.Pod {
 	pod = new(*pod)
 	pod.Status.NominatedNodeName = l.node
@@ -124,6 +124,27 @@ func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
 		pod = n.read(q, pod)
 	}
 	q.handOver(p, pod, pod, func(_, pod *v1.Pod) { q.SchedulingQueue.Add(ctx, pod) })
+}
+
+// showNominations gives pods the nominations whose events still wait in podEvents. The end of a victim can overtake
+// such an event and wake the preemptor. Without its node, it would evict further pods while the other victims terminate.
+func (q *boundedQueue) showNominations(entity framework.QueuedEntityInfo) {
+	if !q.way.cycles.HadPolicies() {
+		return
+	}
+	n := q.nominations.RLock()
+	defer q.nominations.RUnlock()
+	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
+		held := n.held[p.Pod.UID]
+		if held == nil || held.node == p.Pod.Status.NominatedNodeName {
+			return true
+		}
+		if now := q.way.pending(p.Pod); now != nil && now.Status.NominatedNodeName == held.node {
+			p.PodInfo = new(*p.PodInfo) // the nominator shares the old one
+			_, _ = entity.Update(held.shownIn(p.Pod))
+		}
+		return true
+	})
 }
 
 // AddNominatedPod is called after each failed attempt.

@@ -149,6 +149,22 @@ func TestNominationEndsWithPolicy(t *testing.T) {
 	}
 }
 
+func TestAttemptSeesNominationBeforeItsEvent(t *testing.T) {
+	for written, want := range map[string]string{"n": "n", "": "", "other": ""} {
+		inBubble(t, "status "+written, func(t *testing.T) {
+			l := newStreet(t, "a")
+			l.reject(nominate("n"))
+			now := l.pods[0].DeepCopy()
+			now.Status.NominatedNodeName = written
+			l.must(l.store.Update(now))
+			l.Activate(klog.Background(), map[string]*v1.Pod{"": now})
+			if got := l.next().Pod.Status.NominatedNodeName; got != want || l.pods[0].Status.NominatedNodeName != "" {
+				t.Errorf("want %q in a copy of the pod, got %q", want, got)
+			}
+		})
+	}
+}
+
 // A scheduler whose profiles have none of our plugins is wrapped, too.
 func TestNominationWithoutPlugins(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {

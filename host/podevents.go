@@ -24,6 +24,7 @@ import (
 // a 29 KB pod with a sidecar takes 60 ms, so 2,600 patches in 40 seconds kept new pods of others waiting for 106 seconds.
 // Therefore namespaces take turns when the handler falls behind, and the waiting events of a pod become one.
 // A new pod doesn't overtake an event that changes a node's room, or it could be placed where there is none.
+// Nominations take turns, too: a pod can make the scheduler set and clear one without end. The queue has those of this scheduler without their events.
 
 // podEventsTurn is the time that a namespace gets in each round. It pays for a longer event in the next rounds.
 const podEventsTurn = time.Millisecond
@@ -94,8 +95,31 @@ func (p *podEvents) work() {
 // podEvent has no before for a new pod, and no after for a deleted one.
 type podEvent struct {
 	before, after *v1.Pod
-	missed        bool // the watch missed the deletion, so before may be out of date
-	behind        int  // the number of urgent events that must be handled first
+	missed        bool     // the watch missed the deletion, so before may be out of date
+	behind        int      // the number of urgent events that must be handled first
+	nominations   []string // of the earlier versions that this event joins; two are enough for one to differ from the last
+}
+
+// join puts an earlier event of the pod in front.
+func (e *podEvent) join(earlier podEvent) {
+	e.nominations = earlier.nominations
+	for _, pod := range []*v1.Pod{earlier.before, earlier.after} {
+		if pod != nil && pod.Status.NominatedNodeName != "" && len(e.nominations) < 2 && !slices.Contains(e.nominations, pod.Status.NominatedNodeName) {
+			e.nominations = append(e.nominations, pod.Status.NominatedNodeName)
+		}
+	}
+	e.before = earlier.before // the last version that the handler knows
+}
+
+// old is before, with a nomination that has ended since. Otherwise the scheduler would keep it, and wake no pod for its room.
+func (e podEvent) old() *v1.Pod {
+	i := slices.IndexFunc(e.nominations, func(node string) bool { return e.after == nil || node != e.after.Status.NominatedNodeName })
+	if i < 0 {
+		return e.before
+	}
+	pod := *e.before
+	pod.Status.NominatedNodeName = e.nominations[i]
+	return &pod
 }
 
 func (e podEvent) pod() *v1.Pod { return cmp.Or(e.before, e.after) }
@@ -105,11 +129,11 @@ func (e podEvent) tell(h cache.ResourceEventHandler) {
 	case e.before == nil:
 		h.OnAdd(e.after, false)
 	case e.missed:
-		h.OnDelete(cache.DeletedFinalStateUnknown{Obj: e.before})
+		h.OnDelete(cache.DeletedFinalStateUnknown{Obj: e.old()})
 	case e.after == nil:
-		h.OnDelete(e.before)
+		h.OnDelete(e.old())
 	default:
-		h.OnUpdate(e.before, e.after)
+		h.OnUpdate(e.old(), e.after)
 	}
 }
 
@@ -121,8 +145,7 @@ func (e podEvent) urgent() bool {
 		return after == nil || after.Spec.NodeName != ""
 	}
 	return before.UID != after.UID || before.Spec.NodeName != after.Spec.NodeName ||
-		before.Status.NominatedNodeName != after.Status.NominatedNodeName || before.DeletionTimestamp == nil && after.DeletionTimestamp != nil ||
-		!sameRequests(&before.Spec, &after.Spec) || resizedByKubelet(before, after)
+		before.DeletionTimestamp == nil && after.DeletionTimestamp != nil || !sameRequests(&before.Spec, &after.Spec) || resizedByKubelet(before, after)
 }
 
 // resizedByKubelet leaves out a container's first report, which repeats its requests.
@@ -167,7 +190,7 @@ func (b *podBacklog) add(e podEvent) {
 		if e.after != nil && len(e.after.Spec.SchedulingGates) == len(earlier.after.Spec.SchedulingGates) { // an ungated pod is like a new one
 			e.behind = earlier.behind
 		}
-		e.before = earlier.before // the last version that the handler knows
+		e.join(earlier)
 	}
 	switch {
 	case e.pod() == nil: // it came and went

@@ -52,16 +52,23 @@ func (h *slowHandler) take(what string, before, after *v1.Pod) {
 	defer h.busy.Store(false)
 	pod := podEvent{before: before, after: after}.pod()
 	name := pod.Namespace + "/" + pod.Name
-	if h.known[name] != before {
+	if !sameVersion(h.known[name], before) {
 		h.Errorf("%s %s: want it to begin with %v, got %v", what, name, h.known[name], before)
 	}
 	if h.known[name] = after; after == nil {
 		delete(h.known, name)
 	}
+	if before != nil && before.Status.NominatedNodeName != "" && (after == nil || after.Status.NominatedNodeName != before.Status.NominatedNodeName) {
+		what += " from " + before.Status.NominatedNodeName
+	}
 	h.log, h.at[name] = append(h.log, what+" "+name), time.Now()
 	if time.Sleep(50 * time.Microsecond); pod.Namespace == "slow" {
 		time.Sleep(60 * time.Millisecond)
 	}
+}
+
+func sameVersion(a, b *v1.Pod) bool {
+	return a == b || a != nil && b != nil && a.ResourceVersion == b.ResourceVersion
 }
 
 // informed has the pods of an informer.
@@ -88,6 +95,7 @@ func (x *informed) put(name string, changes ...func(*v1.Pod)) {
 	if old != nil {
 		pod = old.DeepCopy()
 	}
+	pod.ResourceVersion = strconv.Itoa(x.serial)
 	for _, change := range changes {
 		change(pod)
 	}
@@ -122,11 +130,14 @@ func (x *informed) settle() (log []string) {
 }
 
 func onNode(p *v1.Pod)     { p.Spec.NodeName = "n" }
-func asNominee(p *v1.Pod)  { p.Status.NominatedNodeName += "n" }
 func withNewUID(p *v1.Pod) { p.UID += "'" }
 func ending(p *v1.Pod)     { p.DeletionTimestamp = &metav1.Time{} }
 func withGate(p *v1.Pod)   { p.Spec.SchedulingGates = []v1.PodSchedulingGate{{Name: "g"}} }
 func noGate(p *v1.Pod)     { p.Spec.SchedulingGates = nil }
+
+func nominee(node string) func(*v1.Pod) {
+	return func(p *v1.Pod) { p.Status.NominatedNodeName = node }
+}
 
 func infeasible(p *v1.Pod) {
 	p.Status.Conditions = []v1.PodCondition{{Type: v1.PodResizePending, Reason: v1.PodReasonInfeasible}}
@@ -148,7 +159,7 @@ func TestPodEventsTakeTurns(t *testing.T) {
 		inBubble(t, fmt.Sprint(pods), func(t *testing.T) {
 			x := newInformed(t)
 			for i := range 3000 {
-				x.put(fmt.Sprint("slow/", i%pods))
+				x.put(fmt.Sprint("slow/", i%pods), nominee([]string{"", "n"}[i/pods%2]))
 				time.Sleep(time.Millisecond)
 			}
 			begun := time.Now()
@@ -202,7 +213,7 @@ func TestOrderOfPodEvents(t *testing.T) {
 	}{
 		"patched":       {func(x *informed) { x.put("slow/a"); x.put("slow/a") }, []string{last, "update slow/a"}},
 		"bound":         {func(x *informed) { x.put("slow/a"); x.put("slow/a", onNode) }, []string{"update slow/a", last}},
-		"nominated":     {func(x *informed) { x.put("slow/a", asNominee) }, []string{"update slow/a", last}},
+		"nominated":     {func(x *informed) { x.put("slow/a", nominee("n")) }, []string{last, "update slow/a"}},
 		"resized":       {func(x *informed) { x.put("slow/a", larger) }, []string{"update slow/a", last}},
 		"replaced":      {func(x *informed) { x.put("slow/a", withNewUID) }, []string{"update slow/a", last}},
 		"deleted":       {func(x *informed) { x.put("slow/a"); x.delete("slow/a", false) }, []string{"delete slow/a", last}},
@@ -235,6 +246,39 @@ func TestOrderOfPodEvents(t *testing.T) {
 	}
 }
 
+// The scheduler wakes pods, and forgets a nomination, only if an event shows its end.
+func TestJoinedEventsShowEndOfNomination(t *testing.T) {
+	for nodes, want := range map[string]string{ // the handler knows the first; "-" is none, and "." a deletion
+		"- - -":       "update",
+		"- a a":       "update",
+		"a - a":       "update",
+		"- a -":       "update from a",
+		"- a - - -":   "update from a",
+		"- a b":       "update from a",
+		"a b a":       "update from b",
+		"a b - a":     "update from b",
+		"a b - b":     "update from a",
+		"- a a b c a": "update from b",
+		"- a .":       "delete from a",
+	} {
+		inBubble(t, nodes, func(t *testing.T) {
+			x := newInformed(t)
+			for i, node := range strings.Fields(nodes) {
+				if node == "." {
+					x.delete("slow/a", false)
+				} else if x.put("slow/a", nominee(strings.Trim(node, "-"))); i == 0 {
+					x.settle()
+					x.put("slow/first")
+					synctest.Wait()
+				}
+			}
+			if diff := cmp.Diff([]string{"add slow/first", want + " slow/a"}, x.settle()); diff != "" {
+				t.Errorf("-want +got:\n%s", diff)
+			}
+		})
+	}
+}
+
 func TestPodEventsWithoutPolicies(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
 		x := newInformed(t)
@@ -247,7 +291,7 @@ func TestPodEventsWithoutPolicies(t *testing.T) {
 }
 
 func TestAnyPodEvents(t *testing.T) {
-	changes := []func(*v1.Pod){onNode, asNominee, withNewUID, ending, larger, withGate, noGate}
+	changes := []func(*v1.Pod){onNode, nominee("n"), nominee(""), withNewUID, ending, larger, withGate, noGate}
 	for seed := range uint64(200) {
 		synctest.Test(t, func(t *testing.T) {
 			x, r := newInformed(t), rand.New(rand.NewPCG(seed, 0))
@@ -256,8 +300,8 @@ func TestAnyPodEvents(t *testing.T) {
 				switch n := r.IntN(22); {
 				case n < len(changes):
 					x.put(name, changes[n])
-				case n < 11:
-					x.delete(name, n == 10)
+				case n < 12:
+					x.delete(name, n == 11)
 				case n < 14:
 					time.Sleep(time.Duration(r.IntN(100)) * time.Millisecond)
 				case n == 14:
