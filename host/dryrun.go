@@ -60,8 +60,8 @@ func (q *postFilter) dryRuns(list abi.Value, until time.Time) ([]any, error) {
 
 // outcome is the answer to one question.
 func (q *postFilter) outcome(ctx context.Context, d *draft, t trial) map[string]any {
-	if q.extenderRejects(ctx, d, t.node) {
-		return world.StatusTree(fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender))
+	if s := q.extendersStatus(ctx, t.node); s != nil {
+		return world.StatusTree(s)
 	}
 	status := q.dryRun(ctx, d, t)
 	answer := world.StatusTree(status)

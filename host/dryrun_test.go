@@ -126,7 +126,7 @@ func fullNodes(nodes, podsEach int) (*hosttest.Handle, *framework.NodeToStatus) 
 	return &hosttest.Handle{Factory: informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0), Snapshot: internalcache.NewSnapshot(pods, list)}, statuses
 }
 
-// fullCluster has full nodes, and a pod for which policies make room. Their victims stay.
+// fullCluster has full nodes, and a pod for which policies make room. Evicted pods stay on their nodes.
 type fullCluster struct {
 	*cluster
 	handle   onePod

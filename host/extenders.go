@@ -33,31 +33,43 @@ func snapshotNodes(handle fwk.Handle, passed []fwk.NodeInfo) []fwk.NodeInfo {
 	return nodes
 }
 
-// filteredByExtender says whether an extender's filter has listed a node as failed. Only an extender's Unschedulable names no plugin.
-func (q *postFilter) filteredByExtender(node string) bool {
+// listedByExtender says whether an extender's filter has listed a node as failed. Only an extender's Unschedulable names no plugin.
+func (q *postFilter) listedByExtender(node string) bool {
 	s := q.cs.Statuses.Get(node)
 	return s.Code() == fwk.Unschedulable && s.Plugin() == "" && len(q.handle.Extenders()) > 0
 }
 
-// extenderRejects says whether a node fails in dry runs, which ask no extender. They would find room on a node that only an extender's
-// filter rejects. The pod would keep this room for ever, and evict nowhere else. kube-scheduler's preemption leaves such a node out, too.
+// extendersStatus is why dry runs fail on a node, nil if extenders are no reason. One may have refused the victims there, or only
+// its filter rejects the node. Dry runs ask no extender and would find room, which the pod would keep for ever without evicting elsewhere.
 // An extender can also list a node that it wasn't asked about. This hides the status of a plugin, so evictions may help there.
-func (q *postFilter) extenderRejects(ctx context.Context, d *draft, node fwk.NodeInfo) bool {
-	name := node.Node().Name
-	return q.avoids(name) || q.filteredByExtender(name) && !q.dryRun(ctx, d, trial{node: node}).IsRejected()
+func (q *postFilter) extendersStatus(ctx context.Context, node fwk.NodeInfo) *fwk.Status {
+	switch name := node.Node().Name; {
+	case q.avoids(name):
+	case !q.listedByExtender(name):
+		return nil
+	default:
+		var d draft
+		defer d.end()
+		if s := q.dryRun(ctx, &d, trial{node: node}); s.IsRejected() {
+			return nil
+		} else if !s.IsSuccess() {
+			return s
+		}
+	}
+	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender)
 }
 
 // waitsForExtender gives an extender time to notice that the victims are gone. Without it, the pod would at once evict on the
 // next node. The time is limited, because the pod keeps the room meanwhile.
 func (q *postFilter) waitsForExtender() bool {
 	node := cmp.Or(q.past.node, q.pod.Status.NominatedNodeName)
-	if node == "" || !q.filteredByExtender(node) {
+	if node == "" || !q.listedByExtender(node) {
 		return false
 	}
-	if q.past.node = node; q.past.rejected.IsZero() {
-		q.past.rejected = time.Now()
+	if q.past.node = node; q.past.listedAt.IsZero() {
+		q.past.listedAt = time.Now()
 	}
-	left := againAfter - time.Since(q.past.rejected)
+	left := againAfter - time.Since(q.past.listedAt)
 	if left > 0 {
 		q.host.desk.WakeSpaced(left, q.pod)
 	}

@@ -180,7 +180,7 @@ func (w *way) refresh(p *framework.QueuedPodInfo) bool {
 		return false
 	}
 	if pod.ResourceVersion != p.Pod.ResourceVersion {
-		p.PodInfo, _ = framework.NewPodInfo(pod) // the nominator shares the old one; its attempt reports what is wrong
+		p.PodInfo, _ = framework.NewPodInfo(pod) // the failure handler may still read the old one; its attempt reports what is wrong
 		p.PodSignature = nil
 	}
 	return true

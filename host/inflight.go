@@ -189,7 +189,7 @@ func (q *boundedQueue) Update(ctx context.Context, before, after *v1.Pod) {
 	if before.Status.NominatedNodeName != "" || after.Status.NominatedNodeName != "" {
 		n := q.nominations.Lock()
 		defer q.nominations.Unlock() // or a nomination that lapses now would come back
-		after = n.read(q, after)
+		before, after = n.readUpdate(q, before, after)
 	}
 	q.desk.Rejections.Updated(after)
 	q.handOver(p, before, after, func(before, after *v1.Pod) { q.SchedulingQueue.Update(ctx, before, after) })

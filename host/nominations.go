@@ -85,15 +85,15 @@ func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
 // drop ends a pod's lease, for a nomination to the next node or to none.
 func (n *nominations) drop(q *boundedQueue, pod *v1.Pod, next string) {
 	if held := n.held[pod.UID]; held != nil && held.node != next && held.node != pod.Status.NominatedNodeName && q.way.cycles.HadPolicies() {
-		n.unshown = append(n.unshown, held.shownIn(pod))
+		n.unshown = append(n.unshown, nominatedTo(held.node, pod))
 	}
 	delete(n.held, pod.UID)
 }
 
-// shownIn is a pod whose status has the nomination. The scheduler's event has it so when a status loses its nomination.
-func (l *lease) shownIn(pod *v1.Pod) *v1.Pod {
+// nominatedTo is a copy of a pod whose status has a node, or none. The event for the end of a nomination has such a pod.
+func nominatedTo(node string, pod *v1.Pod) *v1.Pod {
 	pod = new(*pod)
-	pod.Status.NominatedNodeName = l.node
+	pod.Status.NominatedNodeName = node
 	return pod
 }
 
@@ -107,12 +107,19 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 		delete(n.held, pod.UID)
 		delete(n.ended, pod.UID)
 	case n.ended[pod.UID].node, n.ended[pod.UID].lost:
-		pod = new(*pod)
-		pod.Status.NominatedNodeName = ""
+		pod = nominatedTo("", pod)
 	default:
 		n.hold(q, pod, node)
 	}
 	return pod
+}
+
+// readUpdate is read for two versions. An event that comes late ends only the nomination that it shows, and no newer one.
+func (n *nominations) readUpdate(q *boundedQueue, before, after *v1.Pod) (_, _ *v1.Pod) {
+	if held := n.held[after.UID]; held != nil && after.Status.NominatedNodeName == "" && held.node != before.Status.NominatedNodeName && q.way.cycles.HadPolicies() {
+		return nominatedTo("", before), after
+	}
+	return before, n.read(q, after)
 }
 
 func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
@@ -140,8 +147,8 @@ func (q *boundedQueue) showNominations(entity framework.QueuedEntityInfo) {
 			return true
 		}
 		if now := q.way.pending(p.Pod); now != nil && now.Status.NominatedNodeName == held.node {
-			p.PodInfo = new(*p.PodInfo) // the nominator shares the old one
-			_, _ = entity.Update(held.shownIn(p.Pod))
+			p.PodInfo = new(*p.PodInfo) // the failure handler may still read the old one
+			_, _ = entity.Update(nominatedTo(held.node, p.Pod))
 		}
 		return true
 	})
@@ -290,7 +297,7 @@ func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
 			delete(n.held, uid)
 			n.ended[uid] = ended{node: held.node}
 			q.SchedulingQueue.DeleteNominatedPodIfExists(now)
-			lapsed = append(lapsed, held.shownIn(now))
+			lapsed = append(lapsed, nominatedTo(held.node, now))
 		case !held.called && idle >= nominationLease-lastCall:
 			held.since, held.called = time.Now().Add(lastCall-nominationLease), true
 			due = append(due, now)

@@ -149,6 +149,20 @@ func TestNominationEndsWithPolicy(t *testing.T) {
 	}
 }
 
+// The status loses its node when the pod has already been nominated to the next one.
+func TestLateEndOfEarlierNomination(t *testing.T) {
+	for earlier, stays := range map[string]bool{"other": true, "n": false} {
+		inBubble(t, earlier, func(t *testing.T) {
+			l := newStreet(t, "a")
+			l.edit(nominee(earlier))
+			l.reject(nominate("n"))
+			if l.edit(nominee("")); l.nominated() != stays {
+				t.Errorf("want the room on n kept: %t, got the opposite", stays)
+			}
+		})
+	}
+}
+
 func TestAttemptSeesNominationBeforeItsEvent(t *testing.T) {
 	for written, want := range map[string]string{"n": "n", "": "", "other": ""} {
 		inBubble(t, "status "+written, func(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 // kube-scheduler handles the events of all pods one after the other, and keeps those that wait. [measured] An update of
 // a 29 KB pod with a sidecar takes 60 ms, so 2,600 patches in 40 seconds kept new pods of others waiting for 106 seconds.
 // Therefore namespaces take turns when the handler falls behind, and the waiting events of a pod become one.
-// A new pod doesn't overtake an event that changes a node's room, or it could be placed where there is none.
-// Nominations take turns, too: a pod can make the scheduler set and clear one without end. The queue has those of this scheduler without their events.
+// A new pod doesn't overtake a binding, a deletion or a resize, or it could be placed where there is no room.
+// Changes of nominations aren't urgent, because a pod can cause them without end. The queue learns this scheduler's nominations from AddNominatedPod.
 
 // podEventsTurn is the time that a namespace gets in each round. It pays for a longer event in the next rounds.
 const podEventsTurn = time.Millisecond
@@ -95,31 +95,31 @@ func (p *podEvents) work() {
 // podEvent has no before for a new pod, and no after for a deleted one.
 type podEvent struct {
 	before, after *v1.Pod
-	missed        bool     // the watch missed the deletion, so before may be out of date
-	behind        int      // the number of urgent events that must be handled first
-	nominations   []string // of the earlier versions that this event joins; two are enough for one to differ from the last
+	missed        bool      // the watch missed the deletion, so before may be out of date
+	behind        int       // the number of urgent events that must be handled first
+	nominations   [2]string // the last two nodes in the versions before after, newest first, if it joins events
 }
 
 // join puts an earlier event of the pod in front.
 func (e *podEvent) join(earlier podEvent) {
-	e.nominations = earlier.nominations
-	for _, pod := range []*v1.Pod{earlier.before, earlier.after} {
-		if pod != nil && pod.Status.NominatedNodeName != "" && len(e.nominations) < 2 && !slices.Contains(e.nominations, pod.Status.NominatedNodeName) {
-			e.nominations = append(e.nominations, pod.Status.NominatedNodeName)
-		}
+	e.before, e.nominations = earlier.before, earlier.nominations // the last version that the handler knows
+	if e.before != nil && e.nominations[0] == "" {
+		e.nominations[0] = e.before.Status.NominatedNodeName
 	}
-	e.before = earlier.before // the last version that the handler knows
+	if node := earlier.after.Status.NominatedNodeName; node != "" && node != e.nominations[0] {
+		e.nominations = [2]string{node, e.nominations[0]}
+	}
 }
 
-// old is before, with a nomination that has ended since. Otherwise the scheduler would keep it, and wake no pod for its room.
+// old is before, changed to show the last nomination that the joined events have ended.
+// Otherwise the scheduler would keep it, and wake no pod for its room.
 func (e podEvent) old() *v1.Pod {
-	i := slices.IndexFunc(e.nominations, func(node string) bool { return e.after == nil || node != e.after.Status.NominatedNodeName })
-	if i < 0 {
-		return e.before
+	for _, node := range e.nominations {
+		if node != "" && (e.after == nil || node != e.after.Status.NominatedNodeName) {
+			return nominatedTo(node, e.before)
+		}
 	}
-	pod := *e.before
-	pod.Status.NominatedNodeName = e.nominations[i]
-	return &pod
+	return e.before
 }
 
 func (e podEvent) pod() *v1.Pod { return cmp.Or(e.before, e.after) }
@@ -137,7 +137,7 @@ func (e podEvent) tell(h cache.ResourceEventHandler) {
 	}
 }
 
-// urgent says whether an event changes a node's room. A pod that begins to terminate ends its wait at Permit,
+// urgent says whether an event binds, deletes or resizes a pod. A pod that begins to terminate ends its wait at Permit,
 // or its preemptor's search for victims.
 func (e podEvent) urgent() bool {
 	before, after := e.before, e.after

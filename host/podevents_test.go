@@ -67,8 +67,9 @@ func (h *slowHandler) take(what string, before, after *v1.Pod) {
 	}
 }
 
+// sameVersion ignores the nomination.
 func sameVersion(a, b *v1.Pod) bool {
-	return a == b || a != nil && b != nil && a.ResourceVersion == b.ResourceVersion
+	return a == b || a != nil && b != nil && reflect.DeepEqual(nominatedTo("", a), nominatedTo("", b))
 }
 
 // informed has the pods of an informer.
@@ -258,7 +259,8 @@ func TestJoinedEventsShowEndOfNomination(t *testing.T) {
 		"a b a":       "update from b",
 		"a b - a":     "update from b",
 		"a b - b":     "update from a",
-		"- a a b c a": "update from b",
+		"- a a b c a": "update from c",
+		"a b - - -":   "update from b",
 		"- a .":       "delete from a",
 	} {
 		inBubble(t, nodes, func(t *testing.T) {

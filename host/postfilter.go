@@ -42,11 +42,11 @@ const searchTime = run.LargeTime / 2
 
 // pastSearches is what a pod's searches for victims leave to its next one. It belongs to the scheduling goroutine.
 type pastSearches struct {
-	from     int                         // the candidate with which the next search begins
-	hurried  int                         // how many were hurried, and found no node
-	skipped  map[string]sets.Set[string] // nodes, by policy; see searchOn
-	node     string                      // to which a policy has nominated the pod last. The pod's status has it later, but also after a restart
-	rejected time.Time                   // when an extender's filter first rejected that node
+	from       int                         // the candidate with which the next search begins
+	unfinished int                         // how many were hurried, and found no node
+	skipped    map[string]sets.Set[string] // nodes, by policy; see searchOn
+	node       string                      // to which a policy has nominated the pod last. The pod's status has it later, but also after a restart
+	listedAt   time.Time                   // when an extender's filter first listed that node as failed
 }
 
 func (h *Host) searchesOf(pod *v1.Pod) *pastSearches {
@@ -61,8 +61,8 @@ func (q *postFilter) resume() roomEnd {
 	q.candidates = append(q.candidates[from:], q.candidates[:from]...)
 	end := q.make(q)
 	if q.hurried && end.plan == nil {
-		q.host.desk.WakeSpaced(pace.Backoff(run.StepTime, evictor.LongestWait, q.past.hurried), q.pod)
-		q.past.from, q.past.hurried = from+q.next, q.past.hurried+1
+		q.host.desk.WakeSpaced(pace.Backoff(run.StepTime, evictor.LongestWait, q.past.unfinished), q.pod)
+		q.past.from, q.past.unfinished = from+q.next, q.past.unfinished+1
 	}
 	return end
 }
@@ -118,7 +118,7 @@ func (b *Berth) PostFilter(ctx context.Context, state fwk.CycleState, pod *v1.Po
 	case end.plan == nil || len(end.plan.Nodes) == 0:
 		return nil, end.status
 	default:
-		q.past.node, q.past.rejected = end.plan.Nodes[0], time.Time{}
+		q.past.node, q.past.listedAt = end.plan.Nodes[0], time.Time{}
 		end.status.AppendReason(fmt.Sprintf("%s: nominated to node %s", end.plan.Policy, end.plan.Nodes[0]))
 		return framework.NewPostFilterResultWithNominatedNode(end.plan.Nodes[0]), end.status
 	}

@@ -38,7 +38,7 @@ type Reading struct {
 	key      []string
 	purse    fuel.Purse      // what the read may take
 	writer   *view.Writer    // kept from call to call
-	status   abi.ValueWriter // kept from read to read
+	status   abi.ValueWriter // for the reads of one call
 
 	foreign     bool   // others than the pod's namespace decide what the read costs
 	owner       string // the one of them whose objects are read, if there is one
