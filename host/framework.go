@@ -28,12 +28,12 @@ func Wrap(h *Host, s *scheduler.Scheduler) {
 	q := boundQueue(h, s.SchedulingQueue)
 	s.SchedulingQueue, s.NextEntity, q.groups = q, q.way.next, s.Cache
 	cutErrors(s, &h.cycles)
-	takeTurnsAtPodEvents(s, h.cycles.HasPolicies)
 	s.FailureHandler = q.way.writing(q.tidying(s.Cache, s.FailureHandler))
 	assumed := func(pod *v1.Pod) bool {
 		is, _ := s.Cache.IsAssumedPod(pod)
 		return is
 	}
+	takeTurnsAtPodEvents(s, &podEvents{limited: h.cycles.HasPolicies, assumed: assumed, wake: q.wakeForNomination})
 	h.requests.assumed = assumed
 	h.requests.cached = func(pod *v1.Pod) bool {
 		_, err := s.Cache.GetPod(pod)

@@ -133,24 +133,30 @@ func (q *boundedQueue) Add(ctx context.Context, pod *v1.Pod) {
 	q.handOver(p, pod, pod, func(_, pod *v1.Pod) { q.SchedulingQueue.Add(ctx, pod) })
 }
 
-// showNominations gives pods the nominations whose events still wait in podEvents. The end of a victim can overtake
+// showNominations gives pods the changes of their nominations whose events still wait in podEvents. The end of a victim can overtake
 // such an event and wake the preemptor. Without its node, it would evict further pods while the other victims terminate.
 func (q *boundedQueue) showNominations(entity framework.QueuedEntityInfo) {
 	if !q.way.cycles.HadPolicies() {
 		return
 	}
-	n := q.nominations.RLock()
-	defer q.nominations.RUnlock()
 	entity.ForEachPodInfo(func(p *framework.QueuedPodInfo) bool {
-		held := n.held[p.Pod.UID]
-		if held == nil || held.node == p.Pod.Status.NominatedNodeName {
+		now := q.way.pending(p.Pod)
+		if now == nil || now.Status.NominatedNodeName == p.Pod.Status.NominatedNodeName {
 			return true
 		}
-		if now := q.way.pending(p.Pod); now != nil && now.Status.NominatedNodeName == held.node {
+		node, ended := now.Status.NominatedNodeName, q.nominations.RLock().ended[now.UID]
+		if q.nominations.RUnlock(); node == "" || node != ended.node && node != ended.lost {
 			p.PodInfo = new(*p.PodInfo) // the failure handler may still read the old one
-			_, _ = entity.Update(nominatedTo(held.node, p.Pod))
+			_, _ = entity.Update(nominatedTo(node, p.Pod))
 		}
 		return true
+	})
+}
+
+// wakeForNomination tries the pods again from which a pod's nomination has kept room.
+func (q *boundedQueue) wakeForNomination(pod *v1.Pod) {
+	q.MoveAllToActiveOrBackoffQueue(q.way.world.Logger, framework.EventAssignedPodDelete, pod, nil, func(other *v1.Pod) bool {
+		return corev1.PodPriority(other) <= corev1.PodPriority(pod)
 	})
 }
 
@@ -227,13 +233,10 @@ func (q *boundedQueue) Delete(logger klog.Logger, pod *v1.Pod) {
 
 // sweep runs for as long as there are nominations.
 func (q *boundedQueue) sweep() {
-	logger := q.way.world.Logger
 	due, lapsed, unshown := q.overdue()
 	q.desk.ActivateEach(due)
 	for _, pod := range slices.Concat(lapsed, unshown) {
-		q.MoveAllToActiveOrBackoffQueue(logger, framework.EventAssignedPodDelete, pod, nil, func(other *v1.Pod) bool {
-			return corev1.PodPriority(other) <= corev1.PodPriority(pod)
-		})
+		q.wakeForNomination(pod)
 	}
 	for _, pod := range lapsed {
 		if deleted(pod) {

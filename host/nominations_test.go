@@ -164,16 +164,24 @@ func TestLateEndOfEarlierNomination(t *testing.T) {
 }
 
 func TestAttemptSeesNominationBeforeItsEvent(t *testing.T) {
-	for written, want := range map[string]string{"n": "n", "": "", "other": ""} {
-		inBubble(t, "status "+written, func(t *testing.T) {
+	for name, c := range map[string]struct {
+		before        func(*street)
+		written, want string
+	}{
+		"its own":        {func(l *street) { l.reject(nominate("n")) }, "n", "n"},
+		"not written":    {func(l *street) { l.reject(nominate("n")) }, "", ""},
+		"another's":      {func(*street) {}, "n", "n"},
+		"cleared":        {func(l *street) { l.edit(nominee("n")) }, "", ""},
+		"of a lost node": {func(l *street) { l.lostNode(l.pods[0], "n") }, "n", ""},
+	} {
+		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "a")
-			l.reject(nominate("n"))
-			now := l.pods[0].DeepCopy()
-			now.Status.NominatedNodeName = written
-			l.must(l.store.Update(now))
-			l.Activate(klog.Background(), map[string]*v1.Pod{"": now})
-			if got := l.next().Pod.Status.NominatedNodeName; got != want || l.pods[0].Status.NominatedNodeName != "" {
-				t.Errorf("want %q in a copy of the pod, got %q", want, got)
+			c.before(l)
+			queued := l.pods[0].Status.NominatedNodeName
+			l.must(l.store.Update(nominatedTo(c.written, l.pods[0])))
+			l.Activate(klog.Background(), map[string]*v1.Pod{"": l.pods[0]})
+			if got := l.next().Pod.Status.NominatedNodeName; got != c.want || l.pods[0].Status.NominatedNodeName != queued {
+				t.Errorf("want %q in a copy of the pod, got %q", c.want, got)
 			}
 		})
 	}

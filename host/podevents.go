@@ -33,14 +33,17 @@ const podEventsTurn = time.Millisecond
 type podEvents struct {
 	handler cache.ResourceEventHandler
 	limited func() bool
+	assumed func(*v1.Pod) bool
+	wake    func(nominated *v1.Pod)
 	backlog locked.Value[podBacklog]
 }
 
 // takeTurnsAtPodEvents is called before the informers start. TestPodEventsOfScheduler fails if the private fields are renamed.
-func takeTurnsAtPodEvents(s *scheduler.Scheduler, limited func() bool) {
+func takeTurnsAtPodEvents(s *scheduler.Scheduler, p *podEvents) {
 	if all := valueOf[[]cache.ResourceEventHandlerRegistration](fieldOf(reflect.ValueOf(s), "registeredHandlers")); len(all) > 0 {
 		handler := fieldOf(reflect.ValueOf(all[0]), "handler")
-		handler.Set(reflect.ValueOf(&podEvents{handler: valueOf[cache.ResourceEventHandler](handler), limited: limited}))
+		p.handler = valueOf[cache.ResourceEventHandler](handler)
+		handler.Set(reflect.ValueOf(p))
 	}
 }
 
@@ -86,10 +89,21 @@ func (p *podEvents) work() {
 		p.backlog.Unlock()
 		begun := time.Now()
 		e.tell(p.handler)
+		p.wakeIfPlaced(e)
 		b = p.backlog.Lock()
 		b.charge(e, time.Since(begun))
 	}
 	*b = podBacklog{} // all debts end
+}
+
+// wakeIfPlaced is for a pod that has got a node while the end of its nomination waited. The handler wakes nobody then.
+func (p *podEvents) wakeIfPlaced(e podEvent) {
+	if e.before == nil || e.after == nil || e.before.Spec.NodeName != "" {
+		return
+	}
+	if old := e.old(); e.ends(old.Status.NominatedNodeName) && (e.after.Spec.NodeName != "" || p.assumed(e.after)) {
+		p.wake(old)
+	}
 }
 
 // podEvent has no before for a new pod, and no after for a deleted one.
@@ -115,11 +129,16 @@ func (e *podEvent) join(earlier podEvent) {
 // Otherwise the scheduler would keep it, and wake no pod for its room.
 func (e podEvent) old() *v1.Pod {
 	for _, node := range e.nominations {
-		if node != "" && (e.after == nil || node != e.after.Status.NominatedNodeName) {
+		if e.ends(node) {
 			return nominatedTo(node, e.before)
 		}
 	}
 	return e.before
+}
+
+// ends says whether the pod gives up the room of a nomination.
+func (e podEvent) ends(node string) bool {
+	return node != "" && (e.after == nil || node != e.after.Status.NominatedNodeName && node != e.after.Spec.NodeName)
 }
 
 func (e podEvent) pod() *v1.Pod { return cmp.Or(e.before, e.after) }

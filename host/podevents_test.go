@@ -84,6 +84,8 @@ type informed struct {
 func newInformed(t *testing.T) *informed {
 	x := &informed{got: &slowHandler{T: t, known: map[string]*v1.Pod{}, at: map[string]time.Time{}}, pods: map[string]*v1.Pod{}}
 	x.podEvents = &podEvents{handler: x.got, limited: func() bool { return !x.without.Load() }}
+	x.assumed = func(pod *v1.Pod) bool { return pod.Labels["assumed"] != "" }
+	x.wake = func(pod *v1.Pod) { x.got.log = append(x.got.log, "wake for "+pod.Status.NominatedNodeName) }
 	return x
 }
 
@@ -276,6 +278,35 @@ func TestJoinedEventsShowEndOfNomination(t *testing.T) {
 			}
 			if diff := cmp.Diff([]string{"add slow/first", want + " slow/a"}, x.settle()); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestEndOfNominationOfPlacedPod(t *testing.T) {
+	assumed := func(p *v1.Pod) { p.Labels = map[string]string{"assumed": "yes"} }
+	bound := func(p *v1.Pod) { p.Spec.NodeName, p.Status.NominatedNodeName = "n", "" }
+	for name, c := range map[string]struct {
+		changes []func(*v1.Pod)
+		wakes   bool
+	}{
+		"bound elsewhere":        {[]func(*v1.Pod){nominee("a"), nominee(""), bound}, true},
+		"bound after a wait":     {[]func(*v1.Pod){nominee("a"), nominee("n"), bound}, true},
+		"assumed":                {[]func(*v1.Pod){nominee("a"), nominee(""), assumed}, true},
+		"bound to the same node": {[]func(*v1.Pod){nominee("n"), bound}, false},
+		"pending":                {[]func(*v1.Pod){nominee("a"), nominee("")}, false},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			x := newInformed(t)
+			x.put("slow/a")
+			x.settle()
+			x.put("slow/first")
+			synctest.Wait()
+			for _, change := range c.changes {
+				x.put("slow/a", change)
+			}
+			if log := x.settle(); strings.HasPrefix(log[len(log)-1], "wake") != c.wakes || c.wakes && log[len(log)-1] != "wake for a" {
+				t.Errorf("want pods woken for node a: %t, got %v", c.wakes, log)
 			}
 		})
 	}
