@@ -337,8 +337,11 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 	if err := w.pay(int64(len(all)) * fuel.Field); err != nil {
 		return err
 	}
-	first := len(w.fields)
-	for _, f := range all {
+	first, spans, memory := len(w.fields), layoutOf(v.Type(), of), memoryOf(v)
+	for i, f := range all {
+		if where != root && spans[i].unset(memory) { // the root gets its kind below
+			continue
+		}
 		if _, kept := keep[f.JsonName]; !kept && len(keep) > 0 {
 			continue
 		}

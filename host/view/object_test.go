@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/randfill"
 
 	"github.com/berth-scheduler/berth/abi"
@@ -88,6 +89,33 @@ func TestWriterAgrees(t *testing.T) {
 		}
 		if least := int64(len(record)) * fuel.Byte; purse.Spent() < least {
 			t.Errorf("%T: want at least %d units for %d bytes, got %d", obj, least, len(record), purse.Spent())
+		}
+	}
+}
+
+// A field is left out only if JSON leaves it out, whichever of its bytes are 0.
+func TestWriterOmitsAsJSON(t *testing.T) {
+	type Inline struct {
+		Deep string `json:"deep,omitempty"`
+	}
+	type fields struct {
+		*Inline `json:",inline"`
+		Flag    bool     `json:"flag,omitempty"`
+		Short   int32    `json:"short,omitempty"`
+		Long    int64    `json:"long,omitempty"`
+		Always  int64    `json:"always"`
+		Zero    *int64   `json:"zero,omitempty"`
+		List    []string `json:"list,omitempty"`
+	}
+	for _, x := range []*fields{{}, {Inline: &Inline{"d"}}, {Flag: true}, {Short: 1 << 24}, {Long: 1 << 56}, {Zero: new(int64)}, {List: []string{}}} {
+		var want any
+		text, _ := json.Marshal(x)
+		record, err := view.ValueOf(x)
+		if err = errors.Join(err, json.Unmarshal(text, &want)); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(want, abi.TrustValue(record).Tree()); diff != "" {
+			t.Errorf("%s: -want +got\n%s", text, diff)
 		}
 	}
 }
