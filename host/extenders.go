@@ -43,20 +43,22 @@ func (q *postFilter) listedByExtender(node string) bool {
 // its filter rejects the node. Dry runs ask no extender and would find room, which the pod would keep for ever without evicting elsewhere.
 // An extender can also list a node that it wasn't asked about. This hides the status of a plugin, so evictions may help there.
 func (q *postFilter) extendersStatus(ctx context.Context, node fwk.NodeInfo) *fwk.Status {
-	switch name := node.Node().Name; {
-	case q.avoids(name):
-	case !q.listedByExtender(name):
+	if q.avoids(node.Node().Name) {
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender)
+	}
+	if !q.listedByExtender(node.Node().Name) {
+		return nil
+	}
+	var d draft
+	defer d.end()
+	switch s := q.dryRun(ctx, &d, trial{node: node}); {
+	case s.IsSuccess():
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender)
+	case s.IsRejected():
 		return nil
 	default:
-		var d draft
-		defer d.end()
-		if s := q.dryRun(ctx, &d, trial{node: node}); s.IsRejected() {
-			return nil
-		} else if !s.IsSuccess() {
-			return s
-		}
+		return s
 	}
-	return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, refusedByExtender)
 }
 
 // waitsForExtender gives an extender time to notice that the victims are gone. Without it, the pod would at once evict on the
@@ -66,7 +68,8 @@ func (q *postFilter) waitsForExtender() bool {
 	if node == "" || !q.listedByExtender(node) {
 		return false
 	}
-	if q.past.node = node; q.past.listedAt.IsZero() {
+	q.past.node = node
+	if q.past.listedAt.IsZero() {
 		q.past.listedAt = time.Now()
 	}
 	left := againAfter - time.Since(q.past.listedAt)

@@ -56,6 +56,8 @@ type lease struct {
 	since  time.Time // the pod last had an attempt, or was waiting for one
 	called bool      // it was activated since
 
+	replaced string // the node in the pod's status when an attempt chose another one; see readUpdate
+
 	info atomic.Pointer[framework.PodInfo] // see sharedNominees
 }
 
@@ -65,6 +67,8 @@ type ended struct {
 	lost string // the node of its last wait, which the status may show later
 }
 
+func (e ended) has(node string) bool { return node != "" && (node == e.node || node == e.lost) }
+
 // hold notes a nomination. One that is known keeps its time.
 func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
 	if q.way.world.Handle == nil { // no profile has our plugins
@@ -72,13 +76,25 @@ func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
 	}
 	delete(n.ended, pod.UID)
 	if held := n.held[pod.UID]; held != nil {
-		held.pod, held.node = pod, node
+		held.pod, held.node, held.replaced = pod, node, ""
 		return
 	}
 	n.held[pod.UID] = &lease{pod: pod, node: node, since: time.Now()}
 	if !n.sweeping {
 		n.sweeping, n.set = true, q.way.cycles.Active.Load()
 		time.AfterFunc(sweepEvery, q.sweep)
+	}
+}
+
+// renew is hold after an attempt. last is the lease before it, if any.
+func (n *nominations) renew(q *boundedQueue, pod *v1.Pod, node string, last *lease) {
+	n.hold(q, pod, node)
+	held := n.held[pod.UID]
+	if held != nil && node != pod.Status.NominatedNodeName {
+		held.replaced = pod.Status.NominatedNodeName
+	}
+	if last != nil {
+		held.info.Store(last.info.Load())
 	}
 }
 
@@ -99,14 +115,14 @@ func nominatedTo(node string, pod *v1.Pod) *v1.Pod {
 
 // read is a pod as the queue may get it, which takes the nomination from the status.
 func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
-	switch node := pod.Status.NominatedNodeName; node {
-	case "":
+	switch node := pod.Status.NominatedNodeName; {
+	case node == "":
 		if q.way.cycles.HadPolicies() { // the queue wouldn't while the pod is handed back
 			q.SchedulingQueue.DeleteNominatedPodIfExists(pod)
 		}
 		delete(n.held, pod.UID)
 		delete(n.ended, pod.UID)
-	case n.ended[pod.UID].node, n.ended[pod.UID].lost:
+	case n.ended[pod.UID].has(node):
 		pod = nominatedTo("", pod)
 	default:
 		n.hold(q, pod, node)
@@ -114,10 +130,12 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 	return pod
 }
 
-// readUpdate is read for two versions. An event that comes late ends only the nomination that it shows, and no newer one.
+// readUpdate is read for two versions. An event that comes late neither ends nor replaces a nomination that it doesn't show yet.
+// The queue keeps a nomination if neither version has a node.
 func (n *nominations) readUpdate(q *boundedQueue, before, after *v1.Pod) (_, _ *v1.Pod) {
-	if held := n.held[after.UID]; held != nil && after.Status.NominatedNodeName == "" && held.node != before.Status.NominatedNodeName && q.way.cycles.HadPolicies() {
-		return nominatedTo("", before), after
+	held, node := n.held[after.UID], after.Status.NominatedNodeName
+	if held != nil && held.node != before.Status.NominatedNodeName && (node == "" || node == held.replaced) && q.way.cycles.HadPolicies() {
+		return nominatedTo("", before), nominatedTo("", after)
 	}
 	return before, n.read(q, after)
 }
@@ -145,7 +163,7 @@ func (q *boundedQueue) showNominations(entity framework.QueuedEntityInfo) {
 			return true
 		}
 		node, ended := now.Status.NominatedNodeName, q.nominations.RLock().ended[now.UID]
-		if q.nominations.RUnlock(); node == "" || node != ended.node && node != ended.lost {
+		if q.nominations.RUnlock(); !ended.has(node) {
 			p.PodInfo = new(*p.PodInfo) // the failure handler may still read the old one
 			_, _ = entity.Update(nominatedTo(node, p.Pod))
 		}
@@ -168,7 +186,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 	node := written
 	if change.Mode() == fwk.ModeOverride {
 		node = change.NominatedNodeName
-	} else if e := n.ended[pod.UID]; node == e.lost || node == e.node {
+	} else if n.ended[pod.UID].has(node) {
 		node = ""
 	}
 	held := n.held[pod.UID]
@@ -176,9 +194,7 @@ func (q *boundedQueue) AddNominatedPod(logger klog.Logger, info fwk.PodInfo, cha
 		n.shown = append(n.shown, pod)
 	}
 	if n.drop(q, pod, node); node != "" {
-		if n.hold(q, pod, node); held != nil {
-			n.held[pod.UID].info.Store(held.info.Load())
-		}
+		n.renew(q, pod, node, held)
 	} else if written != "" && q.way.cycles.HadPolicies() && q.way.pending(pod) != nil { // else no Delete follows
 		n.ended[pod.UID] = ended{node: written, lost: n.ended[pod.UID].lost}
 	}

@@ -163,6 +163,34 @@ func TestLateEndOfEarlierNomination(t *testing.T) {
 	}
 }
 
+// An attempt moves a nomination from "old" to "n". Events with the old node come before the one with the new node.
+func TestLateEventOfEarlierNomination(t *testing.T) {
+	for name, c := range map[string]struct {
+		events [][2]string
+		want   string
+	}{
+		"it sets the old node":           {[][2]string{{"", "old"}}, "n"},
+		"it changes something else":      {[][2]string{{"", "old"}, {"old", "old"}}, "n"},
+		"the new node follows":           {[][2]string{{"", "old"}, {"old", "n"}}, "n"},
+		"another component names a node": {[][2]string{{"", "other"}}, "other"},
+		"it then names the old node":     {[][2]string{{"", "n"}, {"n", "old"}}, "old"},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			l := newStreet(t, "a")
+			l.must(l.store.Update(nominatedTo("old", l.pods[0])))
+			l.reject(nominate("n"))
+			for _, e := range c.events {
+				l.Update(t.Context(), nominatedTo(e[0], l.pods[0]), nominatedTo(e[1], l.pods[0]))
+			}
+			for _, node := range []string{"old", "n", "other"} {
+				if kept := len(l.NominatedPodsForNode(node)) > 0; kept != (node == c.want) {
+					t.Errorf("want room kept only on %s, got %t for %s", c.want, kept, node)
+				}
+			}
+		})
+	}
+}
+
 func TestAttemptSeesNominationBeforeItsEvent(t *testing.T) {
 	for name, c := range map[string]struct {
 		before        func(*street)
@@ -192,7 +220,7 @@ func TestNominationWithoutPlugins(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
 		l := newStreet(t, "a")
 		l.way.world.Handle = nil
-		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+		l.edit(nominee("n"))
 		if time.Sleep(2 * nominationLease); !l.nominated() {
 			t.Error("want the nomination kept")
 		}
@@ -203,7 +231,7 @@ func TestNominationWithoutPlugins(t *testing.T) {
 func TestClearedNominationStays(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
 		l := newStreet(t, "a")
-		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+		l.edit(nominee("n"))
 		for i, c := range []struct {
 			change *fwk.NominatingInfo
 			want   bool
@@ -221,14 +249,14 @@ func TestClearedNominationStays(t *testing.T) {
 func TestLostNodeIsNoNomination(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
 		l, state := newStreet(t, "a"), framework.NewCycleState()
-		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "earlier" })
+		l.edit(nominee("earlier"))
 		f, pod := l.wrap(permitting{}), l.pods[0]
 		l.gates[Name].(*Berth).host.cycles.Begin(state, "berth", pod, nil)
 		f.RunPermitPlugins(t.Context(), state, pod, "n")
 		f.RunReservePluginsUnreserve(t.Context(), state, pod, "n")
 		l.way.writes.pods.Clear()
 		l.reject(nominate(""))
-		if l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" }); l.nominated() {
+		if l.edit(nominee("n")); l.nominated() {
 			t.Error("want no nomination, got one")
 		}
 	})
@@ -244,9 +272,9 @@ func TestUnshownNominationEnds(t *testing.T) {
 	}
 	cleared := func(status string) func(*street) {
 		return func(l *street) {
-			l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+			l.edit(nominee("n"))
 			again(nominate(""))(l)
-			l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = status })
+			l.edit(nominee(status))
 		}
 	}
 	for name, c := range map[string]struct {
@@ -278,7 +306,7 @@ func TestUnshownNominationEnds(t *testing.T) {
 func TestNominationClearedInFlight(t *testing.T) {
 	inBubble(t, "", func(t *testing.T) {
 		l := newStreet(t, "a")
-		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+		l.edit(nominee("n"))
 		p, err := l.Pop(klog.Background())
 		l.must(err)
 		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName, pod.ResourceVersion = "", "7" })
@@ -317,7 +345,7 @@ func TestNominationsOfGroups(t *testing.T) {
 	featuretesting.SetFeatureGateDuringTest(t, utilfeature.DefaultFeatureGate, features.GenericWorkload, true)
 	inBubble(t, "it gives way", func(t *testing.T) {
 		l := newStreet(t, "a")
-		l.edit(func(pod *v1.Pod) { pod.Status.NominatedNodeName = "n" })
+		l.edit(nominee("n"))
 		time.Sleep(sweepEvery / 3)
 		for end := time.Now().Add(2 * nominationLease); time.Now().Before(end); {
 			group, err := l.Pop(klog.Background())

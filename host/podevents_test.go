@@ -3,6 +3,7 @@
 package host
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -20,10 +21,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/klog/v2"
 	"k8s.io/kubernetes/pkg/scheduler"
+	"k8s.io/kubernetes/pkg/scheduler/framework"
 )
 
 // slowHandler takes 60 ms for a pod of the namespace "slow", and 50 µs for others. It wants each event to begin where the last one ended.
@@ -357,8 +361,26 @@ func TestPodEventsOfScheduler(t *testing.T) {
 	h, _, _ := testHost()
 	Wrap(h, s)
 	first := fieldOf(reflect.ValueOf(s), "registeredHandlers").Index(0).Elem()
-	valueOf[*podEvents](fieldOf(first, "handler")).OnAdd(&v1.Pod{Name: "p", UID: "p", Spec: v1.PodSpec{NodeName: "n"}}, true)
+	handler := valueOf[*podEvents](fieldOf(first, "handler"))
+	handler.OnAdd(&v1.Pod{Name: "p", UID: "p", Spec: v1.PodSpec{NodeName: "n"}}, true)
 	if n, err := s.Cache.PodCount(); n != 1 || err != nil {
 		t.Errorf("want the pod in the scheduler's cache, got %d pods, %v", n, err)
+	}
+
+	logger, queue := klog.Background(), s.SchedulingQueue
+	queue.Add(t.Context(), &v1.Pod{Name: "waits", UID: "waits", Spec: v1.PodSpec{SchedulerName: v1.DefaultSchedulerName}})
+	entity, _ := queue.Pop(logger)
+	waits := entity.(*framework.QueuedPodInfo)
+	waits.UnschedulablePlugins = sets.New("NodePorts")
+	waits.Pod.Spec.Containers = []v1.Container{{Ports: []v1.ContainerPort{{HostPort: 80}}}}
+	moved := &v1.Pod{Name: "moved", UID: "moved", Spec: v1.PodSpec{NodeName: "other", Containers: waits.Pod.Spec.Containers}}
+	if err := errors.Join(queue.AddUnschedulablePodIfNotPresent(logger, waits, queue.SchedulingCycle()), s.Cache.AssumePod(logger, moved)); err != nil {
+		t.Fatal(err)
+	}
+	pending := &v1.Pod{Name: "moved", UID: "moved", Spec: v1.PodSpec{Containers: moved.Spec.Containers}}
+	before := len(queue.UnschedulablePods())
+	handler.wakeIfPlaced(podEvent{before: nominatedTo("n", pending), after: pending})
+	if after := len(queue.UnschedulablePods()); before != 1 || after != 0 {
+		t.Errorf("want a pod woken for the room that an assumed pod gives up, got %d and then %d waiting pods", before, after)
 	}
 }
