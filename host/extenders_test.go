@@ -3,6 +3,7 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -142,6 +143,29 @@ func TestEarlierNomineeWaitsForExtender(t *testing.T) {
 		if _, s := x.attempt(t); s.IsSuccess() == waits {
 			t.Errorf("nominated to %s: want the pod to wait: %t, got %v", node, waits, s)
 		}
+	}
+}
+
+// brokenFilter is a handle whose filter plugins fail.
+type brokenFilter struct{ withExtender }
+
+func (brokenFilter) RunFilterPluginsWithNominatedPods(context.Context, fwk.CycleState, *v1.Pod, fwk.NodeInfo) *fwk.Status {
+	return fwk.AsStatus(errors.New("broken"))
+}
+
+// A plugin's error on a node that an extender lists isn't taken for the extender's refusal, nor for a full node.
+func TestErrorOnListedNode(t *testing.T) {
+	schedulermetrics.Register()
+	x := extendedCluster(t, 1, 1, &choosy{})
+	x.empty(t, "n0")
+	x.plugin.handle = brokenFilter{x.plugin.handle.(withExtender)}
+	state, cs := x.begin()
+	defer cs.End()
+	cs.Statuses = x.statuses
+	q := &postFilter{room: x.plugin.newRoom(t.Context(), cs, abi.PostFilter), state: state, pod: x.pod}
+	node, _ := x.handle.Snapshot.Get("n0")
+	if s := q.extendersStatus(t.Context(), node); s.Code() != fwk.Error {
+		t.Errorf("want the plugin's error, got %v", s)
 	}
 }
 
