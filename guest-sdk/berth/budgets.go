@@ -16,14 +16,17 @@ var BudgetResource = Resource{
 
 // Budgets are the PodDisruptionBudgets of the cluster.
 //
-// Tenants write them, so the work for one pod is bounded. A pod counts as protected if budgets of
-// its namespace aren't shown, have more than 256 keys and values in a selector, or take too long to match.
+// Tenants write them, so the work for one pod is bounded. A namespace's selectors are read only if it has a possible victim.
+// A pod counts as protected if budgets of its namespace aren't shown, are too long, or take too long to match.
 // So does a pod that is selected by more than 16 budgets.
+//
+// Each selector can have 16 keys and values. All selectors of a namespace can have 512 more, but none over 256.
 type Budgets struct {
 	namespaces map[string]*namespaceBudgets
 	unknown    []*budget // one that allows nothing
 	matcher    matcher
 	round      int // of counting evictions
+	read, paid int // fuel to read them, and how much of it earlier steps had
 }
 
 type budget struct {
@@ -36,6 +39,8 @@ type budget struct {
 
 // namespaceBudgets are filed by a label that they require, so that a pod meets few of them.
 type namespaceBudgets struct {
+	unread       []Object
+	long         int // keys and values beyond shortSelector
 	all, unfiled []*budget
 	files        []budgetFile
 	hidden       bool    // there are others, or these have taken too long
@@ -49,12 +54,15 @@ type budgetFile struct {
 }
 
 const (
-	maxSelector = 256 // keys and values
-	maxFiles    = 8
-	maxFiled    = 16 // values of one budget
+	maxSelector   = 256 // keys and values
+	shortSelector = 16
+	maxLong       = 512 // of a namespace
+	maxFiles      = 8
+	maxFiled      = 16 // values of one budget
 
 	// Estimates of fuel, as those of the search for victims.
-	budgetFuel = 15_000    // to read a budget
+	listFuel   = 5_000     // to find a budget's namespace
+	budgetFuel = 12_000    // to read the budget
 	textFuel   = 12_000    // and each key or value of its selector
 	readFuel   = 1_000_000 // for these in one step, and one more budget
 	matchFuel  = 4_000_000 // to match all pods of a node
@@ -67,35 +75,59 @@ func (c *PostFilterCycle) Budgets() (*Budgets, *Status) {
 		return nil, s
 	}
 	b := &Budgets{namespaces: map[string]*namespaceBudgets{}, unknown: []*budget{{}}}
-	fuel, paid := 0, 0
 	if objects.Len() > 0 {
 		c.nextStep() // the read may have taken most of this one's fuel
 	}
 	for o := range objects.All() {
 		name := o.Get("metadata", "namespace").Text()
-		if b.namespaces[name] == nil {
-			b.namespaces[name] = &namespaceBudgets{}
+		n := b.namespaces[name]
+		if n == nil {
+			n = &namespaceBudgets{}
+			b.namespaces[name] = n
 		}
-		if fuel += budgetFuel + textFuel*b.namespaces[name].add(o); fuel-paid > readFuel {
-			c.nextStep()
-			paid = fuel
-		}
+		n.unread = append(n.unread, o)
+		b.pay(c, listFuel)
 	}
-	c.spent += min(fuel, searchFuel/4) // no tenant's budgets end the search
 	return b, nil
+}
+
+// pay counts the fuel for reading. It may ask.
+func (b *Budgets) pay(c *PostFilterCycle, fuel int) {
+	c.spent += min(fuel, max(searchFuel/4-b.read, 0)) // no tenant's budgets end the search
+	if b.read += fuel; b.read-b.paid > readFuel {
+		c.nextStep()
+		b.paid = b.read
+	}
+}
+
+// readFor reads the budgets of namespaces that no node has needed yet, and says whether it has asked.
+func (b *Budgets) readFor(c *PostFilterCycle, namespaces []*namespaceBudgets) (asked bool) {
+	for _, n := range namespaces {
+		if len(n.unread) > 0 && !asked {
+			c.nextStep() // finding the pods may have used much of this one
+			b.paid, asked = b.read, true
+		}
+		for i := 0; i < len(n.unread) && !n.hidden; i++ {
+			b.pay(c, budgetFuel+textFuel*n.add(n.unread[i]))
+		}
+		n.unread = nil
+	}
+	return asked
 }
 
 // add reads a budget, and returns how many keys and values it has read.
 func (n *namespaceBudgets) add(o Object) int {
 	selector := o.Get("spec", "selector")
-	if n.hidden = n.hidden || o.Incomplete(); n.hidden || !selector.Exists() { // without one it selects nothing
+	if n.hidden = o.Incomplete(); n.hidden || !selector.Exists() { // without one it selects nothing
 		return 0
 	}
-	terms, size := selectorTerms(selector, maxSelector)
-	if size > maxSelector {
+	most := min(maxSelector, shortSelector+maxLong-n.long)
+	terms, size := selectorTerms(selector, most)
+	if size > most {
 		n.hidden = true
-		return maxSelector
+		return most
 	}
+	n.long += max(size-shortSelector, 0)
 	status := o.Get("status")
 	n.file(&budget{selector: terms, allowed: status.Get("disruptionsAllowed").Int(), disrupted: status.Get("disruptedPods")})
 	return size
@@ -142,11 +174,8 @@ func (n *namespaceBudgets) byValue(key string) map[string][]*budget {
 	return m
 }
 
-// match finds the budgets of each of a node's pods, and returns the fuel that it has used.
-// Each namespace with budgets has an equal share of matchFuel, and each pod an equal share of its
-// namespace's. What one leaves goes to the next, so namespaces with few pods go first.
-func (b *Budgets) match(pods []NodePod) (protects [][]*budget, used int) {
-	var namespaces []*namespaceBudgets
+// divide gives a node's pods to their namespaces, for match. It returns the namespaces that have budgets.
+func (b *Budgets) divide(pods []NodePod) (namespaces []*namespaceBudgets) {
 	for i, p := range pods {
 		if n := b.namespaces[p.Namespace().String()]; n != nil && !p.Terminating() {
 			if n.pods = append(n.pods, int32(i)); len(n.pods) == 1 {
@@ -154,6 +183,13 @@ func (b *Budgets) match(pods []NodePod) (protects [][]*budget, used int) {
 			}
 		}
 	}
+	return namespaces
+}
+
+// match finds the budgets of each of a node's pods, and returns the fuel that it has used.
+// Each namespace with budgets has an equal share of matchFuel, and each pod an equal share of its
+// namespace's. What one leaves goes to the next, so namespaces with few pods go first.
+func (b *Budgets) match(namespaces []*namespaceBudgets, pods []NodePod) (protects [][]*budget, used int) {
 	protects = make([][]*budget, len(pods))
 	for most, waiting := 1, len(namespaces); waiting > 0; most *= 2 {
 		for _, n := range namespaces {
@@ -244,7 +280,14 @@ func (c *PostFilterCycle) SelectVictimsWithin(budgets *Budgets, node Node, eligi
 		shown = append(shown, p)
 		return true
 	})
-	protects, used := budgets.match(shown)
+	namespaces := budgets.divide(shown)
+	if budgets.readFor(c, namespaces) && !c.showAgain(name, pods, shown) {
+		for _, n := range namespaces {
+			n.pods = n.pods[:0]
+		}
+		return nil, 0, nodeChanged
+	}
+	protects, used := budgets.match(namespaces, shown)
 	c.spent += used
 	var first, others []int32
 	budgets.round++
@@ -269,4 +312,24 @@ func (c *PostFilterCycle) SelectVictimsWithin(budgets *Budgets, node Node, eligi
 		}
 	}
 	return victims, violations, nil
+}
+
+var nodeChanged = &Status{code: abi.Unschedulable, reason: "the node's pods have changed during the search for victims"}
+
+// showAgain renews the views of a node's pods after a question, and says whether all are still shown.
+func (c *PostFilterCycle) showAgain(name string, pods []Victim, shown []NodePod) bool {
+	node, ok := c.Node(name)
+	if !ok {
+		return false
+	}
+	found := 0
+	for p := range node.Pods().All() {
+		if p.UID() != pods[found].UID {
+			continue
+		}
+		if shown[found], found = p, found+1; found == len(pods) {
+			return true
+		}
+	}
+	return false
 }

@@ -166,6 +166,7 @@ var longCases = []testCase{
 	{"An error in PostFilter", testPostFilterAgain},
 	{"PostFilter in a running scheduler", testRunningPostFilter},
 	{"Strict budgets", testStrictBudgets},
+	{"Budgets of others", testBudgetsOfOthers},
 	{"Loans that others want", testLoans},
 	{"Loans of pod groups", testGroupLoans},
 	{"Loans of shared GPUs", testGPULoans},

@@ -3,13 +3,18 @@
 package conformance
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	bm "github.com/berth-scheduler/berth/host/metrics"
 )
 
 // testStrictBudgets has pods preempt where disruption budgets are in the way, with
@@ -56,6 +61,44 @@ func testStrictBudgets(t *testing.T, e Engine) {
 			w.allowOne()
 			if node := w.Bound(second); node != "n2" {
 				t.Errorf("want room made on n2, got %s", node)
+			}
+		})
+	}
+}
+
+// testBudgetsOfOthers bounds the fuel that 50 budgets of another namespace add to a search for victims.
+func testBudgetsOfOthers(t *testing.T, e Engine) {
+	const million = 1_000_000
+	for name, c := range map[string]struct {
+		terms, pods int
+		fields      string
+		most        float64 // listing the budgets can take half of a step's fuel
+	}{
+		"no possible victim":        {terms: 16, fields: "\nlimits: {fuel: {base: 50000000}}", most: 3 * million},
+		"the longest selectors":     {terms: 256, pods: 1, fields: "\nlimits: {fuel: {base: 50000000}}", most: 35 * million},
+		"a crowd with default fuel": {terms: 10, pods: 1000, most: 40 * million},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := []runtime.Object{node("n1", "a", 1), node("n2", "a", 1), onNode("peer", "n1", 100), onNode("web", "n2", 1)}
+			for i := range 50 {
+				b := &policyv1.PodDisruptionBudget{Namespace: "other", Name: fmt.Sprint(i)}
+				term := metav1.LabelSelectorRequirement{Key: "k", Operator: metav1.LabelSelectorOpDoesNotExist}
+				b.Spec.Selector = &metav1.LabelSelector{MatchExpressions: slices.Repeat([]metav1.LabelSelectorRequirement{term}, c.terms)}
+				all = append(all, b)
+			}
+			for i := range c.pods {
+				all = append(all, pod(fmt.Sprint(i)).UID(fmt.Sprintf("%036d", i)).Namespace("other").Node("n1").Priority(0).Obj())
+			}
+			w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: all})
+			policy, p := strictPolicy(t), vip("vip")
+			policy.Fields += c.fields
+			name := w.Load(policy)
+			if w.Create(p); w.Bound(p) != "n2" {
+				t.Error("want room made on n2")
+			}
+			used := counter(t, bm.Fuel.WithLabelValues(name, label("post_filter")))
+			if used == 0 || used > c.most {
+				t.Errorf("want at most %.0f units of fuel, got %.0f", c.most, used)
 			}
 		})
 	}
