@@ -101,6 +101,35 @@ func TestManyBudgets(t *testing.T) {
 	}
 }
 
+// The long selectors of a namespace share one limit. Above it, they protect that namespace's pods, and no others.
+func TestLongSelectorsTogether(t *testing.T) {
+	type m = map[string]any
+	policy := evictorPolicy
+	policy.Resources = []berth.Resource{berth.BudgetResource}
+	for last, want := range map[int]string{48: "uid-long-p", 49: "uid-short-p"} {
+		h := berthtest.New(t, &policy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+			budgets, _ := c.Budgets()
+			node, _ := c.Node("a")
+			victims, _, s := c.SelectVictimsWithin(budgets, node, nil)
+			return &berth.Nomination{Node: "a", Victims: victims}, s
+		}}, nil)
+		for namespace, sizes := range map[string][]int{"long": {256, 16, 256, last, 16}, "short": {256}} {
+			for i, size := range sizes {
+				terms := slices.Repeat([]any{m{"key": "kept", "operator": "Exists"}}, size)
+				h.SetObject(berth.BudgetResource.Name, namespace, strconv.Itoa(i), m{"metadata": m{"namespace": namespace}, "spec": m{"selector": m{"matchExpressions": terms}}})
+			}
+		}
+		node := berthtest.Node("a").Allocatable("cpu", 2).Pod(
+			berthtest.Pod("long", "no-victim").Label("kept", "").Priority(100),
+			berthtest.Pod("long", "p").Request("cpu", 1), berthtest.Pod("short", "p").Priority(1).Request("cpu", 1))
+		c := h.Cycle(berthtest.Pod("ns", "new").Priority(10).Request("cpu", 1))
+		if got := c.PostFilter(nil, node).Victims; !slices.Equal(got, []string{want}) {
+			t.Errorf("with a selector of %d: want %s evicted, got %v", last, want, got)
+		}
+		c.End()
+	}
+}
+
 // Budgets that are slow to match, with a pod on each node, don't end the search before the node that helps.
 func TestSlowBudgets(t *testing.T) {
 	type m = map[string]any
