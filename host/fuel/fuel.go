@@ -51,7 +51,9 @@ const (
 
 // Prices of a value record that is written for a guest.
 const (
-	Field   = 200   // of a Go struct, whether it is left out or not
+	Struct  = 300   // of Go, without its fields
+	Field   = 120   // of it, whether it is left out or not
+	Set     = 400   // more for a field that isn't left out
 	Value   = 200   // one that is written
 	Convert = 2500  // a time or a quantity
 	Digits  = 25000 // a quantity that needs arithmetic beyond 64 bits

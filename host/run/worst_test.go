@@ -177,6 +177,16 @@ func newArena(tb testing.TB, objects int) *arena {
 		p.Spec.Containers = slices.Repeat([]v1.Container{{Resources: v1.ResourceRequirements{Requests: list, Limits: list}}}, 10)
 		pods = append(pods, p)
 	}
+	for i, spec := range []v1.PodSpec{ // small structs
+		{ImagePullSecrets: make([]v1.LocalObjectReference, 2000)},
+		{SchedulingGates: slices.Repeat([]v1.PodSchedulingGate{{Name: "g"}}, 1000)},
+		{HostAliases: slices.Repeat([]v1.HostAlias{{IP: "a", Hostnames: []string{"b"}}}, 500)},
+		{ReadinessGates: slices.Repeat([]v1.PodReadinessGate{{ConditionType: "c"}}, 1000)},
+	} {
+		p := hosttest.PodOn("n1", "a", fmt.Sprint("small-", i), nil)
+		spec.NodeName = "n1"
+		p.Spec, pods = spec, append(pods, p)
+	}
 	kindsOfPods := len(pods) + 1
 	for i := range objects {
 		pods = append(pods, hosttest.PodOn("n1", fmt.Sprint("ns-", i%10), fmt.Sprint("p-", i), map[string]string{"a": "b", "app": fmt.Sprint(i)}))

@@ -259,7 +259,7 @@ func (w *Writer) any(at int, v any, keep Keep, where place, depth int) error {
 
 var quantityType = reflect.TypeFor[resource.Quantity]()
 
-// value writes what has a Go type. of is known for fields of structs.
+// value writes what has a Go type. of is known for fields of structs and elements of lists.
 func (w *Writer) value(at int, v reflect.Value, of *value.TypeReflectCacheEntry, keep Keep, where place, depth int) error {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		if v.IsNil() {
@@ -334,7 +334,7 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 		return w.converted(at, v, of, keep, where, depth)
 	}
 	all := of.OrderedFields()
-	if err := w.pay(int64(len(all)) * fuel.Field); err != nil {
+	if err := w.pay(fuel.Struct + int64(len(all))*fuel.Field); err != nil {
 		return err
 	}
 	first, spans, memory := len(w.fields), layoutOf(v.Type(), of), memoryOf(v)
@@ -361,6 +361,9 @@ func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEn
 	}
 	last := len(w.fields)
 	if err := w.begin((last-first)*abi.EntrySize, depth); err != nil {
+		return err
+	}
+	if err := w.pay(int64(last-first) * fuel.Set); err != nil {
 		return err
 	}
 	to := w.w.Map(at, last-first)
@@ -449,9 +452,9 @@ func (w *Writer) list(at int, v reflect.Value, keep Keep, depth int) error {
 	if err := w.begin(n*abi.CellSize, depth); err != nil {
 		return err
 	}
-	first := w.w.List(at, n)
+	first, of := w.w.List(at, n), value.TypeReflectEntryOf(v.Type().Elem())
 	for i := range n {
-		if err := w.value(first+i*abi.CellSize, v.Index(i), nil, keep, inner, depth+1); err != nil {
+		if err := w.value(first+i*abi.CellSize, v.Index(i), of, keep, inner, depth+1); err != nil {
 			return err
 		}
 	}
@@ -475,7 +478,7 @@ func (w *Writer) mapping(at int, v reflect.Value, keep Keep, where place, depth 
 		}
 		return w.sorted(at, first, keep, where, func(cell int, e entry, _ Keep) error { return w.text(cell, e.text, depth+1) })
 	}
-	if err := w.pay(int64(v.Len()) * fuel.Field); err != nil { // each is copied
+	if err := w.pay(int64(v.Len()) * fuel.Value); err != nil { // each is copied
 		return err
 	}
 	for k, x := range v.Seq2() {
