@@ -51,8 +51,8 @@ const (
 
 // Prices of a value record that is written for a guest.
 const (
-	Struct  = 300   // of Go, without its fields
-	Field   = 120   // of it, whether it is left out or not
+	Struct  = 500   // a Go struct or a map, without its contents
+	Field   = 120   // of a struct, whether it is left out or not
 	Set     = 400   // more for a field that isn't left out
 	Value   = 200   // one that is written
 	Convert = 2500  // a time or a quantity

@@ -151,7 +151,7 @@ func (w *Writer) entering(n, depth int) error {
 	if err := w.begin(n*abi.EntrySize, depth); err != nil {
 		return err
 	}
-	return w.pay(fuel.Entries(n))
+	return w.pay(fuel.Struct + fuel.Entries(n))
 }
 
 func (w *Writer) text(at int, s string, depth int) error {
