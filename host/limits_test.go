@@ -282,7 +282,7 @@ var prices = []struct {
 	{"a byte of binary data in an object", fuel.Binary},
 	{"a map or a structure that is read, such as a container", fuel.Struct},
 	{"a field of a structure in a built-in object, even if it is empty", fuel.Field},
-	{"such a field if it isn't empty, in addition", fuel.Set},
+	{"a field in a built-in object that isn't empty, in addition to the price of each field", fuel.Set},
 	{"a time or a quantity", fuel.Convert},
 	{"a quantity that needs arithmetic beyond 64 bits, such as 100Ti", fuel.Digits},
 	{"a byte of JSON within a built-in object, such as the parameters of a claim", fuel.Raw},

@@ -90,11 +90,15 @@ func (n *nominations) hold(q *boundedQueue, pod *v1.Pod, node string) {
 func (n *nominations) renew(q *boundedQueue, pod *v1.Pod, node string, last *lease) {
 	n.hold(q, pod, node)
 	held := n.held[pod.UID]
-	if held != nil && node != pod.Status.NominatedNodeName {
-		held.replaced = pod.Status.NominatedNodeName
+	if held == nil {
+		return
 	}
 	if last != nil {
+		held.replaced = last.replaced
 		held.info.Store(last.info.Load())
+	}
+	if node != pod.Status.NominatedNodeName {
+		held.replaced = pod.Status.NominatedNodeName
 	}
 }
 
@@ -134,7 +138,7 @@ func (n *nominations) read(q *boundedQueue, pod *v1.Pod) *v1.Pod {
 // The queue keeps a nomination if neither version has a node.
 func (n *nominations) readUpdate(q *boundedQueue, before, after *v1.Pod) (_, _ *v1.Pod) {
 	held, node := n.held[after.UID], after.Status.NominatedNodeName
-	if held != nil && held.node != before.Status.NominatedNodeName && (node == "" || node == held.replaced) && q.way.cycles.HadPolicies() {
+	if held != nil && held.node != before.Status.NominatedNodeName && (node == "" || node == held.replaced && node != held.node) && q.way.cycles.HadPolicies() {
 		return nominatedTo("", before), nominatedTo("", after)
 	}
 	return before, n.read(q, after)

@@ -166,19 +166,24 @@ func TestLateEndOfEarlierNomination(t *testing.T) {
 // An attempt moves a nomination from "old" to "n". Events with the old node come before the one with the new node.
 func TestLateEventOfEarlierNomination(t *testing.T) {
 	for name, c := range map[string]struct {
+		again  bool // a further attempt sees the new node in the status
 		events [][2]string
 		want   string
 	}{
-		"it sets the old node":           {[][2]string{{"", "old"}}, "n"},
-		"it changes something else":      {[][2]string{{"", "old"}, {"old", "old"}}, "n"},
-		"the new node follows":           {[][2]string{{"", "old"}, {"old", "n"}}, "n"},
-		"another component names a node": {[][2]string{{"", "other"}}, "other"},
-		"it then names the old node":     {[][2]string{{"", "n"}, {"n", "old"}}, "old"},
+		"it sets the old node":           {false, [][2]string{{"", "old"}}, "n"},
+		"it changes something else":      {false, [][2]string{{"", "old"}, {"old", "old"}}, "n"},
+		"after a further attempt":        {true, [][2]string{{"", "old"}}, "n"},
+		"another component names a node": {false, [][2]string{{"", "other"}}, "other"},
+		"it then names the old node":     {false, [][2]string{{"", "n"}, {"other", "old"}}, "old"}, // joined events
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			l := newStreet(t, "a")
 			l.must(l.store.Update(nominatedTo("old", l.pods[0])))
-			l.reject(nominate("n"))
+			if l.reject(nominate("n")); c.again {
+				l.must(l.store.Update(nominatedTo("n", l.pods[0])))
+				l.Activate(klog.Background(), map[string]*v1.Pod{"": l.pods[0]})
+				l.reject(nil)
+			}
 			for _, e := range c.events {
 				l.Update(t.Context(), nominatedTo(e[0], l.pods[0]), nominatedTo(e[1], l.pods[0]))
 			}

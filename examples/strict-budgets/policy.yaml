@@ -12,7 +12,7 @@ spec:
   match:
     schedulerNames: [berth]
   limits:
-    fuel: {base: 50000000} # to read more than 1,000 budgets
+    fuel: {base: 50000000} # to read 1,000 budgets
   permissions:
   - resource: policy/v1/poddisruptionbudgets
   - action: evict

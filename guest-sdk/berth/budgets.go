@@ -20,7 +20,7 @@ var BudgetResource = Resource{
 // A pod counts as protected if budgets of its namespace aren't shown, are too long, or take too long to match.
 // So does a pod that is selected by more than 16 budgets.
 //
-// Each selector can have 16 keys and values. All selectors of a namespace can have 512 more, but none over 256.
+// A selector can have 256 keys and values. Those beyond each selector's first 16 can total 512 per namespace.
 type Budgets struct {
 	namespaces map[string]*namespaceBudgets
 	unknown    []*budget // one that allows nothing
@@ -118,7 +118,7 @@ func (b *Budgets) readFor(c *PostFilterCycle, namespaces []*namespaceBudgets) (a
 // add reads a budget, and returns how many keys and values it has read.
 func (n *namespaceBudgets) add(o Object) int {
 	selector := o.Get("spec", "selector")
-	if n.hidden = o.Incomplete(); n.hidden || !selector.Exists() { // without one it selects nothing
+	if n.hidden = n.hidden || o.Incomplete(); n.hidden || !selector.Exists() { // without one it selects nothing
 		return 0
 	}
 	most := min(maxSelector, shortSelector+maxLong-n.long)

@@ -11,7 +11,7 @@ import (
 )
 
 // Most fields of a Kubernetes object are unset. A look at their bytes finds that out faster than reflection.
-// [measured] It saves a quarter of the time for a pod, without which reads miss the target of fuel_worst_ratio.
+// [measured] It saves a quarter of the time for a pod, and fuel.Field relies on it: see fuel_worst_ratio.
 
 // span is where a field lies in its struct. It is empty unless the field is left out while all its bytes are 0.
 type span struct{ from, to uintptr }

@@ -48,7 +48,7 @@ type List struct {
 // What the entry takes that stands for others, beside its namespace and name.
 const (
 	markBytes = 168
-	markUnits = 4000
+	markUnits = 5100 + 2*fuel.Struct
 )
 
 // fewParts may all be incomplete: else one more would take away what the others show.

@@ -114,7 +114,7 @@ func shippedFor(t *testing.T, folder string) string {
 // manyQuotas are those of the example quota. Only the namespace quota has a minimum.
 func manyQuotas() *dynamicfake.FakeDynamicClient {
 	least := map[string]string{"quota": "10", "borrower": "0", crowdOwner: "0"}
-	for i := range 400 {
+	for i := range 500 - len(least) { // as its README promises
 		least[fmt.Sprint("team-", i)] = "0"
 	}
 	return withQuotas("cpu", least)

@@ -167,6 +167,7 @@ var longCases = []testCase{
 	{"PostFilter in a running scheduler", testRunningPostFilter},
 	{"Strict budgets", testStrictBudgets},
 	{"Budgets of others", testBudgetsOfOthers},
+	{"A thousand budgets", testThousandBudgets},
 	{"Loans that others want", testLoans},
 	{"Loans of pod groups", testGroupLoans},
 	{"Loans of shared GPUs", testGPULoans},

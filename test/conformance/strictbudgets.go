@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/uuid"
 
 	bm "github.com/berth-scheduler/berth/host/metrics"
 )
@@ -74,7 +75,7 @@ func testBudgetsOfOthers(t *testing.T, e Engine) {
 		fields      string
 		most        float64 // listing the budgets can take half of a step's fuel
 	}{
-		"no possible victim":        {terms: 16, fields: "\nlimits: {fuel: {base: 50000000}}", most: 3 * million},
+		"no possible victim":        {terms: 16, fields: "\nlimits: {fuel: {base: 50000000}}", most: 5 * million},
 		"the longest selectors":     {terms: 256, pods: 1, fields: "\nlimits: {fuel: {base: 50000000}}", most: 35 * million},
 		"a crowd with default fuel": {terms: 10, pods: 1000, most: 40 * million},
 	} {
@@ -102,6 +103,23 @@ func testBudgetsOfOthers(t *testing.T, e Engine) {
 			}
 		})
 	}
+}
+
+// testThousandBudgets has strict-budgets read as many budgets as its policy.yaml says. If one weren't shown, the victim would be protected.
+func testThousandBudgets(t *testing.T, e Engine) {
+	all := []runtime.Object{node("n1", "a", 1), onNode("web", "n1", 1)}
+	for i := range 1000 {
+		b := keep("1", 1)
+		b.Name, b.UID = fmt.Sprint("deployment-", i), uuid.NewUUID()
+		b.Spec.Selector.MatchLabels = map[string]string{"app.kubernetes.io/name": b.Name, "app.kubernetes.io/instance": b.Name}
+		all = append(all, b)
+	}
+	w := e.NewWorld(t, Setting{Run: true, Fit: true, Objects: all})
+	w.Load(Policy{Name: "strict-budgets", Module: goGuest(t, strictBudgets), Fields: shippedFor(t, "strict-budgets")})
+	p := vip("vip")
+	p.Labels = map[string]string{"policy": "strict-budgets"}
+	w.Create(p)
+	w.Bound(p)
 }
 
 // budgetWorld is a scheduler that runs, with full nodes n1 and n2 and a budget for databases.
