@@ -64,7 +64,7 @@ type lease struct {
 // ended is a nomination that the pod's status may still show.
 type ended struct {
 	node string
-	lost string // the node of its last wait, which the status may show later
+	lost string // the node of its last wait, which the status may show later, or the one that a lapsed nomination had replaced
 }
 
 func (e ended) has(node string) bool { return node != "" && (node == e.node || node == e.lost) }
@@ -318,7 +318,7 @@ func (q *boundedQueue) overdue() (due, lapsed, unshown []*v1.Pod) {
 			held.since, held.called = time.Now(), false
 		case deleted(now) || held.called && idle >= nominationLease:
 			delete(n.held, uid)
-			n.ended[uid] = ended{node: held.node}
+			n.ended[uid] = ended{node: held.node, lost: held.replaced}
 			q.SchedulingQueue.DeleteNominatedPodIfExists(now)
 			lapsed = append(lapsed, nominatedTo(held.node, now))
 		case !held.called && idle >= nominationLease-lastCall:

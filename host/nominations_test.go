@@ -196,6 +196,21 @@ func TestLateEventOfEarlierNomination(t *testing.T) {
 	}
 }
 
+// The patch for the new node has failed, so the status still has the old one when the nomination lapses.
+func TestReplacedNominationStaysAway(t *testing.T) {
+	inBubble(t, "", func(t *testing.T) {
+		l := newStreet(t, "a")
+		l.gates["LockedOut"] = lockedOut(time.Now().Add(time.Hour))
+		l.edit(nominee("old"))
+		l.reject(nominate("n"))
+		l.edit(func(pod *v1.Pod) { pod.Labels["gated"] = "true" })
+		time.Sleep(nominationLease + 2*sweepEvery)
+		if l.edit(func(*v1.Pod) {}); l.nominated() || len(l.NominatedPodsForNode("old")) > 0 {
+			t.Error("want no room kept on either node")
+		}
+	})
+}
+
 func TestAttemptSeesNominationBeforeItsEvent(t *testing.T) {
 	for name, c := range map[string]struct {
 		before        func(*street)
