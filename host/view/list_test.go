@@ -148,3 +148,12 @@ func TestList(t *testing.T) {
 		})
 	}
 }
+
+// If the entry for what is left out cost more than the list keeps for it, one namespace could make the whole list fail.
+func TestMarkIsPaidFor(t *testing.T) {
+	meta := map[string]any{"namespace": strings.Repeat("n", 63), "name": strings.Repeat("n", abi.MaxNameBytes)}
+	purse := fuel.NewPurse(markUnits)
+	if _, err := new(Writer).Write(map[string]any{"incomplete": true, "metadata": meta}, abi.MaxValueBytes, &purse); err != nil {
+		t.Errorf("want at most %d units, got %v", markUnits, err)
+	}
+}
