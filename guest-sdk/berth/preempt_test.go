@@ -70,17 +70,26 @@ func TestManyCandidates(t *testing.T) {
 	}
 }
 
+// withBudgets runs a policy that may read disruption budgets.
+func withBudgets(t *testing.T, postFilter func(*berth.PostFilterCycle, berth.Pod) (*berth.Nomination, *berth.Status)) *berthtest.Host {
+	t.Helper()
+	policy := evictorPolicy
+	policy.Resources = []berth.Resource{berth.BudgetResource}
+	return berthtest.New(t, &policy, &evictor{postFilter}, nil)
+}
+
+// evictOnA nominates the node a, and evicts protected pods last.
+func evictOnA(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+	budgets, _ := c.Budgets()
+	node, _ := c.Node("a")
+	victims, _, s := c.SelectVictimsWithin(budgets, node, nil)
+	return &berth.Nomination{Node: "a", Victims: victims}, s
+}
+
 // Of many ordinary budgets, each protects its own pods only.
 func TestManyBudgets(t *testing.T) {
 	type m = map[string]any
-	policy := evictorPolicy
-	policy.Resources = []berth.Resource{berth.BudgetResource}
-	h := berthtest.New(t, &policy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
-		budgets, _ := c.Budgets()
-		node, _ := c.Node("a")
-		victims, _, s := c.SelectVictimsWithin(budgets, node, nil)
-		return &berth.Nomination{Node: "a", Victims: victims}, s
-	}}, nil)
+	h := withBudgets(t, evictOnA)
 	node := berthtest.Node("a").Allocatable("cpu", 250)
 	for i := range 250 {
 		name := strconv.Itoa(i)
@@ -104,15 +113,8 @@ func TestManyBudgets(t *testing.T) {
 // The long selectors of a namespace share one limit. Above it, they protect that namespace's pods, and no others.
 func TestLongSelectorsTogether(t *testing.T) {
 	type m = map[string]any
-	policy := evictorPolicy
-	policy.Resources = []berth.Resource{berth.BudgetResource}
 	for last, want := range map[int]string{48: "uid-long-p", 49: "uid-short-p"} {
-		h := berthtest.New(t, &policy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
-			budgets, _ := c.Budgets()
-			node, _ := c.Node("a")
-			victims, _, s := c.SelectVictimsWithin(budgets, node, nil)
-			return &berth.Nomination{Node: "a", Victims: victims}, s
-		}}, nil)
+		h := withBudgets(t, evictOnA)
 		for namespace, sizes := range map[string][]int{"long": {256, 16, 256, last, 16}, "short": {256}} {
 			for i, size := range sizes {
 				terms := slices.Repeat([]any{m{"key": "kept", "operator": "Exists"}}, size)
@@ -133,17 +135,15 @@ func TestLongSelectorsTogether(t *testing.T) {
 // Budgets that are slow to match, with a pod on each node, don't end the search before the node that helps.
 func TestSlowBudgets(t *testing.T) {
 	type m = map[string]any
-	policy := evictorPolicy
-	policy.Resources = []berth.Resource{berth.BudgetResource}
 	seen := 0
-	h := berthtest.New(t, &policy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+	h := withBudgets(t, func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
 		budgets, _ := c.Budgets()
 		for node := range c.Candidates() {
 			c.SelectVictimsWithin(budgets, node, nil)
 			seen++
 		}
 		return nil, berth.Unschedulable("no")
-	}}, nil)
+	})
 	for i := range 1500 {
 		h.SetObject(berth.BudgetResource.Name, "evil", strconv.Itoa(i), m{"metadata": m{"namespace": "evil"}, "spec": m{"selector": m{}}})
 	}
@@ -163,8 +163,6 @@ func TestSlowBudgets(t *testing.T) {
 // Nor do many namespaces with one pod each.
 func TestBudgetShares(t *testing.T) {
 	type m = map[string]any
-	policy := evictorPolicy
-	policy.Resources = []berth.Resource{berth.BudgetResource}
 	for name, c := range map[string]struct{ own, namespaces, pods, budgets int }{
 		"no budgets":      {own: 1, namespaces: 1, pods: 280},
 		"a budget":        {own: 1, namespaces: 1, pods: 280, budgets: 1},
@@ -173,14 +171,14 @@ func TestBudgetShares(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			protected := -1
-			h := berthtest.New(t, &policy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (_ *berth.Nomination, s *berth.Status) {
+			h := withBudgets(t, func(c *berth.PostFilterCycle, _ berth.Pod) (_ *berth.Nomination, s *berth.Status) {
 				budgets, _ := c.Budgets()
 				node, _ := c.Node("a")
 				if _, protected, s = c.SelectVictimsWithin(budgets, node, nil); s != nil {
 					t.Errorf("want victims, got %s", s.Reason())
 				}
 				return nil, berth.Unschedulable("no")
-			}}, nil)
+			})
 			budgets := func(namespace string, n int) {
 				for i := range n {
 					h.SetObject(berth.BudgetResource.Name, namespace, strconv.Itoa(i), m{"metadata": m{"namespace": namespace},
