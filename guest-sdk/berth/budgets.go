@@ -23,7 +23,8 @@ var BudgetResource = Resource{
 // A selector can have 256 keys and values. Those beyond each selector's first 16 can total 512 per namespace.
 type Budgets struct {
 	namespaces map[string]*namespaceBudgets
-	unknown    []*budget // one that allows nothing
+	onNode     []*namespaceBudgets // those with pods on the node at hand
+	unknown    []*budget           // one that allows nothing
 	matcher    matcher
 	round      int // of counting evictions
 	read, paid int // fuel to read them, and how much of it earlier steps had
@@ -45,7 +46,7 @@ type namespaceBudgets struct {
 	files        []budgetFile
 	hidden       bool    // there are others, or these have taken too long
 	spent        int     // fuel to match them
-	pods         []int32 // places of the pods that match has yet to look at
+	pods         []int32 // places of its pods on the node at hand
 }
 
 type budgetFile struct {
@@ -100,9 +101,9 @@ func (b *Budgets) pay(c *PostFilterCycle, fuel int) {
 	}
 }
 
-// readFor reads the budgets of namespaces that no node has needed yet, and says whether it has asked.
-func (b *Budgets) readFor(c *PostFilterCycle, namespaces []*namespaceBudgets) (asked bool) {
-	for _, n := range namespaces {
+// readOnNode reads the budgets that no earlier node has needed, and says whether it has asked.
+func (b *Budgets) readOnNode(c *PostFilterCycle) (asked bool) {
+	for _, n := range b.onNode {
 		if len(n.unread) > 0 && !asked {
 			c.nextStep() // finding the pods may have used much of this one
 			b.paid, asked = b.read, true
@@ -174,26 +175,29 @@ func (n *namespaceBudgets) byValue(key string) map[string][]*budget {
 	return m
 }
 
-// divide gives a node's pods to their namespaces, for match. It returns the namespaces that have budgets.
-func (b *Budgets) divide(pods []NodePod) (namespaces []*namespaceBudgets) {
+// turnTo makes a node the one at hand: it gives the node's pods to their namespaces.
+func (b *Budgets) turnTo(pods []NodePod) {
+	for _, n := range b.onNode {
+		n.pods = n.pods[:0]
+	}
+	b.onNode = b.onNode[:0]
 	for i, p := range pods {
 		if n := b.namespaces[p.Namespace().String()]; n != nil && !p.Terminating() {
 			if n.pods = append(n.pods, int32(i)); len(n.pods) == 1 {
-				namespaces = append(namespaces, n)
+				b.onNode = append(b.onNode, n)
 			}
 		}
 	}
-	return namespaces
 }
 
 // match finds the budgets of each of a node's pods, and returns the fuel that it has used.
 // Each namespace with budgets has an equal share of matchFuel, and each pod an equal share of its
 // namespace's. What one leaves goes to the next, so namespaces with few pods go first.
-func (b *Budgets) match(namespaces []*namespaceBudgets, pods []NodePod) (protects [][]*budget, used int) {
+func (b *Budgets) match(pods []NodePod) (protects [][]*budget, used int) {
 	protects = make([][]*budget, len(pods))
-	for most, waiting := 1, len(namespaces); waiting > 0; most *= 2 {
-		for _, n := range namespaces {
-			if len(n.pods) == 0 || len(n.pods) > most {
+	for most, waiting := 1, len(b.onNode); waiting > 0; most *= 2 {
+		for _, n := range b.onNode {
+			if len(n.pods) <= most/2 || len(n.pods) > most {
 				continue
 			}
 			share, left := (matchFuel-used)/waiting/len(n.pods), 0
@@ -203,7 +207,7 @@ func (b *Budgets) match(namespaces []*namespaceBudgets, pods []NodePod) (protect
 				rest := max(b.matcher.fuel, 0)
 				used, left = used+left+share-rest, rest
 			}
-			n.pods, waiting = n.pods[:0], waiting-1
+			waiting--
 		}
 	}
 	return protects, used
@@ -280,14 +284,11 @@ func (c *PostFilterCycle) SelectVictimsWithin(budgets *Budgets, node Node, eligi
 		shown = append(shown, p)
 		return true
 	})
-	namespaces := budgets.divide(shown)
-	if budgets.readFor(c, namespaces) && !c.showAgain(name, pods, shown) {
-		for _, n := range namespaces {
-			n.pods = n.pods[:0]
-		}
+	budgets.turnTo(shown)
+	if budgets.readOnNode(c) && !c.showAgain(name, pods, shown) {
 		return nil, 0, nodeChanged
 	}
-	protects, used := budgets.match(namespaces, shown)
+	protects, used := budgets.match(shown)
 	c.spent += used
 	var first, others []int32
 	budgets.round++

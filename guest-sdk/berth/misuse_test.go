@@ -66,6 +66,36 @@ func TestPanics(t *testing.T) {
 	}
 }
 
+// In the scheduler, a view that is kept shows whatever comes to its place. A test must notice that.
+func TestKeptViews(t *testing.T) {
+	const want = "of an earlier call or question"
+	var first berth.Node
+	var name string
+	h := berthtest.New(t, &berth.Policy{Name: "p", Version: "1", Reads: []berth.Section{berth.NodeLabels}}, filterFunc(func(_ *berth.Cycle, _ berth.Pod, n berth.Node) *berth.Status {
+		if name == "" {
+			first, name = n, n.Name()
+		}
+		first.Labels()
+		return nil
+	}), nil)
+	pod, node := berthtest.Pod("ns", "p"), berthtest.Node("n")
+	if h.Filter(pod, node); name != "\x00" {
+		t.Errorf("want the kept name erased, got %q", name)
+	}
+	if got := panics(t, func() { h.Filter(pod, node) }); !strings.Contains(got, want) {
+		t.Errorf("in a later call: want a panic about %q, got %q", want, got)
+	}
+
+	h = berthtest.New(t, &evictorPolicy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
+		kept, _ := c.Node("n")
+		c.Node("n")
+		return &berth.Nomination{Node: kept.Name()}, nil
+	}}, nil)
+	if got := panics(t, func() { h.Cycle(pod).PostFilter(nil, node) }); !strings.Contains(got, want) {
+		t.Errorf("after a question: want a panic about %q, got %q", want, got)
+	}
+}
+
 type halfPreFilter struct{ filterFunc }
 
 func (halfPreFilter) PreFilterNode(*berth.Cycle, berth.Pod, berth.Node) *berth.Status { return nil }

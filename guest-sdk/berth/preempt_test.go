@@ -110,6 +110,32 @@ func TestManyBudgets(t *testing.T) {
 	}
 }
 
+// The SDK asks while it reads budgets. A node that has lost a pod meanwhile is no candidate, and leaves nothing behind for the next.
+func TestNodeChangesWhileBudgetsAreRead(t *testing.T) {
+	type m = map[string]any
+	pod := func(name string) *berthtest.PodBuilder {
+		return berthtest.Pod("ns", name).Label("app", name).Request("cpu", 1)
+	}
+	a, b := berthtest.Node("a").Allocatable("cpu", 2).Pod(pod("kept"), pod("free").Priority(1)), berthtest.Node("b").Pod(pod("x"), pod("y"), pod("z"))
+	h := withBudgets(t, func(c *berth.PostFilterCycle, pod berth.Pod) (*berth.Nomination, *berth.Status) {
+		budgets, _ := c.Budgets()
+		node, _ := c.Node("b")
+		*b = *berthtest.Node("b")
+		if victims, _, s := c.SelectVictimsWithin(budgets, node, nil); s.Code() != berthtest.Unschedulable {
+			t.Errorf("on b: want Unschedulable, got %v and the victims %v", s, victims)
+		}
+		node, _ = c.Node("a")
+		victims, _, s := c.SelectVictimsWithin(budgets, node, nil)
+		return &berth.Nomination{Node: "a", Victims: victims}, s
+	})
+	h.SetObject(berth.BudgetResource.Name, "ns", "kept", m{"metadata": m{"namespace": "ns"}, "spec": m{"selector": m{"matchLabels": m{"app": "kept"}}}})
+	c := h.Cycle(pod("new").Priority(10))
+	defer c.End()
+	if got := c.PostFilter(nil, a, b).Victims; !slices.Equal(got, []string{"uid-ns-free"}) {
+		t.Errorf("on a: want uid-ns-free evicted, got %v", got)
+	}
+}
+
 // The long selectors of a namespace share one limit. Above it, they protect that namespace's pods, and no others.
 func TestLongSelectorsTogether(t *testing.T) {
 	type m = map[string]any

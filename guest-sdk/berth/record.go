@@ -219,6 +219,9 @@ func incomplete(rec unsafe.Pointer, table []Section, s Section) bool {
 // absent panics if a policy reads a section that it didn't declare: were it
 // just empty, a forgotten line would be a wrong decision that nobody notices.
 func (g *guest) absent(kind, index uint32) {
+	if kind == 0 { // berthtest has erased the record
+		panic("berth: the policy uses a pod or node of an earlier call or question: keep its Clone")
+	}
 	declared, table := g.nodeReads, nodeSections
 	if kind == abi.PodRecord {
 		declared, table = g.podReads, podSections

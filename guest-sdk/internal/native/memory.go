@@ -22,6 +22,7 @@ const (
 	maxStrings  = 1 << 18
 	stringTable = 64 // where it starts; address 0 stays unused
 	granule     = 16
+	maxResting  = 16 << 20
 )
 
 // Mu is held during every call into a guest, as an instance runs one call at a
@@ -35,7 +36,12 @@ var (
 	top    = uint32(stringTable + maxStrings*abi.StringRefSize)
 	sizes  = map[uint32]uint32{}   // live blocks, by address
 	spare  = map[uint32][]uint32{} // free blocks, by size
+
+	resting      []block // free, but not spare yet; the oldest first
+	restingBytes uint32
 )
+
+type block struct{ at, size uint32 }
 
 // Base is where address 0 of the memory is.
 func Base() unsafe.Pointer { return unsafe.Pointer(&memory[0]) }
@@ -52,7 +58,6 @@ func Alloc(n uint32) uint32 {
 	if free := spare[n]; len(free) > 0 {
 		at = free[len(free)-1]
 		spare[n] = free[:len(free)-1]
-		clear(Bytes(at, n))
 	} else {
 		if n > memorySize-top {
 			panic("berthtest: the memory of the fake guest is full")
@@ -63,7 +68,8 @@ func Alloc(n uint32) uint32 {
 	return at
 }
 
-// Free gives back what Alloc returned.
+// Free gives back what Alloc returned. The bytes become 0 and aren't used again for a while,
+// so that a policy that keeps a view beyond its call fails its tests.
 func Free(at uint32) {
 	memoryMu.Lock()
 	defer memoryMu.Unlock()
@@ -72,7 +78,13 @@ func Free(at uint32) {
 		panic("berthtest: free of an address that alloc didn't return")
 	}
 	delete(sizes, at)
-	spare[n] = append(spare[n], at)
+	clear(Bytes(at, n))
+	resting, restingBytes = append(resting, block{at, n}), restingBytes+n
+	for restingBytes > maxResting {
+		b := resting[0]
+		resting, restingBytes = resting[1:], restingBytes-b.size
+		spare[b.size] = append(spare[b.size], b.at)
+	}
 }
 
 var published []uint32 // guarded by Mu
