@@ -55,6 +55,7 @@ const (
 	Field   = 120   // of a struct, whether it is left out or not
 	Set     = 400   // more for a field that isn't left out
 	Value   = 200   // one that is written
+	Copy    = 200   // more for one of a Go map, unless it is a text: reflection copies it
 	Convert = 2500  // a time or a quantity
 	Digits  = 25000 // a quantity that needs arithmetic beyond 64 bits
 	Wide    = 20    // a byte of a text that isn't ASCII

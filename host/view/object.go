@@ -13,10 +13,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/structured-merge-diff/v6/value"
 
@@ -56,12 +54,6 @@ type Writer struct {
 
 	fields  []field // of the structs around, those that are written
 	entries []entry // of the maps around
-}
-
-// field is a field of a struct that isn't left out.
-type field struct {
-	*value.FieldCacheEntry
-	value reflect.Value
 }
 
 // entry is one of a map; text is its value in a map of strings, and in a tree the
@@ -257,8 +249,6 @@ func (w *Writer) any(at int, v any, keep Keep, where place, depth int) error {
 	return w.value(at, x, nil, keep, where, depth)
 }
 
-var quantityType = reflect.TypeFor[resource.Quantity]()
-
 // value writes what has a Go type. of is known for fields of structs and elements of lists.
 func (w *Writer) value(at int, v reflect.Value, of *value.TypeReflectCacheEntry, keep Keep, where place, depth int) error {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
@@ -312,88 +302,6 @@ func (w *Writer) value(at int, v reflect.Value, of *value.TypeReflectCacheEntry,
 		return abi.ValueError(fmt.Sprintf("want a tree of JSON-like values, got a %s", v.Type()))
 	}
 	return nil
-}
-
-// structure writes a struct as a map of its fields, which the cache has in order.
-func (w *Writer) structure(at int, v reflect.Value, of *value.TypeReflectCacheEntry, keep Keep, where place, depth int) error {
-	if v.Type() == quantityType {
-		return w.quantity(at, v.Interface().(resource.Quantity), depth)
-	}
-	if x, ok := reflect.TypeAssert[intstr.IntOrString](v); ok && x.Type == intstr.String {
-		return w.text(at, x.StrVal, depth)
-	} else if ok {
-		return w.any(at, int64(x.IntVal), nil, inner, depth)
-	}
-	if of == nil {
-		of = value.TypeReflectEntryOf(v.Type())
-	}
-	if of.CanConvertToUnstructured() {
-		if err := w.payForText(v); err != nil {
-			return err
-		}
-		return w.converted(at, v, of, keep, where, depth)
-	}
-	all := of.OrderedFields()
-	if err := w.pay(fuel.Struct + int64(len(all))*fuel.Field); err != nil {
-		return err
-	}
-	first, spans, memory := len(w.fields), layoutOf(v.Type(), of), memoryOf(v)
-	for i, f := range all {
-		if where != root && spans[i].unset(memory) { // the root gets its kind below
-			continue
-		}
-		if _, kept := keep[f.JsonName]; !kept && len(keep) > 0 {
-			continue
-		}
-		x := f.GetFrom(v)
-		if where == root && x.Kind() == reflect.String && x.Len() == 0 {
-			switch f.JsonName {
-			case "apiVersion":
-				x = reflect.ValueOf(&w.of.APIVersion).Elem()
-			case "kind":
-				x = reflect.ValueOf(&w.of.Kind).Elem()
-			}
-		}
-		if f.CanOmit(x) || where == metadata && f.JsonName == "managedFields" {
-			continue
-		}
-		w.fields = append(w.fields, field{f, x})
-	}
-	last := len(w.fields)
-	if err := w.begin((last-first)*abi.EntrySize, depth); err != nil {
-		return err
-	}
-	if err := w.pay(int64(last-first) * fuel.Set); err != nil {
-		return err
-	}
-	to := w.w.Map(at, last-first)
-	for i := first; i < last; i++ {
-		f := w.fields[i] // a copy: the stack may move
-		if err := w.room(len(f.JsonName)); err != nil {
-			return err
-		}
-		cell := w.w.Key(to+(i-first)*abi.EntrySize, f.JsonName)
-		if err := w.value(cell, f.value, f.TypeEntry, keep[f.JsonName], where.below(f.JsonName), depth+1); err != nil {
-			return err
-		}
-	}
-	clear(w.fields[first:])
-	w.fields = w.fields[:first]
-	return nil
-}
-
-func (w *Writer) quantity(at int, q resource.Quantity, depth int) error {
-	price := int64(fuel.Convert)
-	if hasDigits(&q) || math.Abs(approximate(&q))*1000 > nearEnd {
-		price = fuel.Digits
-	}
-	if err := w.pay(price); err != nil {
-		return err
-	}
-	if Wild(&q) { // it may take seconds to print
-		q = *resource.NewQuantity(whole(&q), resource.DecimalSI)
-	}
-	return w.any(at, abi.Quantity{Text: q.String(), Value: whole(&q), Milli: milli(&q)}, nil, inner, depth)
 }
 
 // rawOf is the text that a value with a JSON form of its own holds, if any.
@@ -478,7 +386,7 @@ func (w *Writer) mapping(at int, v reflect.Value, keep Keep, where place, depth 
 		}
 		return w.sorted(at, first, keep, where, func(cell int, e entry, _ Keep) error { return w.text(cell, e.text, depth+1) })
 	}
-	if err := w.pay(int64(v.Len()) * fuel.Value); err != nil { // each is copied
+	if err := w.pay(int64(v.Len()) * fuel.Copy); err != nil {
 		return err
 	}
 	for k, x := range v.Seq2() {
