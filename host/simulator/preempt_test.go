@@ -15,7 +15,6 @@ import (
 	clientset "k8s.io/client-go/kubernetes/fake"
 	"k8s.io/component-base/metrics/testutil"
 
-	"github.com/berth-scheduler/berth/host"
 	"github.com/berth-scheduler/berth/host/metrics"
 )
 
@@ -83,7 +82,7 @@ func TestPreemptionWithinLimits(t *testing.T) {
 	}}}
 	s, err := New(t.Context(), Options{
 		Config: cfg, Client: client, Dynamic: fake.NewSimpleDynamicClient(runtime.NewScheme()),
-		Host: host.Options{CompileInProcess: true}, Now: began, Preempt: true,
+		Host: hostOptions, Now: began, Preempt: true,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +138,7 @@ func TestManyDryRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	client := clientset.NewClientset(node("n", "1").Obj(), pod("there", "1").Node("n").Obj())
-	s, err := New(t.Context(), Options{Config: cfg, Client: client, Host: host.Options{CompileInProcess: true}, Now: began, Preempt: true})
+	s, err := New(t.Context(), Options{Config: cfg, Client: client, Host: hostOptions, Now: began, Preempt: true})
 	if err != nil {
 		t.Fatal(err)
 	}

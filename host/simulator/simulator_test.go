@@ -33,6 +33,18 @@ import (
 
 const stock = `{"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}`
 
+// hostOptions let the simulators of all tests share what they compile.
+var hostOptions = host.Options{CompileInProcess: true}
+
+func TestMain(m *testing.M) {
+	var err error
+	if hostOptions.CacheDir, err = os.MkdirTemp("", "berth-cache-"); err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(hostOptions.CacheDir)
+	m.Run()
+}
+
 // of is a simulator of a cluster with some objects.
 func of(t testing.TB, configuration string, objects ...runtime.Object) *Simulator {
 	t.Helper()
@@ -44,7 +56,7 @@ func of(t testing.TB, configuration string, objects ...runtime.Object) *Simulato
 	t.Cleanup(cancel)
 	s, err := New(ctx, Options{
 		Config: cfg, Client: clientset.NewClientset(objects...), Dynamic: fake.NewSimpleDynamicClient(runtime.NewScheme()),
-		Host: host.Options{CompileInProcess: true}, Now: began,
+		Host: hostOptions, Now: began,
 	})
 	if err != nil {
 		t.Fatal(err)

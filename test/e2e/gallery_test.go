@@ -68,7 +68,7 @@ func openGallery(t *testing.T, setup gallerySetup) *gallery {
 	g.apply(string(config.RBAC))
 	kubeconfig, err := cluster.ServiceAccountKubeconfig(g.ctx, g.policies(), "berth-scheduler")
 	g.check(err)
-	g.options = lab.SchedulerOptions{ConfigYAML: g.profile(setup) + setup.Config, Kubeconfig: kubeconfig, Args: append(setup.Args, "--berth-cache-dir="+compiled)}
+	g.options = lab.SchedulerOptions{ConfigYAML: g.profile(setup) + setup.Config, Kubeconfig: kubeconfig, Args: setup.Args}
 	g.scheduler = g.start(g.options)
 	return g
 }

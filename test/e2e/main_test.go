@@ -23,7 +23,7 @@ var (
 	cluster   *lab.Cluster
 	minor     int    // of the API server's version
 	scheduler string // path of the berth-scheduler binary
-	compiled  string // the code cache of berth, and of the galleries' schedulers
+	compiled  string // the code cache of berth, and of the schedulers that worlds start
 	// team-pools in two builds: the same source under other versions.
 	modules = map[string][]byte{}
 )
@@ -95,8 +95,9 @@ func prepare() error {
 	return cluster.StartKubelet(lab.KubeletOptions{Reject: func(p *corev1.Pod) string { return p.Annotations[rejectAnnotation] }})
 }
 
+// goBuild leaves out the tables for debuggers, as go test does. That saves a third of the linker's time.
 func goBuild(args ...string) error {
-	cmd := exec.Command("go", append([]string{"build"}, args...)...)
+	cmd := exec.Command("go", append([]string{"build", "-ldflags=-s -w"}, args...)...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build %s: %w: %s", strings.Join(args, " "), err, out)
 	}

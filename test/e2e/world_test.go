@@ -130,6 +130,7 @@ func (w *world) start(opts lab.SchedulerOptions) *lab.Scheduler {
 		opts.Kubeconfig = cluster.Kubeconfig
 	}
 	opts.Binary = scheduler
+	opts.Args = append([]string{"--berth-cache-dir=" + compiled}, opts.Args...)
 	s, err := cluster.StartScheduler(w.ctx, opts)
 	w.check(err)
 	w.t.Cleanup(func() {
