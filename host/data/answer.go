@@ -30,7 +30,7 @@ type answer struct {
 	values  map[string]float64 // of the samples
 }
 
-// readAnswer reads a vector, or a scalar. Numbers that aren't finite are left out.
+// readAnswer reads a vector, or a scalar. Histograms and numbers that aren't finite are left out.
 func readAnswer(body io.Reader, label string) (map[string]float64, error) {
 	a := &answer{stream: newStream(body), label: label, values: map[string]float64{}}
 	err := a.fields(a.field)
@@ -49,8 +49,8 @@ func readAnswer(body io.Reader, label string) (map[string]float64, error) {
 		a.values[scalarKey], err = number(a.pair)
 	case a.results != 1 || len(a.pair) > 0:
 		err = errors.New("query: want a list of samples, got something else")
-	case a.entries > 0 && len(a.values) == 0:
-		err = fmt.Errorf("query: want samples with the label %s, got %d without it", label, a.entries)
+	case a.entries > 0 && len(a.values) == 0: // the query is wrong, or only a tenant's odd sample is left
+		return a.values, fmt.Errorf("query: want samples with the label %s and a number, got %d others", label, a.entries)
 	}
 	if err != nil {
 		return nil, err
@@ -106,14 +106,15 @@ func (a *answer) entry() error {
 
 func (a *answer) addSample(text json.RawMessage) (err error) {
 	var sample struct {
-		Metric map[string]string  `json:"metric"`
-		Value  [3]json.RawMessage `json:"value"` // further entries are skipped, however many
+		Metric    map[string]string  `json:"metric"`
+		Histogram json.RawMessage    `json:"histogram"`
+		Value     [3]json.RawMessage `json:"value"` // further entries are skipped, however many
 	}
 	if json.Unmarshal(text, &sample) != nil {
 		return errors.New("query: want labels and a value in each sample, got something else")
 	}
 	key := sample.Metric[a.label]
-	if key == "" { // a sum by a label of pods has such a sample as soon as one pod lacks the label
+	if key == "" || sample.Histogram != nil { // one pod can cause either, in a sum by a label of pods
 		return nil
 	}
 	if _, seen := a.values[key]; seen {

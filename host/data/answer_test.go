@@ -21,7 +21,7 @@ func TestSamplesOneByOne(t *testing.T) {
 	}
 	for result, want := range map[string]string{
 		`[{"metric":{"n":"` + strings.Repeat("a", maxSample) + `"}},0]`: "bytes per sample",
-		`[{"metric":{"n":"a"},"histogram":[]},0]`:                       "want a time and a number",
+		`[{"metric":{"n":"a"},"value":[]},0]`:                           "want a time and a number",
 		`[{"metric":{"n":"a"},"value":[0,"1"]},{"metric":{"n":"a"}},0]`: "want one sample for each value",
 		"[" + many.String() + "0]":                                      "samples, got more",
 		"[" + strings.Repeat("{},", maxValues) + "0]":                   "samples, got more", // also those that are ignored

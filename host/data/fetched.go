@@ -12,7 +12,7 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Fetch gets all values of a data set, by key.
+// Fetch gets all values of a data set, by key. Values that come with an error count, and the error is logged.
 type Fetch func(ctx context.Context) (map[string]float64, error)
 
 // maxValues bounds the values of a data set.
@@ -187,16 +187,14 @@ func (f *fetcher) try(ctx context.Context, q Query, clock func() time.Time, logg
 		return false
 	}
 	f.mu.Lock()
-	changed := false
 	switch {
-	case err != nil:
-		if f.err == nil || said(f.err) != said(err) {
-			logger.Error(err, "Fetch data set", "source", q.Source)
-		}
-	default:
-		if f.err != nil {
-			logger.Info("Data set is fetched again", "source", q.Source)
-		}
+	case err != nil && (f.err == nil || said(f.err) != said(err)):
+		logger.Error(err, "Fetch data set", "source", q.Source)
+	case err == nil && f.err != nil:
+		logger.Info("Data set is fetched again", "source", q.Source)
+	}
+	changed := false
+	if err == nil || values != nil {
 		changed = f.fetched == nil || !maps.Equal(f.fetched.Values, values)
 		f.fetched = &Fetched{values, asked}
 	}

@@ -113,6 +113,21 @@ func TestNodeMetrics(t *testing.T) {
 	}
 }
 
+// Values that come with an error replace the old ones, or a tenant's odd sample would keep outdated values for all.
+func TestValuesWithError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		values, err := map[string]float64{"a": 1}, error(nil)
+		feed := NewFeeds(t.Context(), time.Now).Acquire(Query{Interval: time.Second, Timeout: time.Second, Fetch: func(context.Context) (map[string]float64, error) {
+			defer func() { values, err = map[string]float64{}, errors.New("odd") }()
+			return values, err
+		}}, func(time.Duration, bool) {})
+		defer feed.Release()
+		if time.Sleep(2 * time.Second); len(feed.Last().Values) > 0 {
+			t.Errorf("want no values, got %v", feed.Last().Values)
+		}
+	})
+}
+
 func TestPrometheus(t *testing.T) {
 	const good = `{"status":"success","data":{"resultType":"vector","result":[
 		{"metric":{"node":"n1","x":"y"},"value":[1,"0.5"]},{"metric":{"node":"n2"},"value":[1,"NaN"]},{"metric":{"node":"n3"},"value":[1,"-3e2"]}]}}`
@@ -126,7 +141,8 @@ func TestPrometheus(t *testing.T) {
 		{name: "scalar", body: `{"status":"success","data":{"resultType":"scalar","result":[1,"7"]}}`, want: map[string]float64{"scalar": 7}},
 		{name: "empty", label: "node", body: `{"status":"success","data":{"resultType":"vector","result":[]}}`, want: map[string]float64{}},
 		{name: "some without the label", label: "x", body: good, want: map[string]float64{"y": 0.5}},
-		{name: "no such label", label: "host", body: good, err: "want samples with the label host, got 3 without it"},
+		{name: "no such label", label: "host", body: good, want: map[string]float64{}, err: "want samples with the label host and a number, got 3 others"},
+		{name: "a histogram", label: "node", body: strings.Replace(good, `"value":[1,"0.5"]`, `"histogram":[1,{"count":"1","sum":"0"}]`, 1), want: map[string]float64{"n3": -300}},
 		{name: "ambiguous", label: "a", body: `{"status":"success","data":{"resultType":"vector","result":[{"metric":{"a":"1","b":"1"},"value":[1,"1"]},{"metric":{"a":"1","b":"2"},"value":[1,"1"]}]}}`, err: "aggregate by it"},
 		{name: "matrix", label: "a", body: `{"status":"success","data":{"resultType":"matrix","result":[{"metric":{"a":"1"},"values":[]}]}}`, err: `want a vector or a scalar, got "matrix"`},
 		{name: "refused", body: `{"status":"error","errorType":"bad_data","error":"parse error"}`, status: 400, err: `want status 200, got 400: query: want success, got "bad_data"`},
@@ -162,9 +178,7 @@ func TestPrometheus(t *testing.T) {
 				if err == nil || !strings.Contains(err.Error(), test.err) || strings.Contains(err.Error(), "secret") {
 					t.Fatalf("want an error with %q, got %v", test.err, err)
 				}
-				return
-			}
-			if err != nil {
+			} else if err != nil {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(test.want, got); diff != "" {
