@@ -72,13 +72,13 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 	}
 }
 
-// CorrectEvents gives the broadcaster of all the scheduler's Events a seriesSink until ctx ends. It is called before
+// CorrectEvents gives the broadcaster of all the scheduler's Events an eventSink until ctx ends. It is called before
 // the broadcaster starts. TestEventSeries fails if the private fields are renamed.
 //
 // The adapter's other broadcaster writes the Events of the leader election. It has all Events only if the discovery
 // of events.k8s.io failed at the start, and keeps no labels of an answer.
 func CorrectEvents(ctx context.Context, adapter events.EventBroadcasterAdapter) {
-	wrapSink(adapter, func(s events.EventSink) any { return newSeriesSink(ctx, s) })
+	wrapSink(adapter, func(s events.EventSink) any { return newEventSink(ctx, s) })
 }
 
 func wrapSink(adapter events.EventBroadcasterAdapter, wrap func(events.EventSink) any) {

@@ -55,7 +55,8 @@
 //     searchdata.go frees what other plugins keep for a pod that waits, and largeclaims.go bounds the rest.
 //     premises.go keeps a pod from being bound with a volume claim that its attempt didn't see.
 //     claimwrites.go has pods take turns at a shared claim. corrections.go lists the parts of kube-scheduler whose errors Berth corrects.
-//     eventseries.go writes the counts of repeated Events without the broadcaster's lock.
+//     eventsink.go has namespaces take turns at writing Events, without the broadcaster's lock.
+//     resourcemetrics.go bounds what a pod adds to /metrics/resources.
 //     Package deviceselector runs the selectors of claims in another process.
 //
 // The life of a pod, and the function to open for each step:

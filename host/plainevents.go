@@ -43,8 +43,8 @@ func (r plainRecorder) WithLogger(logger klog.Logger) events.EventRecorderLogger
 	return plainRecorder{r.EventRecorderLogger.WithLogger(logger), r.requests}
 }
 
-// client-go sends up to three requests for the failures of each version of a pod, and only counts further ones. All Events wait
-// in one line without a limit. [measured] 70 updates per second to 800 pending pods took 2 MiB more each second.
+// client-go sends up to three requests for the failures of each version of a pod, and only counts further ones. It keeps
+// each version's Event for minutes, also one that eventSink drops. [measured] 70 updates per second to 800 pending pods took 2 MiB more each second.
 const (
 	failureBurst = 1000  // versions, so that all pods of a large gang have their Events
 	failureShare = 0.125 // versions per second, as a part of the rate of requests

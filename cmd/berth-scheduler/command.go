@@ -255,6 +255,7 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 	} else {
 		h.SetLeading(true)
 	}
+	config.InformerFactory = host.CorrectResourceMetrics(config.InformerFactory)
 	err = app.Run(ctx, config, scheduler)
 	if ctx.Err() != nil {
 		return nil // asked to end; upstream calls that "finished without leader elect"

@@ -70,6 +70,18 @@ func TestHeldUntilGone(t *testing.T) {
 	}
 }
 
+// Many pods can choose the same victims. Only the first needs requests, so nothing would limit the Events of the others.
+func TestSharedVictimHasOneEvent(t *testing.T) {
+	a, deleted := testPod("a", "n1", 1), testPod("a", "n1", 1)
+	deleted.DeletionTimestamp = new(metav1.Now())
+	s := newStage(t, deleted)
+	s.evictor.longest = time.Millisecond
+	s.preempt("n1", Victim{Pod: a, Node: "n1"})
+	if s.until("the preemptor", func() bool { return len(s.activated) == 1 }); len(s.recorder.Events) > 0 {
+		t.Errorf("want no event, got %q", <-s.recorder.Events)
+	}
+}
+
 // A victim may take years to end: its grace period is its owner's.
 func TestHoldBounded(t *testing.T) {
 	a := testPod("a", "n1", 1)

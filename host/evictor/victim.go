@@ -71,7 +71,7 @@ func (e *Evictor) evict(choice context.Context, p *Preemption, v Victim, b *batc
 			return false, nil
 		} else if !v.running() {
 			o = e.remove(b.crew.ctx, p, v)
-		} else if o = b.inTurn(v, func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.how == evicted {
+		} else if o = b.inTurn(v, func(ctx context.Context) outcome { return e.remove(ctx, p, v) }); o.deleted {
 			e.say(p, v, "")
 		}
 		return true, nil

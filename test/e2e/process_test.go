@@ -11,7 +11,12 @@ import (
 	"sync/atomic"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/retry"
 
 	"github.com/berth-scheduler/berth/host/source"
@@ -48,9 +53,26 @@ func (w *world) bound(set string) int {
 func TestEventSeriesInstalled(t *testing.T) {
 	w := newWorld(t)
 	stacks, err := w.start(lab.SchedulerOptions{}).Get(w.ctx, "/debug/pprof/goroutine?debug=1")
-	if w.check(err); !strings.Contains(string(stacks), "(*seriesSink).write") {
+	if w.check(err); !strings.Contains(string(stacks), "(*eventSink).write") {
 		t.Error("want goroutines that write the counts of repeated events, got none")
 	}
+}
+
+// Over protobuf, the API server takes a schedulerName that isn't UTF-8.
+func TestOddSchedulerName(t *testing.T) {
+	w := newWorld(t)
+	pod := w.pod("odd", "")
+	pod.Spec.SchedulerName, pod.Spec.Containers[0].Resources.Requests = "odd\xff", corev1.ResourceList{"cpu": resource.MustParse("1")}
+	config := rest.CopyConfig(cluster.Config)
+	config.ContentType = runtime.ContentTypeProtobuf
+	_, err := kubernetes.NewForConfigOrDie(config).CoreV1().Pods(w.name).Create(w.ctx, pod, metav1.CreateOptions{})
+	w.check(err)
+	s := w.start(lab.SchedulerOptions{})
+	w.until("the pod in /metrics/resources", func() bool {
+		metrics, err := s.Get(w.ctx, "/metrics/resources")
+		w.check(err)
+		return strings.Contains(string(metrics), `scheduler="odd?"`)
+	})
 }
 
 // When the leader is killed the standby takes over, with the same policies, and

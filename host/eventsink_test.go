@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
@@ -111,7 +112,7 @@ func TestEventSeriesBounded(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		}}
-		sink := newSeriesSink(t.Context(), server)
+		sink := newEventSink(t.Context(), server)
 		for range 2 {
 			for _, namespace := range []string{"evil", "other"} {
 				for i := range 2 * seriesWaiting {
@@ -122,6 +123,33 @@ func TestEventSeriesBounded(t *testing.T) {
 			}
 			time.Sleep(2 * seriesWaiting * time.Second)
 			server.expect(t, map[string]int{"patch evil": 1 + seriesWaiting, "patch other": 1 + seriesReserve})
+		}
+	})
+}
+
+// Namespaces that have filled the line hold up another's Event for one turn each, and there is room again once it is written.
+func TestNewEventsTakeTurns(t *testing.T) {
+	inBubble(t, "twice", func(t *testing.T) {
+		const each = time.Second / 50
+		rate := flowcontrol.NewTokenBucketRateLimiter(50, 1)
+		server := &eventServer{requests: map[string]int{}, answer: func(string, *eventsv1.Event) error { return rate.Wait(t.Context()) }}
+		sink := newEventSink(t.Context(), server)
+		for range 2 {
+			rate.Accept()
+			want := map[string]int{"create other": 1}
+			for i, kept := range []int{eventsWaiting / 2, eventsWaiting / 4, eventsWaiting / 8, eventsWaiting / 16, 313, 156, eventsReserve, eventsReserve} {
+				want[fmt.Sprint("create ", i)] = kept
+				for range kept + 10 {
+					go sink.Create(t.Context(), &eventsv1.Event{Namespace: fmt.Sprint(i)})
+				}
+				synctest.Wait()
+			}
+			begun := time.Now()
+			if _, err := sink.Create(t.Context(), &eventsv1.Event{Namespace: "other"}); err != nil || time.Since(begun) > time.Duration(eventRequests+len(want)+2)*each {
+				t.Errorf("want the event written after those under way and one of each namespace, got %v after %v", err, time.Since(begun))
+			}
+			time.Sleep(2 * eventsWaiting * each)
+			server.expect(t, want)
 		}
 	})
 }
@@ -148,7 +176,7 @@ func TestEventSeriesErrors(t *testing.T) {
 				return err
 			}}
 			event := &eventsv1.Event{Namespace: "a", ResourceVersion: "1"}
-			if got, err := newSeriesSink(klog.NewContext(t.Context(), logger), server).Patch(t.Context(), event, nil); got != event || err != nil {
+			if got, err := newEventSink(klog.NewContext(t.Context(), logger), server).Patch(t.Context(), event, nil); got != event || err != nil {
 				t.Errorf("want the same event and no error, got %v and %v", got, err)
 			}
 			server.expect(t, c.want)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/berth-scheduler/berth/host/locked"
 	"github.com/berth-scheduler/berth/host/metrics"
+	"github.com/berth-scheduler/berth/host/pace"
 )
 
 // client-go patches the counts of repeated Events under the lock that each new Event needs, and keeps the answers
@@ -24,13 +25,31 @@ const (
 	seriesReserve = 100    // patches that a namespace can have in any case
 )
 
-// seriesSink sends patches in the background. Namespaces take turns, and each has one request at a time, so a
-// slow one holds one writer. Create needs no change: client-go calls it under its lock only if Patch
+// client-go has a goroutine for each new Event, and all wait in one line for its limit on requests. But the Events
+// of one namespace's bindings can take that whole rate. [measured] Those of others came a minute late after eight minutes.
+const (
+	eventRequests = 32     // at once. Another namespace's Event waits for these.
+	eventsWaiting = 10_000 // of all namespaces. Each can have as many as stay free.
+	eventsReserve = 100    // that a namespace can have in any case
+)
+
+// eventSink has namespaces take turns at writing Events. It sends patches in the background, and each namespace has one
+// at a time, so a slow one holds one writer. Create can wait: client-go calls it under its lock only if Patch
 // fails, and this Patch never fails. It is safe for concurrent use.
-type seriesSink struct {
+type eventSink struct {
 	events.EventSink
-	turns   *workqueue.Typed[string] // namespaces. Unlike a pace.Line, it gives none to two writers at once.
+	turns   *workqueue.Typed[string] // namespaces with patches. Unlike a pace.Line, it gives none to two writers at once.
 	waiting locked.Value[seriesPatches]
+
+	lanes    pace.Lanes // of new Events, by namespace
+	requests chan struct{}
+	fresh    locked.Value[freshEvents]
+}
+
+// freshEvents counts the new Events that aren't written yet.
+type freshEvents struct {
+	of  map[string]int // by namespace
+	all int
 }
 
 type seriesPatches struct {
@@ -43,8 +62,11 @@ type seriesPatch struct {
 	data  []byte
 }
 
-func newSeriesSink(ctx context.Context, next events.EventSink) *seriesSink {
-	s := &seriesSink{EventSink: next, turns: workqueue.NewTyped[string](), waiting: locked.New(seriesPatches{of: map[string][]seriesPatch{}})}
+func newEventSink(ctx context.Context, next events.EventSink) *eventSink {
+	s := &eventSink{
+		EventSink: next, turns: workqueue.NewTyped[string](), waiting: locked.New(seriesPatches{of: map[string][]seriesPatch{}}),
+		requests: make(chan struct{}, eventRequests), fresh: locked.New(freshEvents{of: map[string]int{}}),
+	}
 	context.AfterFunc(ctx, s.turns.ShutDown)
 	for range seriesWriters {
 		go s.write(ctx)
@@ -52,8 +74,45 @@ func newSeriesSink(ctx context.Context, next events.EventSink) *seriesSink {
 	return s
 }
 
+// Create waits for the namespace's turn. It drops the event if too many wait.
+func (s *eventSink) Create(ctx context.Context, event *eventsv1.Event) (*eventsv1.Event, error) {
+	if !s.enter(event.Namespace) {
+		metrics.EventsDropped.WithLabelValues("Backlog").Inc()
+		return event, nil
+	}
+	defer s.leave(event.Namespace)
+	end, err := s.lanes.Hold(ctx, event.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	s.requests <- struct{}{} // those under way end with ctx
+	defer func() { <-s.requests }()
+	end()
+	return s.EventSink.Create(ctx, event)
+}
+
+func (s *eventSink) enter(namespace string) bool {
+	f := s.fresh.Lock()
+	defer s.fresh.Unlock()
+	if f.of[namespace] >= max(eventsWaiting-f.all, eventsReserve) {
+		return false
+	}
+	f.of[namespace]++
+	f.all++
+	return true
+}
+
+func (s *eventSink) leave(namespace string) {
+	f := s.fresh.Lock()
+	defer s.fresh.Unlock()
+	f.all--
+	if f.of[namespace]--; f.of[namespace] == 0 {
+		delete(f.of, namespace)
+	}
+}
+
 // Patch returns the event that it got, at once.
-func (s *seriesSink) Patch(_ context.Context, event *eventsv1.Event, data []byte) (*eventsv1.Event, error) {
+func (s *eventSink) Patch(_ context.Context, event *eventsv1.Event, data []byte) (*eventsv1.Event, error) {
 	w := s.waiting.Lock()
 	defer s.waiting.Unlock()
 	own := w.of[event.Namespace]
@@ -68,7 +127,7 @@ func (s *seriesSink) Patch(_ context.Context, event *eventsv1.Event, data []byte
 	return event, nil
 }
 
-func (s *seriesSink) write(ctx context.Context) {
+func (s *eventSink) write(ctx context.Context) {
 	for {
 		namespace, ended := s.turns.Get()
 		if ended || ctx.Err() != nil {
@@ -83,7 +142,7 @@ func (s *seriesSink) write(ctx context.Context) {
 }
 
 // take is for a namespace whose turn it is. If more waits, it has its next turn after Done.
-func (s *seriesSink) take(namespace string) (p seriesPatch) {
+func (s *eventSink) take(namespace string) (p seriesPatch) {
 	w := s.waiting.Lock()
 	defer s.waiting.Unlock()
 	own := w.of[namespace]
@@ -98,13 +157,13 @@ func (s *seriesSink) take(namespace string) (p seriesPatch) {
 }
 
 // send creates an Event that has expired, as client-go does. It doesn't try again after an error: a series that goes on is patched again.
-func (s *seriesSink) send(ctx context.Context, p seriesPatch) error {
+func (s *eventSink) send(ctx context.Context, p seriesPatch) error {
 	_, err := s.EventSink.Patch(ctx, p.event, p.data)
 	if !apierrors.IsNotFound(err) {
 		return err
 	}
 	p.event.ResourceVersion = ""
-	if _, err = s.Create(ctx, p.event); apierrors.IsAlreadyExists(err) { // the first Event of the series was still on its way
+	if _, err = s.EventSink.Create(ctx, p.event); apierrors.IsAlreadyExists(err) { // the first Event of the series was still on its way
 		_, err = s.EventSink.Patch(ctx, p.event, p.data)
 	}
 	return err
