@@ -16,21 +16,18 @@ import (
 	"github.com/berth-scheduler/berth/host/pace"
 )
 
-// client-go patches the counts of repeated Events under the lock that each new Event needs, and keeps the answers
-// (event_broadcaster.go, refreshExistingEventSeries and finishSeries). But users can edit the Events of their namespace.
-// [measured] 14 Events with 130,000 labels each took 144 MiB, and an Event of another namespace came 87 seconds late.
+// client-go writes Events so that one namespace can hold up all:
+//
+//   - It has a goroutine for each new Event, and all wait in one line for its limit on requests. The Events of one
+//     namespace's bindings can take that whole rate. [measured] Those of others came a minute late after eight minutes.
+//   - It patches the counts of repeated Events under the lock that each new Event needs, and keeps the answers
+//     (event_broadcaster.go, refreshExistingEventSeries and finishSeries). But users can edit the Events of their namespace.
+//     [measured] 14 Events with 130,000 labels each took 144 MiB, and an Event of another namespace came 87 seconds late.
 const (
+	eventRequests = 32     // for new Events at once. Another namespace's Event waits for these.
 	seriesWriters = 8      // each for another namespace
-	seriesWaiting = 10_000 // patches of all namespaces. Every 30 minutes there is one for each pod that keeps failing.
-	seriesReserve = 100    // patches that a namespace can have in any case
-)
-
-// client-go has a goroutine for each new Event, and all wait in one line for its limit on requests. But the Events
-// of one namespace's bindings can take that whole rate. [measured] Those of others came a minute late after eight minutes.
-const (
-	eventRequests = 32     // at once. Another namespace's Event waits for these.
-	eventsWaiting = 10_000 // of all namespaces. Each can have as many as stay free.
-	eventsReserve = 100    // that a namespace can have in any case
+	eventsWaiting = 10_000 // new Events, and as many patches. Every 30 minutes there is one for each pod that keeps failing.
+	eventsReserve = 100    // of each, that a namespace can have in any case
 )
 
 // eventSink has namespaces take turns at writing Events. It sends patches in the background, and each namespace has one
@@ -38,13 +35,17 @@ const (
 // fails, and this Patch never fails. It is safe for concurrent use.
 type eventSink struct {
 	events.EventSink
+
+	lanes    pace.Lanes    // of new Events, by namespace
+	requests chan struct{} // has an element for each that is under way
+	fresh    locked.Value[freshEvents]
+
 	turns   *workqueue.Typed[string] // namespaces with patches. Unlike a pace.Line, it gives none to two writers at once.
 	waiting locked.Value[seriesPatches]
-
-	lanes    pace.Lanes // of new Events, by namespace
-	requests chan struct{}
-	fresh    locked.Value[freshEvents]
 }
+
+// tooManyEvents lets a namespace have as many as stay free.
+func tooManyEvents(own, all int) bool { return own >= max(eventsWaiting-all, eventsReserve) }
 
 // freshEvents counts the new Events that aren't written yet.
 type freshEvents struct {
@@ -94,7 +95,7 @@ func (s *eventSink) Create(ctx context.Context, event *eventsv1.Event) (*eventsv
 func (s *eventSink) enter(namespace string) bool {
 	f := s.fresh.Lock()
 	defer s.fresh.Unlock()
-	if f.of[namespace] >= max(eventsWaiting-f.all, eventsReserve) {
+	if tooManyEvents(f.of[namespace], f.all) {
 		return false
 	}
 	f.of[namespace]++
@@ -116,7 +117,7 @@ func (s *eventSink) Patch(_ context.Context, event *eventsv1.Event, data []byte)
 	w := s.waiting.Lock()
 	defer s.waiting.Unlock()
 	own := w.of[event.Namespace]
-	if w.all >= seriesWaiting && len(own) >= seriesReserve {
+	if tooManyEvents(len(own), w.all) {
 		metrics.EventsDropped.WithLabelValues("Repeated").Inc() // policies can make up any number of reasons
 		return event, nil
 	}

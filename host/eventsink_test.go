@@ -20,10 +20,12 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/flowcontrol"
+	"k8s.io/component-base/metrics/testutil"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
 	"github.com/berth-scheduler/berth/host/hosttest"
+	"github.com/berth-scheduler/berth/host/metrics"
 )
 
 // eventServer counts requests by verb and namespace. Its answers have a user's labels.
@@ -105,7 +107,7 @@ func TestEventSeries(t *testing.T) {
 	})
 }
 
-// A namespace that has filled the line leaves a reserve to others, and there is room again once it is written.
+// A namespace with too many patches leaves room to others, and there is room again once it is written.
 func TestEventSeriesBounded(t *testing.T) {
 	inBubble(t, "twice", func(t *testing.T) {
 		server := &eventServer{requests: map[string]int{}, answer: func(string, *eventsv1.Event) error {
@@ -115,14 +117,14 @@ func TestEventSeriesBounded(t *testing.T) {
 		sink := newEventSink(t.Context(), server)
 		for range 2 {
 			for _, namespace := range []string{"evil", "other"} {
-				for i := range 2 * seriesWaiting {
+				for i := range 2 * eventsWaiting {
 					if _, _ = sink.Patch(t.Context(), &eventsv1.Event{Namespace: namespace}, nil); i == 0 {
 						synctest.Wait() // until it is on its way
 					}
 				}
 			}
-			time.Sleep(2 * seriesWaiting * time.Second)
-			server.expect(t, map[string]int{"patch evil": 1 + seriesWaiting, "patch other": 1 + seriesReserve})
+			time.Sleep(2 * eventsWaiting * time.Second)
+			server.expect(t, map[string]int{"patch evil": 1 + eventsWaiting/2, "patch other": 1 + eventsWaiting/4})
 		}
 	})
 }
@@ -134,9 +136,14 @@ func TestNewEventsTakeTurns(t *testing.T) {
 		rate := flowcontrol.NewTokenBucketRateLimiter(50, 1)
 		server := &eventServer{requests: map[string]int{}, answer: func(string, *eventsv1.Event) error { return rate.Wait(t.Context()) }}
 		sink := newEventSink(t.Context(), server)
+		metrics.Register()
+		dropped := func() float64 {
+			n, _ := testutil.GetCounterMetricValue(metrics.EventsDropped.WithLabelValues("Backlog"))
+			return n
+		}
 		for range 2 {
 			rate.Accept()
-			want := map[string]int{"create other": 1}
+			want, before := map[string]int{"create other": 1}, dropped()
 			for i, kept := range []int{eventsWaiting / 2, eventsWaiting / 4, eventsWaiting / 8, eventsWaiting / 16, 313, 156, eventsReserve, eventsReserve} {
 				want[fmt.Sprint("create ", i)] = kept
 				for range kept + 10 {
@@ -149,7 +156,9 @@ func TestNewEventsTakeTurns(t *testing.T) {
 				t.Errorf("want the event written after those under way and one of each namespace, got %v after %v", err, time.Since(begun))
 			}
 			time.Sleep(2 * eventsWaiting * each)
-			server.expect(t, want)
+			if server.expect(t, want); dropped()-before != 80 {
+				t.Errorf("want 10 events of each full namespace counted as dropped, got %v in all", dropped()-before)
+			}
 		}
 	})
 }

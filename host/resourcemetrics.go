@@ -71,10 +71,10 @@ func (l reportedLister) List(selector labels.Selector) ([]*v1.Pod, error) {
 	return pods, err
 }
 
-// firstAmounts go by name. Those of 0 have no series, so a pod that runs can't hide a request behind them.
+// firstAmounts are cpu and memory, and others by name. Those of 0 have no series, and don't count.
 func firstAmounts(all v1.ResourceList) v1.ResourceList {
 	some := v1.ResourceList{}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
+	for _, name := range append([]v1.ResourceName{v1.ResourceCPU, v1.ResourceMemory}, slices.Sorted(maps.Keys(all))...) {
 		if q := all[name]; !q.IsZero() && len(some) < maxReported {
 			some[name] = q
 		}

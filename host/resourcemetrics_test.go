@@ -36,7 +36,7 @@ func TestResourceMetrics(t *testing.T) {
 		has    string
 	}{
 		"ordinary":       {with(maxReported-1, "1"), 2*maxReported - 1, fmt.Sprintf(cpu, "")},
-		"many resources": {with(255, "1"), 2 * maxReported, ""},
+		"many resources": {with(255, "1"), 2 * maxReported, fmt.Sprintf(cpu, "")},
 		"many limits":    {with(255, "0"), 1 + maxReported, fmt.Sprintf(cpu, "")},
 		"not UTF-8":      {func(p *v1.Pod) { p.Spec.SchedulerName = "a\xff" }, 1, fmt.Sprintf(cpu, "a?")},
 		"long name":      {func(p *v1.Pod) { p.Spec.SchedulerName = strings.Repeat("a", 1<<20) }, 1, fmt.Sprintf(cpu, strings.Repeat("a", maxReportedName))},

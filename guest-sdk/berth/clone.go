@@ -21,6 +21,9 @@ func (p Pod) Clone() Pod { return Pod{cloneRecord(p.rec)} }
 // cloneRecord copies a view record, which holds no addresses.
 func cloneRecord(rec unsafe.Pointer) unsafe.Pointer {
 	size := u32(rec, abi.RecordSizeField)
+	if size == 0 {
+		panic(staleView)
+	}
 	words := make([]uint64, (size+7)/8)
 	p := unsafe.Pointer(unsafe.SliceData(words))
 	copy(unsafe.Slice((*byte)(p), size), unsafe.Slice((*byte)(rec), size))

@@ -89,7 +89,7 @@ func TestKeptViews(t *testing.T) {
 	h = berthtest.New(t, &evictorPolicy, &evictor{func(c *berth.PostFilterCycle, _ berth.Pod) (*berth.Nomination, *berth.Status) {
 		kept, _ := c.Node("n")
 		c.Node("n")
-		return &berth.Nomination{Node: kept.Name()}, nil
+		return &berth.Nomination{Node: kept.Clone().Name()}, nil
 	}}, nil)
 	if got := panics(t, func() { h.Cycle(pod).PostFilter(nil, node) }); !strings.Contains(got, want) {
 		t.Errorf("after a question: want a panic about %q, got %q", want, got)

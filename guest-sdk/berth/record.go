@@ -216,11 +216,14 @@ func incomplete(rec unsafe.Pointer, table []Section, s Section) bool {
 	return false
 }
 
+// staleView is the panic for a record that berthtest has filled with zeros.
+const staleView = "berth: the policy uses a pod or node of an earlier call or question: Clone it while it is valid"
+
 // absent panics if a policy reads a section that it didn't declare: were it
 // just empty, a forgotten line would be a wrong decision that nobody notices.
 func (g *guest) absent(kind, index uint32) {
-	if kind == 0 { // berthtest has erased the record
-		panic("berth: the policy uses a pod or node of an earlier call or question: keep its Clone")
+	if kind == 0 {
+		panic(staleView)
 	}
 	declared, table := g.nodeReads, nodeSections
 	if kind == abi.PodRecord {

@@ -28,6 +28,8 @@ type answer struct {
 	entries int                // of the result
 	pair    []json.RawMessage  // those that are no samples: a scalar's time and number
 	values  map[string]float64 // of the samples
+
+	otherLabels bool // a sample has some, but not label: the query doesn't aggregate by it
 }
 
 // readAnswer reads a vector, or a scalar. Histograms and numbers that aren't finite are left out.
@@ -49,8 +51,11 @@ func readAnswer(body io.Reader, label string) (map[string]float64, error) {
 		a.values[scalarKey], err = number(a.pair)
 	case a.results != 1 || len(a.pair) > 0:
 		err = errors.New("query: want a list of samples, got something else")
-	case a.entries > 0 && len(a.values) == 0: // the query is wrong, or only a tenant's odd sample is left
-		return a.values, fmt.Errorf("query: want samples with the label %s and a number, got %d others", label, a.entries)
+	case a.entries > 0 && len(a.values) == 0:
+		err = fmt.Errorf("query: want samples with the label %s and a number, got %d others", label, a.entries)
+		if !a.otherLabels { // a tenant's odd sample can be all that is left of a right query
+			return a.values, err
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -115,6 +120,7 @@ func (a *answer) addSample(text json.RawMessage) (err error) {
 	}
 	key := sample.Metric[a.label]
 	if key == "" || sample.Histogram != nil { // one pod can cause either, in a sum by a label of pods
+		a.otherLabels = a.otherLabels || key == "" && len(sample.Metric) > 0
 		return nil
 	}
 	if _, seen := a.values[key]; seen {

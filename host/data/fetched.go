@@ -12,7 +12,7 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Fetch gets all values of a data set, by key. Values that come with an error count, and the error is logged.
+// Fetch gets all values of a data set, by key. If it returns values and an error, they replace the old ones, and the error is logged.
 type Fetch func(ctx context.Context) (map[string]float64, error)
 
 // maxValues bounds the values of a data set.
@@ -66,7 +66,7 @@ type fetcher struct {
 	joins chan struct{} // is read while there are no fresh values: a new holder doesn't wait for the next interval
 
 	mu       sync.RWMutex // guards what follows
-	fetched  *Fetched     // nil before the first success
+	fetched  *Fetched     // nil until a try has returned values
 	err      error        // of the last try
 	watchers map[*Feed]func(age time.Duration, changed bool)
 }
@@ -176,8 +176,8 @@ func (f *fetcher) allowed() bool {
 	return false
 }
 
-// try fetches once. A failure keeps the values, which grow old; the log says it
-// when it begins, changes and ends.
+// try fetches once. Without new values the old ones stay, and grow old. The log says
+// when an error begins, changes and ends.
 func (f *fetcher) try(ctx context.Context, q Query, clock func() time.Time, logger klog.Logger) (ok bool) {
 	timed, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()

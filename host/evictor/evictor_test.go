@@ -74,11 +74,14 @@ func TestHeldUntilGone(t *testing.T) {
 func TestSharedVictimHasOneEvent(t *testing.T) {
 	a, deleted := testPod("a", "n1", 1), testPod("a", "n1", 1)
 	deleted.DeletionTimestamp = new(metav1.Now())
-	s := newStage(t, deleted)
-	s.evictor.longest = time.Millisecond
-	s.preempt("n1", Victim{Pod: a, Node: "n1"})
-	if s.until("the preemptor", func() bool { return len(s.activated) == 1 }); len(s.recorder.Events) > 0 {
-		t.Errorf("want no event, got %q", <-s.recorder.Events)
+	for name, informed := range map[string]*v1.Pod{"informer is up to date": deleted, "informer is behind": a} {
+		s := newStage(t, informed)
+		s.client.PrependReactor("patch", "pods", func(clienttesting.Action) (bool, runtime.Object, error) { return true, deleted, nil })
+		s.evictor.longest = time.Millisecond
+		s.preempt("n1", Victim{Pod: a, Node: "n1"})
+		if s.until("the preemptor", func() bool { return len(s.activated) == 1 }); len(s.recorder.Events) > 0 {
+			t.Errorf("%s: want no event, got %q", name, <-s.recorder.Events)
+		}
 	}
 }
 

@@ -119,7 +119,10 @@ func (e *Evictor) remove(ctx context.Context, p *Preemption, v Victim) outcome {
 			return outcome{how: evicted}
 		}
 		var marked *v1.Pod
-		if marked, err = mark(ctx, p, pod); err == nil {
+		if marked, err = mark(ctx, p, pod); err == nil && marked.DeletionTimestamp != nil { // the informer is behind
+			return outcome{how: evicted}
+		}
+		if err == nil {
 			err = api.Delete(ctx, pod.Name, metav1.DeleteOptions{Preconditions: preconditions(marked, try == conflicts)})
 		}
 		switch {

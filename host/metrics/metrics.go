@@ -64,7 +64,7 @@ var (
 	CodeEvicted      = metrics.NewCounter(&metrics.CounterOpts{Subsystem: subsystem, Name: "code_cache_evicted_total", Help: "Compiled modules that were removed from the cache to make room.", StabilityLevel: metrics.ALPHA})
 	SwapWait         = metrics.NewHistogram(&metrics.HistogramOpts{Subsystem: subsystem, Name: "swap_wait_seconds", Help: "Delay of the first scheduling attempt after a policy changed.", Buckets: metrics.ExponentialBuckets(0.000001, 4, 12), StabilityLevel: metrics.ALPHA})
 	LostPlacements   = counter("lost_placements_total", "Pods that were scheduled in vain, by reason: AlreadyBound (another scheduler was first), or the reason with which the node rejected the pod.", "reason")
-	EventsDropped    = counter("events_dropped_total", "FailedScheduling events and events of Berth itself about pods that weren't written because there were too many, by reason. WaitingForApproval is tried again, and counts each time. Dropped updates of repeated events have the reason Repeated. Any event that is dropped because too many of its namespace wait to be written has the reason Backlog.", "reason")
+	EventsDropped    = counter("events_dropped_total", "Events that weren't written because there were too many, by reason. FailedScheduling and Berth's own events about pods count by their reason if they exceed their rate. WaitingForApproval is then tried again, and counts each time. If too many of a namespace wait to be written, any new event counts as Backlog, and the update of a repeated event as Repeated.", "reason")
 	Waiting          = gauge("start_gate_pods", "Pods that wait until the first policies are loaded.")
 )
 
