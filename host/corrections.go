@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler"
@@ -73,12 +74,12 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 }
 
 // CorrectEvents gives the broadcaster of all the scheduler's Events an eventSink until ctx ends. It is called before
-// the broadcaster starts. TestEventSeries fails if the private fields are renamed.
+// the broadcaster starts, with the config of its client. TestEventSeries fails if the private fields are renamed.
 //
 // The adapter's other broadcaster writes the Events of the leader election. It has all Events only if the discovery
 // of events.k8s.io failed at the start, and keeps no labels of an answer.
-func CorrectEvents(ctx context.Context, adapter events.EventBroadcasterAdapter) {
-	wrapSink(adapter, func(s events.EventSink) any { return newEventSink(ctx, s) })
+func CorrectEvents(ctx context.Context, adapter events.EventBroadcasterAdapter, config *rest.Config) {
+	wrapSink(adapter, func(s events.EventSink) any { return newEventSink(ctx, s, rateOf(config)) })
 }
 
 func wrapSink(adapter events.EventBroadcasterAdapter, wrap func(events.EventSink) any) {

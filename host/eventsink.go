@@ -8,6 +8,7 @@ import (
 	eventsv1 "k8s.io/api/events/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/events"
+	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/klog/v2"
 
@@ -24,7 +25,6 @@ import (
 //     (event_broadcaster.go, refreshExistingEventSeries and finishSeries). But users can edit the Events of their namespace.
 //     [measured] 14 Events with 130,000 labels each took 144 MiB, and an Event of another namespace came 87 seconds late.
 const (
-	eventRequests = 32     // for new Events at once. Another namespace's Event waits for these.
 	seriesWriters = 8      // each for another namespace
 	eventsWaiting = 10_000 // new Events, and as many patches. Every 30 minutes there is one for each pod that keeps failing.
 	eventsReserve = 100    // of each, that a namespace can have in any case
@@ -36,9 +36,8 @@ const (
 type eventSink struct {
 	events.EventSink
 
-	lanes    pace.Lanes    // of new Events, by namespace
-	requests chan struct{} // has an element for each that is under way
-	fresh    locked.Value[freshEvents]
+	lanes pace.Lanes // have the rate of the client behind EventSink, so that no line forms there
+	fresh locked.Value[freshEvents]
 
 	turns   *workqueue.Typed[string] // namespaces with patches. Unlike a pace.Line, it gives none to two writers at once.
 	waiting locked.Value[seriesPatches]
@@ -63,10 +62,10 @@ type seriesPatch struct {
 	data  []byte
 }
 
-func newEventSink(ctx context.Context, next events.EventSink) *eventSink {
+func newEventSink(ctx context.Context, next events.EventSink, rate flowcontrol.RateLimiter) *eventSink {
 	s := &eventSink{
 		EventSink: next, turns: workqueue.NewTyped[string](), waiting: locked.New(seriesPatches{of: map[string][]seriesPatch{}}),
-		requests: make(chan struct{}, eventRequests), fresh: locked.New(freshEvents{of: map[string]int{}}),
+		lanes: pace.Lanes{Rate: rate}, fresh: locked.New(freshEvents{of: map[string]int{}}),
 	}
 	context.AfterFunc(ctx, s.turns.ShutDown)
 	for range seriesWriters {
@@ -82,13 +81,13 @@ func (s *eventSink) Create(ctx context.Context, event *eventsv1.Event) (*eventsv
 		return event, nil
 	}
 	defer s.leave(event.Namespace)
-	end, err := s.lanes.Hold(ctx, event.Namespace)
-	if err != nil {
+	return s.create(ctx, event.Namespace, event)
+}
+
+func (s *eventSink) create(ctx context.Context, lane string, event *eventsv1.Event) (*eventsv1.Event, error) {
+	if err := s.lanes.Wait(ctx, lane); err != nil {
 		return nil, err
 	}
-	s.requests <- struct{}{} // those under way end with ctx
-	defer func() { <-s.requests }()
-	end()
 	return s.EventSink.Create(ctx, event)
 }
 
@@ -159,13 +158,20 @@ func (s *eventSink) take(namespace string) (p seriesPatch) {
 
 // send creates an Event that has expired, as client-go does. It doesn't try again after an error: a series that goes on is patched again.
 func (s *eventSink) send(ctx context.Context, p seriesPatch) error {
-	_, err := s.EventSink.Patch(ctx, p.event, p.data)
-	if !apierrors.IsNotFound(err) {
+	lane := p.event.Namespace + " has repeated events" // a writer doesn't wait behind the namespace's new ones
+	patch := func() error {
+		err := s.lanes.Wait(ctx, lane)
+		if err == nil {
+			_, err = s.EventSink.Patch(ctx, p.event, p.data)
+		}
+		return err
+	}
+	if err := patch(); !apierrors.IsNotFound(err) {
 		return err
 	}
 	p.event.ResourceVersion = ""
-	if _, err = s.EventSink.Create(ctx, p.event); apierrors.IsAlreadyExists(err) { // the first Event of the series was still on its way
-		_, err = s.EventSink.Patch(ctx, p.event, p.data)
+	if _, err := s.create(ctx, lane, p.event); !apierrors.IsAlreadyExists(err) {
+		return err
 	}
-	return err
+	return patch() // the first Event of the series was still on its way
 }

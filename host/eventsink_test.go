@@ -18,8 +18,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/component-base/metrics/testutil"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
@@ -84,7 +84,7 @@ func TestEventSeries(t *testing.T) {
 		adapter := events.NewEventBroadcasterAdapterWithContext(t.Context(), client)
 		defer adapter.Shutdown()
 		wrapSink(adapter, func(events.EventSink) any { return server })
-		CorrectEvents(t.Context(), adapter)
+		CorrectEvents(t.Context(), adapter, &rest.Config{})
 		adapter.StartRecordingToSink(t.Context().Done())
 		recorder := adapter.NewRecorder("berth")
 		fail := func() {
@@ -114,7 +114,7 @@ func TestEventSeriesBounded(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		}}
-		sink := newEventSink(t.Context(), server)
+		sink := newEventSink(t.Context(), server, rateOf(&rest.Config{}))
 		for range 2 {
 			for _, namespace := range []string{"evil", "other"} {
 				for i := range 2 * eventsWaiting {
@@ -129,20 +129,26 @@ func TestEventSeriesBounded(t *testing.T) {
 	})
 }
 
-// Namespaces that have filled the line hold up another's Event for one turn each, and there is room again once it is written.
+// Namespaces that have filled the line hold up another's Event for one turn each, also with patches or slow answers. There is room again once it is written.
 func TestNewEventsTakeTurns(t *testing.T) {
 	inBubble(t, "twice", func(t *testing.T) {
 		const each = time.Second / 50
-		rate := flowcontrol.NewTokenBucketRateLimiter(50, 1)
-		server := &eventServer{requests: map[string]int{}, answer: func(string, *eventsv1.Event) error { return rate.Wait(t.Context()) }}
-		sink := newEventSink(t.Context(), server)
+		config := &rest.Config{QPS: 50, Burst: 1}
+		rate := rateOf(config) // the client's
+		server := &eventServer{requests: map[string]int{}, answer: func(_ string, event *eventsv1.Event) error {
+			if rate.Accept(); event.Namespace == "0" {
+				time.Sleep(time.Minute)
+			}
+			return nil
+		}}
+		sink := newEventSink(t.Context(), server, rateOf(config))
 		metrics.Register()
 		dropped := func() float64 {
 			n, _ := testutil.GetCounterMetricValue(metrics.EventsDropped.WithLabelValues("Backlog"))
 			return n
 		}
 		for range 2 {
-			rate.Accept()
+			sink.lanes.Rate.Accept()
 			want, before := map[string]int{"create other": 1}, dropped()
 			for i, kept := range []int{eventsWaiting / 2, eventsWaiting / 4, eventsWaiting / 8, eventsWaiting / 16, 313, 156, eventsReserve, eventsReserve} {
 				want[fmt.Sprint("create ", i)] = kept
@@ -151,9 +157,14 @@ func TestNewEventsTakeTurns(t *testing.T) {
 				}
 				synctest.Wait()
 			}
+			for range eventsReserve {
+				_, _ = sink.Patch(t.Context(), &eventsv1.Event{Namespace: "1"}, nil)
+			}
+			want["patch 1"] = eventsReserve
+			time.Sleep(20 * time.Second)
 			begun := time.Now()
-			if _, err := sink.Create(t.Context(), &eventsv1.Event{Namespace: "other"}); err != nil || time.Since(begun) > time.Duration(eventRequests+len(want)+2)*each {
-				t.Errorf("want the event written after those under way and one of each namespace, got %v after %v", err, time.Since(begun))
+			if _, err := sink.Create(t.Context(), &eventsv1.Event{Namespace: "other"}); err != nil || time.Since(begun) > time.Duration(len(want)+2)*each {
+				t.Errorf("want the event written after one of each namespace, got %v after %v", err, time.Since(begun))
 			}
 			time.Sleep(2 * eventsWaiting * each)
 			if server.expect(t, want); dropped()-before != 80 {
@@ -185,7 +196,7 @@ func TestEventSeriesErrors(t *testing.T) {
 				return err
 			}}
 			event := &eventsv1.Event{Namespace: "a", ResourceVersion: "1"}
-			if got, err := newEventSink(klog.NewContext(t.Context(), logger), server).Patch(t.Context(), event, nil); got != event || err != nil {
+			if got, err := newEventSink(klog.NewContext(t.Context(), logger), server, rateOf(&rest.Config{})).Patch(t.Context(), event, nil); got != event || err != nil {
 				t.Errorf("want the same event and no error, got %v and %v", got, err)
 			}
 			server.expect(t, c.want)

@@ -61,8 +61,7 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 	config := rest.CopyConfig(handle.KubeConfig())
 	q := &h.requests
 	q.pods, q.recalls = handle.SharedInformerFactory().Core().V1().Pods().Lister(), &h.recalls
-	if q.lanes.Rate = flowcontrol.NewFakeAlwaysRateLimiter(); config.QPS > 0 { // otherwise there is no limit
-		q.lanes.Rate = flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
+	if q.lanes.Rate = rateOf(config); config.QPS > 0 {
 		q.failures = newFailureEvents(config.QPS)
 	}
 	q.prefix = strings.TrimSuffix(client.CoreV1().RESTClient().Get().URL().Path, "/api/v1")
@@ -77,6 +76,14 @@ func (h *Host) shareRequests(handle fwk.Handle) error {
 	}
 	*client = *shared
 	return nil
+}
+
+// rateOf is a limit on requests like that of a client with this config.
+func rateOf(config *rest.Config) flowcontrol.RateLimiter {
+	if config.QPS > 0 {
+		return flowcontrol.NewTokenBucketRateLimiter(config.QPS, config.Burst)
+	}
+	return flowcontrol.NewFakeAlwaysRateLimiter()
 }
 
 func (q *requests) RoundTrip(r *http.Request) (*http.Response, error) {

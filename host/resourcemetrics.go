@@ -3,6 +3,7 @@
 package host
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -12,7 +13,6 @@ import (
 	"k8s.io/client-go/informers/core"
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
-	"k8s.io/component-helpers/resource"
 
 	"github.com/berth-scheduler/berth/host/clip"
 )
@@ -55,27 +55,67 @@ func (i reportedInformer) Lister() corelisters.PodLister {
 
 func (l reportedLister) List(selector labels.Selector) ([]*v1.Pod, error) {
 	pods, err := l.PodLister.List(selector)
-	requests, limits := v1.ResourceList{}, v1.ResourceList{}
 	for i, pod := range pods {
-		requests = resource.PodRequests(pod, resource.PodResourcesOptions{Reuse: requests})
-		limits = resource.PodLimits(pod, resource.PodResourcesOptions{Reuse: limits})
-		name := clip.Printable(clip.Head(pod.Spec.SchedulerName, maxReportedName))
-		if name == pod.Spec.SchedulerName && len(requests) <= maxReported && len(limits) <= maxReported {
-			continue
-		}
-		pods[i] = &v1.Pod{Namespace: pod.Namespace, Name: pod.Name, Status: v1.PodStatus{Phase: pod.Status.Phase}, Spec: v1.PodSpec{
-			SchedulerName: name, NodeName: pod.Spec.NodeName, Priority: pod.Spec.Priority,
-			Containers: []v1.Container{{Resources: v1.ResourceRequirements{Requests: firstAmounts(requests), Limits: firstAmounts(limits)}}},
-		}}
+		pods[i] = reportable(pod)
 	}
 	return pods, err
 }
 
-// firstAmounts are cpu and memory, and others by name. Those of 0 have no series, and don't count.
-func firstAmounts(all v1.ResourceList) v1.ResourceList {
+// reportable is the pod itself, or a copy within the limits. It adds nothing up: with sidecars that is slow.
+func reportable(pod *v1.Pod) *v1.Pod {
+	requested := map[v1.ResourceName]bool{}
+	for _, r := range requirementsOf(&pod.Spec) {
+		for _, list := range []v1.ResourceList{r.Limits, r.Requests} {
+			for name := range list {
+				q := r.Requests[name]
+				requested[name] = requested[name] || !q.IsZero()
+			}
+		}
+	}
+	scheduler := clip.Printable(clip.Head(pod.Spec.SchedulerName, maxReportedName))
+	if scheduler == pod.Spec.SchedulerName && len(requested) <= maxReported {
+		return pod
+	}
+	rank := func(name v1.ResourceName) int { // so that a pod can't hide what it uses behind names that cost nothing
+		switch {
+		case name == v1.ResourceCPU || name == v1.ResourceMemory:
+			return 0
+		case requested[name]:
+			return 1
+		}
+		return 2
+	}
+	names := slices.SortedFunc(maps.Keys(requested), func(a, b v1.ResourceName) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a, b)) })
+	names = names[:min(len(names), maxReported)]
+
+	pod = new(*pod)
+	spec := &pod.Spec
+	spec.SchedulerName, spec.InitContainers, spec.Containers = scheduler, slices.Clone(spec.InitContainers), slices.Clone(spec.Containers)
+	if spec.Resources != nil {
+		spec.Resources = new(*spec.Resources)
+	}
+	for _, r := range requirementsOf(spec) {
+		r.Requests, r.Limits = amountsOf(names, r.Requests), amountsOf(names, r.Limits)
+	}
+	return pod
+}
+
+func requirementsOf(spec *v1.PodSpec) (all []*v1.ResourceRequirements) {
+	for _, containers := range [][]v1.Container{spec.InitContainers, spec.Containers} {
+		for i := range containers {
+			all = append(all, &containers[i].Resources)
+		}
+	}
+	if spec.Resources != nil {
+		all = append(all, spec.Resources)
+	}
+	return all
+}
+
+func amountsOf(names []v1.ResourceName, all v1.ResourceList) v1.ResourceList {
 	some := v1.ResourceList{}
-	for _, name := range append([]v1.ResourceName{v1.ResourceCPU, v1.ResourceMemory}, slices.Sorted(maps.Keys(all))...) {
-		if q := all[name]; !q.IsZero() && len(some) < maxReported {
+	for _, name := range names {
+		if q, ok := all[name]; ok {
 			some[name] = q
 		}
 	}

@@ -233,7 +233,7 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 		return err
 	}
 	host.Wrap(h, scheduler)
-	host.CorrectEvents(ctx, config.EventBroadcaster)
+	host.CorrectEvents(ctx, config.EventBroadcaster, config.KubeConfig)
 	recorder := record.New(ctx, record.DefaultBytes)
 	recorder.Watch(scheduler)
 	if err := recorder.Follow(config.InformerFactory); err != nil {

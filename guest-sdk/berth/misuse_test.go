@@ -96,6 +96,13 @@ func TestKeptViews(t *testing.T) {
 	}
 }
 
+// Erased views don't fill the memory of a long test, whatever their sizes are.
+func TestViewsOfManySizes(*testing.T) {
+	for size := uint32(1 << 20); size < 2<<20; size += 3 << 10 { // twice the memory in all
+		native.Free(native.Alloc(size))
+	}
+}
+
 type halfPreFilter struct{ filterFunc }
 
 func (halfPreFilter) PreFilterNode(*berth.Cycle, berth.Pod, berth.Node) *berth.Status { return nil }

@@ -3,6 +3,7 @@
 package data
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -119,7 +120,7 @@ func (a *answer) addSample(text json.RawMessage) (err error) {
 		return errors.New("query: want labels and a value in each sample, got something else")
 	}
 	key := sample.Metric[a.label]
-	if key == "" || sample.Histogram != nil { // one pod can cause either, in a sum by a label of pods
+	if key == "" || bytes.HasPrefix(sample.Histogram, []byte("[")) { // one pod can cause either, in a sum by a label of pods
 		a.otherLabels = a.otherLabels || key == "" && len(sample.Metric) > 0
 		return nil
 	}

@@ -67,6 +67,7 @@ type fetcher struct {
 
 	mu       sync.RWMutex // guards what follows
 	fetched  *Fetched     // nil until a try has returned values
+	sound    time.Time    // of the last values that came without an error, or of the first ones
 	err      error        // of the last try
 	watchers map[*Feed]func(age time.Duration, changed bool)
 }
@@ -76,8 +77,8 @@ func NewFeeds(ctx context.Context, clock func() time.Time) *Feeds {
 	return &Feeds{ctx: ctx, clock: clock, fetchers: map[fetcherKey]*fetcher{}}
 }
 
-// Acquire holds a data set. After each try tell is called with the age of the
-// values, negative while there are none, and whether any changed.
+// Acquire holds a data set. After each try tell is called with the age of the last
+// values that came without an error, negative while there are no values, and whether any changed.
 func (in *Feeds) Acquire(q Query, tell func(age time.Duration, changed bool)) *Feed {
 	key := fetcherKey{q.Source, q.Interval, q.Timeout}
 	in.mu.Lock()
@@ -196,12 +197,15 @@ func (f *fetcher) try(ctx context.Context, q Query, clock func() time.Time, logg
 	changed := false
 	if err == nil || values != nil {
 		changed = f.fetched == nil || !maps.Equal(f.fetched.Values, values)
+		if err == nil || f.fetched == nil {
+			f.sound = asked
+		}
 		f.fetched = &Fetched{values, asked}
 	}
 	f.err = err
 	age := time.Duration(-1)
 	if f.fetched != nil {
-		age = max(clock().Sub(f.fetched.At), 0)
+		age = max(clock().Sub(f.sound), 0)
 	}
 	watchers := make([]func(time.Duration, bool), 0, len(f.watchers))
 	for _, w := range f.watchers {

@@ -116,14 +116,15 @@ func TestNodeMetrics(t *testing.T) {
 // Values that come with an error replace the old ones, or a tenant's odd sample would keep outdated values for all.
 func TestValuesWithError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		var age atomic.Int64
 		values, err := map[string]float64{"a": 1}, error(nil)
 		feed := NewFeeds(t.Context(), time.Now).Acquire(Query{Interval: time.Second, Timeout: time.Second, Fetch: func(context.Context) (map[string]float64, error) {
 			defer func() { values, err = map[string]float64{}, errors.New("odd") }()
 			return values, err
-		}}, func(time.Duration, bool) {})
+		}}, func(d time.Duration, _ bool) { age.Store(int64(d / time.Second)) })
 		defer feed.Release()
-		if time.Sleep(2 * time.Second); len(feed.Last().Values) > 0 {
-			t.Errorf("want no values, got %v", feed.Last().Values)
+		if time.Sleep(time.Minute); len(feed.Last().Values) > 0 || age.Load() < 58 {
+			t.Errorf("want no values, and an age that shows the error, got %v and %d s", feed.Last().Values, age.Load())
 		}
 	})
 }

@@ -10,6 +10,7 @@ package native
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"sync"
 	"unsafe"
 
@@ -22,7 +23,7 @@ const (
 	maxStrings  = 1 << 18
 	stringTable = 64 // where it starts; address 0 stays unused
 	granule     = 16
-	maxResting  = 16 << 20
+	maxResting  = 2 << 20 // bytes that are free, and not used again yet
 )
 
 // Mu is held during every call into a guest, as an instance runs one call at a
@@ -53,7 +54,7 @@ func Bytes(at, n uint32) []byte { return memory[at : at+n : at+n] }
 func Alloc(n uint32) uint32 {
 	memoryMu.Lock()
 	defer memoryMu.Unlock()
-	n = (max(n, 1) + granule - 1) &^ (granule - 1)
+	n = 1 << bits.Len32(min(max(n, granule), memorySize)-1) // a free block serves only its own size, so there are few sizes
 	at := top
 	if free := spare[n]; len(free) > 0 {
 		at = free[len(free)-1]
