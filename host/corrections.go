@@ -4,6 +4,7 @@ package host
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 
 	v1 "k8s.io/api/core/v1"
@@ -78,8 +79,13 @@ func Correct(h *Host, s *scheduler.Scheduler, slower int) {
 //
 // The adapter's other broadcaster writes the Events of the leader election. It has all Events only if the discovery
 // of events.k8s.io failed at the start, and keeps no labels of an answer.
-func CorrectEvents(ctx context.Context, adapter events.EventBroadcasterAdapter, config *rest.Config) {
-	wrapSink(adapter, func(s events.EventSink) any { return newEventSink(ctx, s, rateOf(config)) })
+func CorrectEvents(ctx context.Context, adapter events.EventBroadcasterAdapter, config *rest.Config) error {
+	client, err := eventClient(config)
+	if err != nil {
+		return fmt.Errorf("client for events: %w", err)
+	}
+	wrapSink(adapter, func(events.EventSink) any { return newEventSink(ctx, client) })
+	return nil
 }
 
 func wrapSink(adapter events.EventBroadcasterAdapter, wrap func(events.EventSink) any) {

@@ -7,6 +7,8 @@ import (
 
 	eventsv1 "k8s.io/api/events/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	typedevents "k8s.io/client-go/kubernetes/typed/events/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/client-go/util/workqueue"
@@ -30,13 +32,12 @@ const (
 	eventsReserve = 100    // of each, that a namespace can have in any case
 )
 
-// eventSink has namespaces take turns at writing Events. It sends patches in the background, and each namespace has one
+// eventSink has namespaces take turns at an eventClient. It sends patches in the background, and each namespace has one
 // at a time, so a slow one holds one writer. Create can wait: client-go calls it under its lock only if Patch
 // fails, and this Patch never fails. It is safe for concurrent use.
 type eventSink struct {
 	events.EventSink
 
-	lanes pace.Lanes // have the rate of the client behind EventSink, so that no line forms there
 	fresh locked.Value[freshEvents]
 
 	turns   *workqueue.Typed[string] // namespaces with patches. Unlike a pace.Line, it gives none to two writers at once.
@@ -62,10 +63,29 @@ type seriesPatch struct {
 	data  []byte
 }
 
-func newEventSink(ctx context.Context, next events.EventSink, rate flowcontrol.RateLimiter) *eventSink {
+// eventClient has lanes in place of client-go's one line. They also apply to requests that it repeats.
+func eventClient(config *rest.Config) (events.EventSink, error) {
+	config = rest.CopyConfig(config)
+	rate := rateOf(config)
+	config.RateLimiter = laneLimiter{rate, &pace.Lanes{Rate: rate}}
+	client, err := typedevents.NewForConfig(config)
+	return &events.EventSinkImpl{Interface: client}, err
+}
+
+type laneLimiter struct {
+	flowcontrol.RateLimiter
+	lanes *pace.Lanes
+}
+
+func (l laneLimiter) Wait(ctx context.Context) error {
+	lane, _ := pace.LaneOf(ctx)
+	return l.lanes.Wait(ctx, lane)
+}
+
+func newEventSink(ctx context.Context, next events.EventSink) *eventSink {
 	s := &eventSink{
 		EventSink: next, turns: workqueue.NewTyped[string](), waiting: locked.New(seriesPatches{of: map[string][]seriesPatch{}}),
-		lanes: pace.Lanes{Rate: rate}, fresh: locked.New(freshEvents{of: map[string]int{}}),
+		fresh: locked.New(freshEvents{of: map[string]int{}}),
 	}
 	context.AfterFunc(ctx, s.turns.ShutDown)
 	for range seriesWriters {
@@ -81,14 +101,7 @@ func (s *eventSink) Create(ctx context.Context, event *eventsv1.Event) (*eventsv
 		return event, nil
 	}
 	defer s.leave(event.Namespace)
-	return s.create(ctx, event.Namespace, event)
-}
-
-func (s *eventSink) create(ctx context.Context, lane string, event *eventsv1.Event) (*eventsv1.Event, error) {
-	if err := s.lanes.Wait(ctx, lane); err != nil {
-		return nil, err
-	}
-	return s.EventSink.Create(ctx, event)
+	return s.EventSink.Create(pace.InLane(ctx, event.Namespace), event)
 }
 
 func (s *eventSink) enter(namespace string) bool {
@@ -158,20 +171,14 @@ func (s *eventSink) take(namespace string) (p seriesPatch) {
 
 // send creates an Event that has expired, as client-go does. It doesn't try again after an error: a series that goes on is patched again.
 func (s *eventSink) send(ctx context.Context, p seriesPatch) error {
-	lane := p.event.Namespace + " has repeated events" // a writer doesn't wait behind the namespace's new ones
-	patch := func() error {
-		err := s.lanes.Wait(ctx, lane)
-		if err == nil {
-			_, err = s.EventSink.Patch(ctx, p.event, p.data)
-		}
-		return err
-	}
-	if err := patch(); !apierrors.IsNotFound(err) {
+	ctx = pace.InLane(ctx, p.event.Namespace+" has repeated events") // a writer doesn't wait behind the namespace's new ones
+	_, err := s.EventSink.Patch(ctx, p.event, p.data)
+	if !apierrors.IsNotFound(err) {
 		return err
 	}
 	p.event.ResourceVersion = ""
-	if _, err := s.create(ctx, lane, p.event); !apierrors.IsAlreadyExists(err) {
-		return err
+	if _, err = s.EventSink.Create(ctx, p.event); apierrors.IsAlreadyExists(err) { // the first Event of the series was still on its way
+		_, err = s.EventSink.Patch(ctx, p.event, p.data)
 	}
-	return patch() // the first Event of the series was still on its way
+	return err
 }

@@ -6,8 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,8 +86,7 @@ func TestEventSeries(t *testing.T) {
 		}}
 		adapter := events.NewEventBroadcasterAdapterWithContext(t.Context(), client)
 		defer adapter.Shutdown()
-		wrapSink(adapter, func(events.EventSink) any { return server })
-		CorrectEvents(t.Context(), adapter, &rest.Config{})
+		wrapSink(adapter, func(events.EventSink) any { return newEventSink(t.Context(), server) })
 		adapter.StartRecordingToSink(t.Context().Done())
 		recorder := adapter.NewRecorder("berth")
 		fail := func() {
@@ -114,7 +116,7 @@ func TestEventSeriesBounded(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil
 		}}
-		sink := newEventSink(t.Context(), server, rateOf(&rest.Config{}))
+		sink := newEventSink(t.Context(), server)
 		for range 2 {
 			for _, namespace := range []string{"evil", "other"} {
 				for i := range 2 * eventsWaiting {
@@ -129,41 +131,60 @@ func TestEventSeriesBounded(t *testing.T) {
 	})
 }
 
-// Namespaces that have filled the line hold up another's Event for one turn each, also with patches or slow answers. There is room again once it is written.
+// RoundTrip serves a real client. An error has it repeat the request at once.
+func (s *eventServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	verb := map[string]string{http.MethodPost: "create", http.MethodPatch: "patch"}[r.Method]
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", "application/json")
+	if _, err := s.serve(verb, &eventsv1.Event{Namespace: strings.Split(r.URL.Path, "/")[5]}); err != nil {
+		w.Header().Set("Retry-After", "0")
+		w.WriteHeader(http.StatusTooManyRequests)
+	}
+	_, _ = w.WriteString("{}")
+	return w.Result(), nil
+}
+
+// Namespaces that have filled the line hold up another's Event for one turn each, also with patches,
+// slow answers or repeated requests. There is room again once their Events are written.
 func TestNewEventsTakeTurns(t *testing.T) {
 	inBubble(t, "twice", func(t *testing.T) {
-		const each = time.Second / 50
-		config := &rest.Config{QPS: 50, Burst: 1}
-		rate := rateOf(config) // the client's
+		const each, refused = time.Second / 50, 8
+		var refusals atomic.Int32
 		server := &eventServer{requests: map[string]int{}, answer: func(_ string, event *eventsv1.Event) error {
-			if rate.Accept(); event.Namespace == "0" {
+			if event.Namespace == "0" {
 				time.Sleep(time.Minute)
+			} else if event.Namespace == "2" && refusals.Add(-1) >= 0 {
+				return errors.New("too many requests")
 			}
 			return nil
 		}}
-		sink := newEventSink(t.Context(), server, rateOf(config))
+		client, err := eventClient(&rest.Config{QPS: 50, Burst: 1, Transport: server})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx := klog.NewContext(t.Context(), klog.Logger{})
+		sink := newEventSink(ctx, client)
 		metrics.Register()
 		dropped := func() float64 {
 			n, _ := testutil.GetCounterMetricValue(metrics.EventsDropped.WithLabelValues("Backlog"))
 			return n
 		}
 		for range 2 {
-			sink.lanes.Rate.Accept()
-			want, before := map[string]int{"create other": 1}, dropped()
+			refusals.Store(refused)
+			want, before := map[string]int{"create other": 1, "create 2": refused, "patch 1": eventsReserve}, dropped()
 			for i, kept := range []int{eventsWaiting / 2, eventsWaiting / 4, eventsWaiting / 8, eventsWaiting / 16, 313, 156, eventsReserve, eventsReserve} {
-				want[fmt.Sprint("create ", i)] = kept
+				want[fmt.Sprint("create ", i)] += kept
 				for range kept + 10 {
-					go sink.Create(t.Context(), &eventsv1.Event{Namespace: fmt.Sprint(i)})
+					go sink.Create(ctx, &eventsv1.Event{Namespace: fmt.Sprint(i)})
 				}
 				synctest.Wait()
 			}
 			for range eventsReserve {
-				_, _ = sink.Patch(t.Context(), &eventsv1.Event{Namespace: "1"}, nil)
+				_, _ = sink.Patch(ctx, &eventsv1.Event{Namespace: "1", Name: "e"}, nil)
 			}
-			want["patch 1"] = eventsReserve
-			time.Sleep(20 * time.Second)
+			time.Sleep(10 * time.Second)
 			begun := time.Now()
-			if _, err := sink.Create(t.Context(), &eventsv1.Event{Namespace: "other"}); err != nil || time.Since(begun) > time.Duration(len(want)+2)*each {
+			if _, err := sink.Create(ctx, &eventsv1.Event{Namespace: "other"}); err != nil || time.Since(begun) > time.Duration(len(want)+2)*each {
 				t.Errorf("want the event written after one of each namespace, got %v after %v", err, time.Since(begun))
 			}
 			time.Sleep(2 * eventsWaiting * each)
@@ -196,7 +217,7 @@ func TestEventSeriesErrors(t *testing.T) {
 				return err
 			}}
 			event := &eventsv1.Event{Namespace: "a", ResourceVersion: "1"}
-			if got, err := newEventSink(klog.NewContext(t.Context(), logger), server, rateOf(&rest.Config{})).Patch(t.Context(), event, nil); got != event || err != nil {
+			if got, err := newEventSink(klog.NewContext(t.Context(), logger), server).Patch(t.Context(), event, nil); got != event || err != nil {
 				t.Errorf("want the same event and no error, got %v and %v", got, err)
 			}
 			server.expect(t, c.want)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/informers/core"
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/component-helpers/resource"
 
 	"github.com/berth-scheduler/berth/host/clip"
 )
@@ -61,7 +62,7 @@ func (l reportedLister) List(selector labels.Selector) ([]*v1.Pod, error) {
 	return pods, err
 }
 
-// reportable is the pod itself, or a copy within the limits. It adds nothing up: with sidecars that is slow.
+// reportable is the pod itself, or a small one within the limits. It cuts before it adds up: with sidecars that is slow.
 func reportable(pod *v1.Pod) *v1.Pod {
 	requested := map[v1.ResourceName]bool{}
 	for _, r := range requirementsOf(&pod.Spec) {
@@ -76,7 +77,7 @@ func reportable(pod *v1.Pod) *v1.Pod {
 	if scheduler == pod.Spec.SchedulerName && len(requested) <= maxReported {
 		return pod
 	}
-	rank := func(name v1.ResourceName) int { // so that a pod can't hide what it uses behind names that cost nothing
+	rank := func(name v1.ResourceName) int { // a pod can have any number of limits for nothing
 		switch {
 		case name == v1.ResourceCPU || name == v1.ResourceMemory:
 			return 0
@@ -90,14 +91,17 @@ func reportable(pod *v1.Pod) *v1.Pod {
 
 	pod = new(*pod)
 	spec := &pod.Spec
-	spec.SchedulerName, spec.InitContainers, spec.Containers = scheduler, slices.Clone(spec.InitContainers), slices.Clone(spec.Containers)
+	spec.InitContainers, spec.Containers = slices.Clone(spec.InitContainers), slices.Clone(spec.Containers)
 	if spec.Resources != nil {
 		spec.Resources = new(*spec.Resources)
 	}
 	for _, r := range requirementsOf(spec) {
 		r.Requests, r.Limits = amountsOf(names, r.Requests), amountsOf(names, r.Limits)
 	}
-	return pod
+	sums := v1.ResourceRequirements{Requests: resource.PodRequests(pod, resource.PodResourcesOptions{}), Limits: resource.PodLimits(pod, resource.PodResourcesOptions{})}
+	return &v1.Pod{Namespace: pod.Namespace, Name: pod.Name, Status: v1.PodStatus{Phase: pod.Status.Phase}, Spec: v1.PodSpec{
+		SchedulerName: scheduler, NodeName: spec.NodeName, Priority: spec.Priority, Containers: []v1.Container{{Resources: sums}},
+	}}
 }
 
 func requirementsOf(spec *v1.PodSpec) (all []*v1.ResourceRequirements) {

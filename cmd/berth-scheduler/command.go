@@ -233,7 +233,9 @@ func run(cmd *cobra.Command, opts *options.Options, own *ownFlags, fail func(err
 		return err
 	}
 	host.Wrap(h, scheduler)
-	host.CorrectEvents(ctx, config.EventBroadcaster, config.KubeConfig)
+	if err := host.CorrectEvents(ctx, config.EventBroadcaster, config.KubeConfig); err != nil {
+		return err
+	}
 	recorder := record.New(ctx, record.DefaultBytes)
 	recorder.Watch(scheduler)
 	if err := recorder.Follow(config.InformerFactory); err != nil {

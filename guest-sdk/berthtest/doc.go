@@ -16,7 +16,8 @@
 // gives control over the single points, and over clones of cycle state as
 // preemption makes them. Only the sections that the policy declares are there: one
 // that it forgot to declare is a panic that names it. Pods and nodes are erased after
-// each call: reading a kept one usually panics, too, and kept lists and strings have only zeros.
+// each call. Until the memory is used again, reading a kept one usually panics, too,
+// and kept lists and strings have zeros.
 //
 // What a test can't show here: limits of fuel and memory, and the module's
 // size. berth build says the size; berth check runs describe and configure under

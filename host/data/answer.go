@@ -30,7 +30,7 @@ type answer struct {
 	pair    []json.RawMessage  // those that are no samples: a scalar's time and number
 	values  map[string]float64 // of the samples
 
-	otherLabels bool // a sample has some, but not label: the query doesn't aggregate by it
+	otherLabels bool // a sample has some, but not label. A sum by that label has no such sample.
 }
 
 // readAnswer reads a vector, or a scalar. Histograms and numbers that aren't finite are left out.

@@ -48,7 +48,7 @@ var (
 	State            = gauge("policy_state", "1 for the current state of the policy (Loading, Active, Outdated, Failed, Quarantined, Suspended). Outdated: the newest version was rejected, and the last working version is active. Failed: no version works.", "policy", "state")
 	Evictions        = counter("evictions_total", "Pods that a policy chose to evict, by policy and result (evicted, cancelled: returned to the queue before they were bound, gone: already deleted, failed, dropped: not tried, because the choice was outdated, too many evictions were under way or another eviction failed).", "policy", "result")
 	BudgetViolations = counter("budget_violations_total", "Pods that were evicted in violation of a PodDisruptionBudget or without a check of their budgets, by policy.", "policy")
-	DataSetAge       = gauge("data_set_age_seconds", "Age of a data set at the last attempt to fetch it, by policy and name. It also grows while no sample of the answer can be used.", "policy", "name")
+	DataSetAge       = gauge("data_set_age_seconds", "Age of a data set at the last attempt to fetch it, by policy and name. It also grows while all samples lack the label or are histograms.", "policy", "name")
 	PolicyEvents     = counter("policy_events_total", "Events that a policy requested, by policy and result (written, dropped).", "policy", "result")
 	Count            = counter("custom_total", "Counters that authors define in their policies, by policy and name.", "policy", "name")
 	Gauge            = gauge("custom_value", "Gauges that authors define in their policies, by policy and name.", "policy", "name")
